@@ -220,6 +220,11 @@ export function canRestore(log: CatalogLog | undefined, replicaId: number): bool
   return log.members.some((member) => member.replicaId === replicaId) && (sealedBy.length === 0 || sealedBy.includes(replicaId));
 }
 
+/** The replicas from which a deleted log can come back. A full disk or a removed node may have taken them all. */
+export function sourcesOf(log: CatalogLog | undefined): Member[] {
+  return log?.members.filter(({ replicaId }) => canRestore(log, replicaId)) ?? [];
+}
+
 export function renew(catalog: Catalog, { uid, replicaId }: Commands['renew'], index: number): Outcome {
   const log = catalog.logs.get(uid);
   if (log === undefined || (log.phase !== 'live' && log.phase !== 'deleting')) return notFound();

@@ -8,7 +8,7 @@ import type { Command } from './commands.ts';
 import { holdersOf, isNeededBy, memberOn, votingNodes } from './members.ts';
 import { countReplicas, noteMove, pickServers, placeLog, serversOf } from './placement.ts';
 import type { Health } from './placement.ts';
-import { canRestore, KEEP_MS_UNKNOWN } from './log-rules.ts';
+import { KEEP_MS_UNKNOWN, sourcesOf } from './log-rules.ts';
 import { takesReplicas } from './types.ts';
 import type { CatalogLog, CatalogNode, Id } from './types.ts';
 import { balance, isAlive, nextMembers, nextOwnVoters } from './wishes.ts';
@@ -53,8 +53,9 @@ export class Planner {
   /** Since when nodes are silent, and since when they are known. */
   readonly #silentSince = new Map<Id, number>();
   readonly #knownSince = new Map<Id, number>();
-  /** Since when logs are being founded. */
+  /** Since when logs are being founded, and since when they are known as deleted. */
   readonly #foundingSince = new Map<Id, number>();
+  readonly #deletedSince = new Map<Id, number>();
 
   constructor(settings: PlanSettings = PLAN_DEFAULTS) {
     this.#settings = settings;
@@ -92,11 +93,11 @@ export class Planner {
       else if (!this.#silentSince.has(nodeId)) this.#silentSince.set(nodeId, nowMs);
       if (!this.#knownSince.has(nodeId)) this.#knownSince.set(nodeId, nowMs);
     }
-    for (const log of catalog.logs.values()) {
-      if (log.phase === 'founding' && !this.#foundingSince.has(log.uid)) this.#foundingSince.set(log.uid, nowMs);
+    for (const [phase, since] of [['founding', this.#foundingSince], ['deleted', this.#deletedSince]] as const) {
+      for (const log of catalog.logs.values()) if (log.phase === phase && !since.has(log.uid)) since.set(log.uid, nowMs);
+      forget(since, (uid) => catalog.logs.get(uid)?.phase === phase);
     }
     for (const map of [this.#silentSince, this.#knownSince]) forget(map, (nodeId) => catalog.nodes.has(nodeId));
-    forget(this.#foundingSince, (uid) => catalog.logs.get(uid)?.phase === 'founding');
   }
 
   // Nodes
@@ -164,7 +165,7 @@ export class Planner {
   #log(sight: Sight, facts: PlanFacts, log: CatalogLog): Command | null {
     if (log.phase === 'founding') return this.#founding(sight, facts, log);
     if (log.phase === 'deleting') return canEnd(sight.catalog, log) ? null : { kind: 'deleteLog', uid: log.uid, force: true, keepMs: KEEP_MS_UNKNOWN };
-    if (log.phase === 'deleted') return isExpired(sight.catalog, facts, log) ? { kind: 'purge', uid: log.uid } : null;
+    if (log.phase === 'deleted') return isExpired(sight.catalog, facts, log, this.#deletedSince.get(log.uid)!) ? { kind: 'purge', uid: log.uid } : null;
     const members = nextMembers(sight, log);
     if (members === null) return null;
     noteMove(sight.loads, log.members, members);
@@ -203,10 +204,11 @@ function canEnd({ nodes }: Catalog, log: CatalogLog): boolean {
   return voters.filter((nodeId) => (nodes.get(nodeId)?.standing ?? 'removed') !== 'removed').length * 2 > voters.length;
 }
 
-function isExpired(catalog: Catalog, facts: PlanFacts, log: CatalogLog): boolean {
+function isExpired(catalog: Catalog, facts: PlanFacts, log: CatalogLog, knownSinceMs: number): boolean {
   const { keepMs, restoredAs } = log.deletion!;
   if (restoredAs !== null && catalog.logs.get(restoredAs)?.phase === 'founding') return false;
-  return facts.deletedForMs(log) >= keepMs;
+  // A wrong clock may have dated the deletion in the future.
+  return Math.max(facts.deletedForMs(log), facts.nowMs - knownSinceMs) >= keepMs;
 }
 
 /** A log is restored where its seal is. A slow node is waited for; a dead one is left for another that has the seal. */
@@ -214,8 +216,8 @@ function restoreElsewhere(catalog: Catalog, health: Health, facts: PlanFacts, lo
   const { uid, replicaId } = log.source!;
   const source = catalog.logs.get(uid);
   if (log.members.some(({ nodeId }) => isAlive(health, nodeId)) || source === undefined || source.deletion!.sealedBy.length === 0) return null;
-  const other = source.members.find(
-    (member) => member.replicaId !== replicaId && canRestore(source, member.replicaId) && isAlive(health, member.nodeId) && takesReplicas(catalog.nodes.get(member.nodeId)),
+  const other = sourcesOf(source).find(
+    (member) => member.replicaId !== replicaId && isAlive(health, member.nodeId) && takesReplicas(catalog.nodes.get(member.nodeId)),
   );
   if (other === undefined) return null;
   const members = [{ nodeId: other.nodeId, votes: true, replicaId: 0 }];

@@ -56,4 +56,5 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 2084, nodes: 5, found: 'a log without fsync moved, and a power cut at its new node took all of it' },
   { seed: 300704, nodes: 5, found: 'a new leader took a replaced voter for alive, and promoted a fourth beside it' },
   { seed: 301506, nodes: 3, found: 'a clock before 1970 wrote a log.json that no start could read' },
+  { seed: 301471, nodes: 3, found: 'an undelete waited for ever when full disks had taken every copy with the seal' },
 ];

@@ -3,11 +3,12 @@
 import type { Catalog } from '../../catalog/catalog.ts';
 import { refuse } from '../../catalog/commands.ts';
 import type { Command, Outcome } from '../../catalog/commands.ts';
-import { canRestore } from '../../catalog/log-rules.ts';
+import { sourcesOf } from '../../catalog/log-rules.ts';
 import { joinCommand, placeLog } from '../../catalog/placement.ts';
 import type { Health } from '../../catalog/placement.ts';
 import { Planner } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
+import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
@@ -126,10 +127,10 @@ export class CatalogLeader {
 
   #restore(catalog: Catalog, { uid, newUid, name }: Extract<CatalogRequest, { ask: 'undelete' }>): Command | Outcome {
     const health = this.#health();
-    const log = catalog.logs.get(uid);
-    const holder = log?.members.find(({ replicaId, nodeId }) => canRestore(log, replicaId) && health.get(nodeId)?.isAlive === true);
-    if (log === undefined || log.phase !== 'deleted') return refuse(ErrorCode.LOG_NOT_FOUND);
-    if (holder === undefined) return refuse(ErrorCode.NO_LEADER, { message: 'no node that has all of it is alive' });
+    const sources = sourcesOf(catalog.logs.get(uid));
+    if (sources.length === 0) return refuse(ErrorCode.LOG_NOT_FOUND);
+    const holder = sources.find(({ nodeId }) => health.get(nodeId)?.isAlive === true && takesReplicas(catalog.nodes.get(nodeId)));
+    if (holder === undefined) return refuse(ErrorCode.NO_LEADER, { message: 'no node that has all of it is alive and stays' });
     return { kind: 'undelete', uid, newUid, name, replicaId: holder.replicaId, logsMax: this.#options.logsMax };
   }
 }

@@ -4,6 +4,7 @@
 // Invariant: a log is found only once the catalog says that it is live. Before that nothing may be acked, because its
 // founding may still be begun anew.
 import type { Command, Outcome } from '../../catalog/commands.ts';
+import { sourcesOf } from '../../catalog/log-rules.ts';
 import { copiesAsked, serversOf } from '../../catalog/placement.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog } from '../../catalog/types.ts';
@@ -107,7 +108,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   listDeleted(prefix: string): DeletedLog[] {
-    const logs = [...this.#own.catalog.logs.values()].filter((log) => log.phase === 'deleted' && log.deletion!.restoredAs === null && log.name.startsWith(prefix));
+    const logs = [...this.#own.catalog.logs.values()].filter((log) => sourcesOf(log).length > 0 && log.deletion!.restoredAs === null && log.name.startsWith(prefix));
     const deleted = logs.map(({ uid, name, createdMs, settings, deletion }) => {
       return { uid, name, createdMs, settings, deletedMs: deletion!.deletedMs, figures: deletion!.figures ?? undefined };
     });
