@@ -30,6 +30,7 @@ export interface WatchOptions {
 interface Led {
   readonly set: SleepSet;
   round: number;
+  answeredRound: number;
   sentMs: number;
   /** When the peer last agreed. */
   heardMs: number;
@@ -71,7 +72,7 @@ export class PeerWatch implements IdleWatch {
   idleAt(nodeId: NodeId, sleeper: IdleGroup): void {
     let led = this.#led.get(nodeId);
     if (led === undefined) {
-      led = { set: new SleepSet(), round: 0, sentMs: -Infinity, heardMs: -Infinity, differs: false };
+      led = { set: new SleepSet(), round: 0, answeredRound: 0, sentMs: -Infinity, heardMs: -Infinity, differs: false };
       this.#led.set(nodeId, led);
     }
     led.set.add({ ...sleeper, sinceMs: this.#nowMs });
@@ -157,8 +158,9 @@ export class PeerWatch implements IdleWatch {
   #answered(message: WatchMessage): void {
     const { fromNode, round, kind } = message;
     const led = this.#led.get(fromNode);
-    // An answer to an older round says nothing about the groups as they are now.
-    if (led === undefined || round !== led.round) return;
+    // Over a slow network several rounds are under way. Each counts once, and none after a later one.
+    if (led === undefined || round <= led.answeredRound || round > led.round) return;
+    led.answeredRound = round;
     if (kind === WatchKind.DigestAck) {
       if (message.agrees) led.heardMs = this.#nowMs;
       else led.differs = true;

@@ -36,7 +36,7 @@ export class Story {
   readonly #prng = new Prng(Number(process.env['SEED'] ?? 1));
   readonly scheduler = new Scheduler();
   readonly trace = new Trace(() => this.scheduler.nowUs, null);
-  readonly network = new Network(this.scheduler, this.#prng.fork(), NETWORK);
+  readonly network = new Network(this.scheduler, this.#prng.fork(), { ...NETWORK });
   readonly counters = new Counters();
   readonly nodes: SimNode[] = [];
   readonly cluster = new Cluster(this, this.#prng.fork());
