@@ -2,12 +2,12 @@
 // commands give equal bytes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Catalog } from '../../src/catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX, Catalog } from '../../src/catalog/catalog.ts';
 import { encodeCommand } from '../../src/catalog/commands.ts';
 import type { Command, Outcome } from '../../src/catalog/commands.ts';
 import { joinCommand, replicationShown } from '../../src/catalog/placement.ts';
 import type { CatalogLog, NodeFacts } from '../../src/catalog/types.ts';
-import { StateError } from '../../src/replica/control.ts';
+import { ControlType, StateError } from '../../src/replica/control.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FIGURES, settings } from './support/world.ts';
 
@@ -244,6 +244,11 @@ test('fields that this version does not know stay out', () => {
   some.catalog.apply(Buffer.from(JSON.stringify(command)), 50, 50);
   assert.is(some.catalog.nodeNamed('n8')!.nodeId, id(8));
   assert.not.match(some.catalog.encode().toString(), /colour|mood/);
+});
+
+test('a new type of control entry needs a new active version: an older follower would stop at it', () => {
+  const typesOfVersion: Record<number, number[]> = { 1: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 32] };
+  assert.equal(Object.values(ControlType), typesOfVersion[ACTIVE_VERSION_MAX]);
 });
 
 test.run();
