@@ -236,7 +236,9 @@ export class Swim {
     // A new member may have taken over the address.
     if (target !== this.#self.nodeId && target !== ANYBODY) return;
     const member = this.#members.get(source);
-    reply([encodeMessage({ kind: 'ack', seq }), ...(isOutdated || target === ANYBODY ? [this.#introduction] : []), ...(member === undefined ? [] : this.#accusation(member))]);
+    // An unknown one is asked who it is: it may have joined while this one was away, and nobody else may be left to tell.
+    const back = member !== undefined ? this.#accusation(member) : target === ANYBODY ? [] : [this.#pingOf(ANYBODY)];
+    reply([encodeMessage({ kind: 'ack', seq }), ...(isOutdated || target === ANYBODY ? [this.#introduction] : []), ...back]);
   }
 
   /**

@@ -46,6 +46,13 @@ finding('members that have all moved meet at an address that is known otherwise'
   assert.equal([world.stateOf(1, 2), world.stateOf(2, 1)], [ALIVE, ALIVE]);
 });
 
+finding('who is probed by an unknown member hears who that is, though no third one tells', () => {
+  const world = World.settled(2, { seed: 5 });
+  world.members.get(2)!.swim.expect([]);
+  world.run(3_000);
+  assert.ok(world.notes.some(({ event, about }) => event === 'stranger' && about === 1));
+});
+
 finding.run();
 
 const failing = suite('membership/failures');

@@ -66,7 +66,7 @@ export function nodeAt({ nodes }: PeerWorld, address: string): SimNode {
 }
 
 function dial(
-  { network }: PeerWorld, { node, process, turn }: Life, target: SimNode,
+  { network }: PeerWorld, { node, process, turn, identity }: Life, target: SimNode,
   connected: (host: LinkHost, channel: Channel) => PeerLink, failed: (why: string) => void,
 ): void {
   let isDecided = false;
@@ -86,7 +86,12 @@ function dial(
       const connection = new Connection(mine as unknown as Socket, false, { turn, monotonicMs: () => node.clock.monotonicMs(), closed: () => {} });
       node.track(mine);
       connection.begin(connected(connection, NO_CHANNEL));
-      target.process!.deliver(() => target.accept(theirs));
+      target.process!.deliver(() => {
+        // In the place of the gossip, which names members that an old catalog lacks.
+        const cluster = target.node?.cluster;
+        if (cluster?.own.catalog.nodes.has(identity.nodeId) === false) cluster.meet({ nodeId: identity.nodeId, name: node.name, address: addressOf(node) });
+        target.accept(theirs);
+      });
     });
   });
 }
