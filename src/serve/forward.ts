@@ -16,7 +16,7 @@ import { Op } from '../wire/ops.ts';
 import { ProduceView } from '../wire/produce-view.ts';
 import type { Client, LogUse } from './client.ts';
 import { READ_OVERHEAD_SIZE } from './fetch.ts';
-import { encodeQuestion, readAnswer } from './guests.ts';
+import { encodeQuestion, readAnswer, stamp, STAMP_SIZE, stampOf } from './guests.ts';
 import type { ChannelHead } from './guests.ts';
 import { Lane, LEADERLESS_MS, optionsOfRefusal } from './lane.ts';
 import type { Bundle, Entry, Leader } from './lane.ts';
@@ -31,6 +31,8 @@ const LEADERS_OPS: ReadonlySet<Op> = new Set([Op.PRODUCE, Op.INIT_PRODUCER, Op.F
 const FIGURES_OPS: ReadonlySet<Op> = new Set([Op.DESCRIBE_LOG, Op.DESCRIBE_STREAM, Op.FIND_OFFSET]);
 /** Another node answers TIMEOUT by itself; this much later nothing is expected any more. */
 const LATE_MS = 2_000;
+/** Clocks drift apart, so an older reading of another node's clock is not used. */
+const READING_MS = 60_000;
 /** Logs without a replica here whose leaders are remembered. */
 const TOLD_MAX = 10_000;
 /** u32 length, u8 op, u8 flags, u16 status, u32 id. */
@@ -52,6 +54,10 @@ export class Forwarder {
   readonly #moved = new Latch();
   /** Who leads logs that have no replica here, by log_uid, as other nodes have said. */
   readonly #told = new Map<string, string>();
+  /** The newest reading of each node's clock, and when it came here. It was made before that, so deadlines err to the early side. */
+  readonly #readings = new Map<string, { clockId: number; ms: number; cameMs: number }>();
+  /** Something was refused only for want of a good reading. It need not wait for the next tick. */
+  #isHurried = false;
   /** Counts refusals that named nobody: another node is asked next. */
   #turn = 0;
   #lastChannel = 0;
@@ -107,8 +113,19 @@ export class Forwarder {
   }
 
   /** Resolves with what follows the status, or with null when the node does not take it. Rejects with ProtocolError. */
-  async ask(uid: string, nodeId: string, question: Buffer, timeoutMs: number): Promise<Reader | null> {
-    const answer = await this.service.parts.directory.cluster!.forward(nodeId, question, timeoutMs);
+  async ask(uid: string, nodeId: string, question: Buffer, deadlineMs: number): Promise<Reader | null> {
+    const { context: { clock }, directory } = this.service.parts;
+    const nowMs = clock.monotonicMs();
+    const reading = this.#readings.get(nodeId);
+    if (reading !== undefined && nowMs - reading.cameMs < READING_MS) stamp(question, reading.clockId, reading.ms + deadlineMs - reading.cameMs);
+    const answer = await directory.cluster!.forward(nodeId, question, deadlineMs - nowMs + LATE_MS);
+    const cameMs = clock.monotonicMs();
+    if (answer !== null) this.#readings.set(nodeId, { cameMs, ...stampOf(answer) });
+    if (answer?.length === STAMP_SIZE) {
+      this.#isHurried ||= cameMs < deadlineMs;
+      if (this.#isHurried) this.goOnLater();
+      return null;
+    }
     try {
       if (answer !== null) return readAnswer(answer);
       this.refused(uid, undefined);
@@ -140,6 +157,7 @@ export class Forwarder {
     this.#isDeferred = true;
     this.service.parts.context.defer(() => {
       this.#isDeferred = false;
+      if (this.#isHurried) return this.tick(this.service.parts.context.clock.monotonicMs());
       for (const lane of this.#lanes) lane.goOn();
       this.#moved.release();
       this.service.guests.moved.release();
@@ -147,6 +165,7 @@ export class Forwarder {
   };
 
   tick(nowMs: number): void {
+    this.#isHurried = false;
     for (const lane of this.#lanes) {
       lane.tick(nowMs);
       if (lane.isEmpty) this.#lanes.delete(lane);
@@ -192,7 +211,7 @@ export class Forwarder {
       if (leader === null && clock.monotonicMs() - sinceMs >= LEADERLESS_MS) return task.error(ErrorCode.NO_LEADER, { message: 'nobody leads this log at the moment' });
       try {
         const question = encodeQuestion(0, op, JSON.stringify(client.session.identity), payload);
-        const answer = leader === null ? null : await this.ask(uid, leader.nodeId, question, task.deadlineMs - sinceMs + LATE_MS);
+        const answer = leader === null ? null : await this.ask(uid, leader.nodeId, question, deadlineMs);
         if (answer !== null) {
           // A client sees here what it has changed.
           const replica = place.here?.replica;
@@ -245,9 +264,8 @@ class ProduceLane extends Lane {
     const { uid, name } = this.#use;
     const head: ChannelHead = { identity: this.#client.session.identity, log: name, uid, term };
     const question = encodeQuestion(channel, number, number === 0 ? JSON.stringify(head) : '', requests.view());
-    const waitMs = deadlineMs - this.#forwarder.service.parts.context.clock.monotonicMs() + LATE_MS;
     try {
-      return (await this.#forwarder.ask(uid, nodeId, question, waitMs))?.rest() ?? null;
+      return (await this.#forwarder.ask(uid, nodeId, question, deadlineMs))?.rest() ?? null;
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return UNKNOWN;

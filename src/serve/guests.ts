@@ -1,7 +1,10 @@
 // Clients of other nodes, whose requests came here because this node leads their logs, or has a replica and theirs has none.
 // For the service each is a session like any other: rights, limits and answers are the same. None is passed on again.
 //
-// A question is u32 channel, u32 number, str head (JSON), and what is asked for:
+// Questions and answers begin with a stamp: u32 id of this process's monotonic clock, f64 milliseconds on it. In an answer that is
+// the time now, in a question its deadline. A question that is late, or names another clock, is refused with a stamp alone.
+//
+// Then a question is u32 channel, u32 number, str head (JSON), and what is asked for:
 // - channel 0: one request. `number` is its op, `head` who asks, then its payload comes.
 // - else PRODUCEs of one connection to one log, each with its u32 size. `head` comes with number 0.
 // An answer is u16 status, then an error body, or: after one request u32 size and head of the answer, then its data; after
@@ -24,7 +27,26 @@ import type { NodeService } from './service.ts';
 
 /** Channels that are remembered. The oldest goes first; its node opens another one when it needs it. */
 const CHANNELS_MAX = 4096;
-const OK = Buffer.alloc(2);
+export const STAMP_SIZE = 12;
+/** Room for the stamp, and status 0. */
+const OK = Buffer.alloc(STAMP_SIZE + 2);
+
+export function stamp(message: Buffer, clockId: number, ms: number): Buffer {
+  message.writeUInt32BE(clockId);
+  message.writeDoubleBE(ms, 4);
+  return message;
+}
+
+export function stampOf(message: Buffer): { clockId: number; ms: number } {
+  return { clockId: message.readUInt32BE(), ms: message.readDoubleBE(4) };
+}
+
+/** A writer that has left room for the stamp. */
+function unstamped(size = 0): Writer {
+  const w = new Writer(64 + size);
+  w.raw(OK.subarray(0, STAMP_SIZE));
+  return w;
+}
 
 /** What opens a channel. */
 export interface ChannelHead {
@@ -35,9 +57,9 @@ export interface ChannelHead {
   readonly term: number;
 }
 
-/** Asks for one request, or a bundle of them. */
+/** Asks for one request, or a bundle of them. It is not stamped yet. */
 export function encodeQuestion(channel: number, number: number, head: string, rest: Uint8Array): Buffer {
-  const w = new Writer(64 + head.length + rest.length);
+  const w = unstamped(head.length + rest.length);
   w.u32(channel);
   w.u32(number);
   w.str(head);
@@ -47,7 +69,7 @@ export function encodeQuestion(channel: number, number: number, head: string, re
 
 /** What follows the status of an answer. Throws the ProtocolError that was answered. */
 export function readAnswer(answer: Buffer): Reader {
-  const r = new Reader(answer);
+  const r = new Reader(answer, STAMP_SIZE);
   const status = r.u16('status');
   if (status !== 0) throw readErrorBody(r, status);
   return r;
@@ -121,6 +143,8 @@ export class Guests {
   readonly #channels = new Map<string, Guest>();
   /** Released when this node may lead another log, and at each tick. */
   readonly moved = new Latch();
+  /** The clock begins anew with each process. 0 = nobody has asked yet. */
+  #clockId = 0;
 
   constructor(service: NodeService) {
     this.#service = service;
@@ -128,15 +152,25 @@ export class Guests {
 
   /** `from`: the node that asks. Rejects with ProtocolError for a question of another version. */
   async answer(from: string, question: Buffer): Promise<Buffer> {
-    const r = new Reader(question);
+    const { context } = this.#service.parts;
+    this.#clockId ||= context.randomBytes(4).readUInt32BE() || 1;
+    const { clockId, ms } = stampOf(question);
+    const answer = await this.#answer(from, question, () => clockId !== this.#clockId || context.clock.monotonicMs() >= ms);
+    return stamp(answer ?? Buffer.alloc(STAMP_SIZE), this.#clockId, context.clock.monotonicMs());
+  }
+
+  /** Null = it came too late. */
+  async #answer(from: string, question: Buffer, isLate: () => boolean): Promise<Buffer | null> {
+    const r = new Reader(question, STAMP_SIZE);
     const channel = r.u32('channel');
     const number = r.u32('number');
     const head = r.str('head');
     try {
-      return await (channel === 0 ? this.#request(number as Op, JSON.parse(head) as Identity, r) : this.#produce(`${from} ${channel}`, number, head, r));
+      if (channel !== 0) return await this.#produce(`${from} ${channel}`, number, head, r, isLate);
+      return isLate() ? null : await this.#request(number as Op, JSON.parse(head) as Identity, r);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      const w = new Writer();
+      const w = unstamped();
       w.u16(error.status);
       writeErrorBody(w, error.status, optionsOf(error));
       return w.view();
@@ -147,7 +181,7 @@ export class Guests {
     const session = new Exchange(this.#service, identity, true);
     try {
       const { payload: head, data } = await session.ask(op, (w) => w.raw(payload.rest()));
-      const w = new Writer(64 + head.remaining);
+      const w = unstamped(head.remaining);
       w.u16(0);
       w.bytes(head.rest());
       return Buffer.concat([w.view(), ...data]);
@@ -156,7 +190,7 @@ export class Guests {
     }
   }
 
-  async #produce(key: string, number: number, head: string, requests: Reader): Promise<Buffer> {
+  async #produce(key: string, number: number, head: string, requests: Reader, isLate: () => boolean): Promise<Buffer | null> {
     if (number === 0) {
       if (this.#channels.size >= CHANNELS_MAX) this.#channels.delete(this.#channels.keys().next().value!);
       this.#channels.set(key, new Guest(this.#service, JSON.parse(head) as ChannelHead));
@@ -166,6 +200,8 @@ export class Guests {
     const { log, uid, term } = guest.head;
     const { directory, context: { memory } } = this.#service.parts;
     for (;;) {
+      // Its number stays open, so no later one is taken.
+      if (isLate()) return null;
       const place = directory.find(log);
       const group = place?.log.uid === uid ? place.here?.replica?.group : undefined;
       // It leads as soon as the first entry of its term is committed. Those that wait go on in the order in which they came.
