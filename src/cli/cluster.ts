@@ -3,7 +3,7 @@
 import type { Client } from '../client/client.ts';
 import type { LogStatus } from '../catalog/status.ts';
 import type { MemberView } from '../gossiping.ts';
-import { KEYRING_PATH, UPGRADE_PATH } from '../http/handler.ts';
+import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
 import type { ClusterStatus } from '../node/cluster/report.ts';
 import { formatSize } from '../units.ts';
@@ -150,14 +150,13 @@ const upgradeCommand: Command = {
   options: { yes: { type: 'boolean', help: 'do it without a question' }, ...CONNECTION_OPTIONS },
   details: 'Until then nodes write only what the build before understands. Refused while any node, also a dead one, has an older build.',
   async run({ values }) {
-    const server = connectOptions(values);
-    let status = await fetchPage<ClusterStatus>(server, '/cluster', 'nodes');
-    const upgraded = status.newestVersion > status.activeVersion;
+    const { activeVersion, newestVersion } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    const upgraded = newestVersion > activeVersion;
     if (upgraded) {
-      await confirm(values, `there is no way back: from version ${status.newestVersion} on, the cluster refuses older builds`);
-      status = await fetchPage<ClusterStatus>(server, UPGRADE_PATH, 'nodes', 'POST');
+      await confirm(values, `there is no way back: from version ${newestVersion} on, the cluster refuses older builds`);
+      await withClient(values, (client) => client.upgradeCluster(newestVersion));
     }
-    printJson({ activeVersion: status.activeVersion, upgraded });
+    printJson({ activeVersion: upgraded ? newestVersion : activeVersion, upgraded });
     return Exit.ok;
   },
 };

@@ -13,7 +13,7 @@ import type { Reader } from '../wire/bytes.ts';
 import { BATCH_RECORDS_MAX, ID_SIZE, NONE, PING_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX } from '../wire/limits.ts';
 import {
   describeClusterRequest, describeClusterResponse, emptyResponse, fenceRequest, fenceResponse, findOffsetRequest, findOffsetResponse, ping,
-  produceRequest, produceResponse, removeNodeRequest,
+  produceRequest, produceResponse, removeNodeRequest, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
 import { bytesOf, checkNumber } from '../wire/record.ts';
@@ -279,6 +279,12 @@ export class Client {
     text(U16_MAX)('node', node);
     const how = { op: Op.REMOVE_NODE, request: removeNodeRequest, answer: emptyResponse, retry: 'certain' as const };
     await exchange(this.#context, how, { node, flags: force === true ? REMOVE_NODE_FORCE : 0 });
+  }
+
+  /** Raises the version of the cluster, which refuses older builds from then on. The op is sidelog's own. */
+  async upgradeCluster(version: number): Promise<void> {
+    checkNumber('version', version, U16_MAX, 1);
+    await exchange(this.#context, { op: Op.UPGRADE_CLUSTER, request: upgradeClusterRequest, answer: emptyResponse, retry: 'certain' }, { version });
   }
 }
 

@@ -12,9 +12,8 @@ import type { Live } from './live.ts';
 import { STREAM_PATH } from './streams.ts';
 import type { Streams } from './streams.ts';
 
-/** They lie among the streams because only there POST is allowed (SL-HTTP-11); no log has such a name. */
+/** It lies among the streams because only there POST is allowed (SL-HTTP-11); no log has such a name. */
 export const KEYRING_PATH = `${STREAM_PATH}$keyring/`;
-export const UPGRADE_PATH = `${STREAM_PATH}$upgrade`;
 
 export interface GossipPages {
   members(): readonly unknown[];
@@ -24,8 +23,6 @@ export interface GossipPages {
 
 export interface ClusterPages {
   status(): Promise<unknown>;
-  /** Rejects with an error for whoever asked. */
-  upgrade(): Promise<unknown>;
 }
 
 export interface ProbePorts {
@@ -38,7 +35,7 @@ export interface ProbePorts {
 export interface HttpPorts extends AccessRules, ProbePorts {
   /** What `sidelog status` shows: one JSON object; null before there is a node. */
   status(): unknown;
-  /** For `sidelog cluster status` and `upgrade`; null where there is no cluster. */
+  /** For `sidelog cluster status`; null where there is no cluster. */
   readonly cluster: ClusterPages | null;
   /** For `sidelog members` and `sidelog keyring`; null where there is no cluster. */
   readonly gossip: GossipPages | null;
@@ -66,7 +63,7 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     const path = pathOf(request);
     // A node that stops keeps no connection open for the next request.
     if (ports.notReady() !== null) response.setHeader('Connection', 'close');
-    if ((path.startsWith(KEYRING_PATH) || path === UPGRADE_PATH) && request.method === 'POST') return handleChange(ports, request, response, path);
+    if (path.startsWith(KEYRING_PATH) && request.method === 'POST') return handleChange(ports, request, response, path);
     if (path.startsWith(STREAM_PATH)) return handleStream(ports, request, response);
     if (isProbe(ports, path, request, response)) return;
     // The page itself tells nothing, and is where a browser is given its token.
@@ -138,13 +135,13 @@ function handleEvents(ports: HttpPorts, request: IncomingMessage, response: Serv
   if (!ports.live.watch(request, response, maySee, isTrusted)) answer(response, 503, 'too many watch this node: close a page\n');
 }
 
-/** POST $keyring/CHANGE/KEY_ID and $upgrade. No other origin may, whatever --http-origin says. */
+/** POST $keyring/CHANGE/KEY_ID. No other origin may, whatever --http-origin says. */
 function handleChange(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {
   request.resume();
   const isAdmin = ports.isTrustedTransport(request) && refusalOf(request, ports, false) === null && ports.may(request, 'admin');
   if (!isAdmin) return answer(response, 403, 'this needs loopback or TLS, and an administrator\n');
   const [change, keyId = ''] = path.slice(KEYRING_PATH.length).split('/');
-  const changed = path === UPGRADE_PATH ? ports.cluster?.upgrade() : ports.gossip?.changeRing(change!, keyId);
+  const changed = ports.gossip?.changeRing(change!, keyId);
   if (changed === undefined) return answerPage(response, ports, null);
   changed.then((report) => answerPage(response, ports, report), (error: Error) => answer(response, 400, `${error.message}\n`));
 }

@@ -11,7 +11,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeClusterRequest, describeClusterResponse,
   describeLogRequest, describeLogResponse, listLogsRequest, listLogsResponse, logInfo, removeNodeRequest, transferLeaderRequest,
-  transferLeaderResponse,
+  transferLeaderResponse, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
@@ -24,6 +24,7 @@ import { ServiceTask } from './tasks.ts';
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
   [Op.DESCRIBE_LOG]: describeLog, [Op.LIST_LOGS]: listLogs, [Op.TRANSFER_LEADER]: transferLeader, [Op.REMOVE_NODE]: removeNode,
+  [Op.UPGRADE_CLUSTER]: upgradeCluster,
 };
 
 /** What this node reports about its cluster. */
@@ -194,6 +195,17 @@ function transferLeader(service: NodeService, client: Client, id: number, payloa
     }
     const answer = { leader: nodeName, term: log.group.term };
     client.session.reply(id, Op.TRANSFER_LEADER, (w) => transferLeaderResponse.write(w, answer));
+  });
+}
+
+function upgradeCluster(service: NodeService, client: Client, id: number, payload: Reader): void {
+  const { version } = upgradeClusterRequest.read(payload);
+  if (!service.allow(client, Op.UPGRADE_CLUSTER, id, '', 'admin')) return;
+  const { cluster } = service.parts.directory;
+  if (cluster === null) return client.fail(id, Op.UPGRADE_CLUSTER, ErrorCode.UNKNOWN_OP, { message: 'this node is in no cluster' });
+  work(service, client, Op.UPGRADE_CLUSTER, id, async (task) => {
+    await cluster.upgrade(version);
+    task.succeed(() => client.session.reply(id, Op.UPGRADE_CLUSTER, null));
   });
 }
 

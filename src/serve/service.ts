@@ -269,7 +269,7 @@ export class NodeService implements Service {
     const isAllowed = policy.allows(identity, action, name);
     if (!isAllowed || action === 'manage' || action === 'admin') judged(identity, op, name, isAllowed);
     if (isAllowed) return true;
-    const field = op === Op.REMOVE_NODE ? 'node' : op === Op.DESCRIBE_CLUSTER ? 'op' : 'log';
+    const field = op === Op.REMOVE_NODE ? 'node' : op === Op.DESCRIBE_CLUSTER || op === Op.UPGRADE_CLUSTER ? 'op' : 'log';
     const asked = `${opName(op)} ${name}`.trim();
     const right = action === 'describe' ? 'produce, consume or admin' : action === 'manage' ? 'admin' : action;
     client.fail(id, op, ErrorCode.FORBIDDEN, { field, message: `"${identity.name}" has no right to ${asked}: it takes the right ${right}` });

@@ -189,6 +189,8 @@ export const transferLeaderResponse = answer({ leader: str, term: u64 });
 
 export const removeNodeRequest = layout({ node: str, flags: flags(REMOVE_NODE_FORCE) });
 
+export const upgradeClusterRequest = layout({ version: u16 });
+
 // Writes (docs/protocol.md §9). The server reads PRODUCE through produce-view.ts, without allocation; a test compares the two.
 
 export type ProduceRequest = Values<typeof produceRequest>;

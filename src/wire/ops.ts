@@ -5,7 +5,7 @@
 export const OpKind = {
   /** Answered UNKNOWN_OP; the connection stays. */
   UNKNOWN: 0,
-  /** Goes to the service. Its number is below 0x40. */
+  /** Goes to the service. Its number is below 0x80. */
   REQUEST: 1,
   /** The session's own. */
   SESSION: 2,
@@ -48,6 +48,8 @@ const OPS = {
   DESCRIBE_STREAM: [0x71, OpKind.UNKNOWN],
   FETCH_STREAM: [0x72, OpKind.UNKNOWN],
   ALTER_BUFFER: [0x73, OpKind.UNKNOWN],
+  /** Private: `sidelog cluster upgrade`. */
+  UPGRADE_CLUSTER: [0x74, OpKind.REQUEST],
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */
   GREASE: [0x7f, OpKind.UNKNOWN],
 } as const;

@@ -30,7 +30,7 @@ test('changes, refusals and strangers are in the audit log; a refusal names the 
   assert.match(await ask('app', 'GET', '/status'), /^403 .*a right to \*/);
   assert.match(await ask('app', 'DELETE', '/v1/stream/default'), /^403 .*it takes the right admin/);
   assert.match(await ask('nobody', 'GET', '/v1/stream/default'), /^401/);
-  const changes = ['$keyring/install', '$upgrade', '$level?to=warn'].map((change) => `/v1/stream/${change}`);
+  const changes = ['$keyring/install', '$level?to=warn'].map((change) => `/v1/stream/${change}`);
   for (const path of changes) {
     assert.match(await ask('root', 'POST', path, { origin: 'http://evil.example' }), /^403/);
     assert.match(await ask('app', 'POST', path), /^403/);

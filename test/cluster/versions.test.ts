@@ -44,6 +44,7 @@ test('an older build follows a newer leader until the upgrade, and is refused by
 
   await renew(third);
   await third.end();
+  assert.not((await fetch(`http://${first.address}/v1/stream/$upgrade`, { method: 'POST' })).ok);
   assert.match((await upgrade()).stderr, /no way back.*--yes/);
   await until(async () => (await upgrade('--yes')).stdout.includes('"activeVersion":2'), WAIT_MS);
   await until(async () => (await statusAt(second)).activeVersion === 2, WAIT_MS);

@@ -4,7 +4,7 @@ import { NONE } from '../../src/wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, deleteLogRequest, describeClusterRequest, describeLogRequest, fenceRequest, fetchRequest, findOffsetRequest,
   getPositionRequest, initProducerRequest, listPositionsRequest, produceRequest, putPositionRequest, removeNodeRequest,
-  subscribeRequest, transferLeaderRequest, trimRequest,
+  subscribeRequest, transferLeaderRequest, trimRequest, upgradeClusterRequest,
 } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { encode, records } from '../replica/support.ts';
@@ -32,6 +32,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   ALTER_LOG: ask('admin', alterLogRequest, { retainBytes: NONE, retainMs: NONE, replication: 0, compressions: 0 }),
   TRANSFER_LEADER: ask('admin', transferLeaderRequest, { node: '' }),
   REMOVE_NODE: ask('cluster', removeNodeRequest, { node: 'n9', flags: 0 }, 'node'),
+  UPGRADE_CLUSTER: ask('cluster', upgradeClusterRequest, { version: 1 }, 'op'),
   PRODUCE: ask('produce', produceRequest, { flags: 0, timeoutMs: 0, expectedOffset: NONE, fence: 0, batch: records('a') }),
   INIT_PRODUCER: ask('produce', initProducerRequest, { name: 'p' }),
   FENCE: ask('produce', fenceRequest, { token: 0 }),

@@ -36,8 +36,6 @@ import type { ClusterStatus, ReportOptions } from './report.ts';
 /** Logs that one command enters, so that it stays small. */
 const ADOPTED_MAX = 500;
 const BEGIN_MS = 30_000;
-/** Less than the command line waits for a page. */
-const UPGRADE_MS = 3_000;
 
 export interface ClusterOptions {
   readonly context: NodeContext;
@@ -264,13 +262,6 @@ export class Cluster {
   /** For people; resolves within about a second. */
   status(): Promise<ClusterStatus> {
     return clusterStatus(this.#reportOptions);
-  }
-
-  /** Raises the version of the cluster to that of its newest build. Rejects with ProtocolError, which names a node that is too old. */
-  async upgrade(): Promise<ClusterStatus> {
-    const command = { kind: 'upgrade', activeVersion: this.own.catalog.newestVersion } as const;
-    await this.own.ask({ ask: 'command', command }, this.#options.context.clock.monotonicMs() + UPGRADE_MS);
-    return this.status();
   }
 
   get #reportOptions(): ReportOptions {

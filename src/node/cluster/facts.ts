@@ -16,6 +16,7 @@ import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
 
 const TRANSFER_MS = 5_000;
+const UPGRADE_MS = 5_000;
 const REMOVE_MS = 25_000;
 
 export interface NodeFigures {
@@ -147,6 +148,11 @@ export class ClusterFacts {
     await this.#own.ask({ ask: 'remove', node, force, acceptOneCopy }, deadlineMs);
     // A log that it has ended can change nothing any more.
     if (!force) await this.#own.until((catalog) => ![...catalog.logs.values()].some((log) => votesOf(log).some((voter) => voter === nodeId)), deadlineMs);
+  }
+
+  /** Raises the version of the cluster. Rejects with ProtocolError, which names a node that is too old. */
+  async upgrade(activeVersion: number): Promise<void> {
+    await this.#own.ask({ ask: 'command', command: { kind: 'upgrade', activeVersion } }, this.#context.clock.monotonicMs() + UPGRADE_MS);
   }
 }
 

@@ -6,13 +6,13 @@
 import { assert } from '../assert.ts';
 import { Op } from '../ops.ts';
 
-/** Low six bits of a value are the op (client-plane ops are below 0x40), then the kind, then `answered`. */
-const OP_MASK = 0x3f;
-const KIND_WAIT = 0x40;
-const KIND_SUBSCRIPTION = 0x80;
+/** Low seven bits of a value are the op (client-plane ops are below 0x80), then the kind, then `answered`. */
+const OP_MASK = 0x7f;
+const KIND_WAIT = 0x80;
+const KIND_SUBSCRIPTION = 0x100;
 const KIND_MASK = KIND_WAIT | KIND_SUBSCRIPTION;
 /** An answer with MORE was sent. */
-const ANSWERED = 0x100;
+const ANSWERED = 0x200;
 
 export class OpenRequests {
   inFlight = 0;
