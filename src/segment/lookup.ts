@@ -62,7 +62,8 @@ export class Lookup {
     if (cached >= 0) return cached;
     const segment = this.#list.withOffset(offset);
     if (offset < segment.firstOffset) return segment.firstIndex;
-    if (segment.firstMs < 0) return segment.firstIndex - 1;
+    // An empty segment has no first time. Nor has one whose first batch is damaged, until it is opened.
+    if (segment.firstMs < 0 && (segment.count === 0 || segment.firstIndex > this.#tail.lastIndex)) return segment.firstIndex - 1;
     const found = segment.firstIndex + this.#ask(segment, (offsets) => offsets.findOffset(offset));
     return Math.min(found, this.#tail.firstIndex - 1);
   }

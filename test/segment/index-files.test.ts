@@ -2,6 +2,7 @@
 // no burden to a start.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../src/segment/head.ts';
 import { SegmentedLog } from '../../src/segment/log.ts';
 import { verifyLog } from '../../src/segment/verify.ts';
 import { crc32 } from '../../src/wire/checksum.ts';
@@ -222,6 +223,17 @@ test('a scrub finds rot in sealed segments, says where, goes round, and keeps it
     `log/00000000000000000001.seg ${starts[6]} 7..7`,
   ]);
   assert.is(log.damage.length, 2);
+});
+
+test('an offset is found in a closed segment whose first batch is damaged', async () => {
+  const disk = new SimDisk();
+  const model = await filled(disk);
+  const name = (await disk.list('log')).filter((one) => one.endsWith('.seg')).sort()[1]!;
+  disk.corrupt(`log/${name}`, SEGMENT_HEAD_SIZE + 14, 1);
+  const log = await openLog(disk, OPTIONS);
+  const index = segmentFirstIndex(name) + 5;
+  assert.is(await log.ask(() => log.indexOfOffset(Number(model.at(index).readBigUInt64BE(24)))), index);
+  await log.close();
 });
 
 test.run();
