@@ -160,7 +160,8 @@ await build({
   // Node prints the line of an uncaught error: it must not be the whole file.
   lineLimit: 1000,
   sourcemap: 'linked',
-  banner: { js: `#!/usr/bin/env node\n${PROLOGUE}` },
+  // The directive counts only as the first statement.
+  banner: { js: `#!/usr/bin/env node\n"use strict";${PROLOGUE}` },
 });
 chmodSync('dist/sidelog.cjs', 0o755);
 

@@ -213,6 +213,10 @@ export class PeerLink {
     this.#signalled = false;
   }
 
+  get outputBytes(): number {
+    return this.#out.size;
+  }
+
   takeOutput(bytesMax: number): Buffer[] {
     return this.#out.take(bytesMax);
   }

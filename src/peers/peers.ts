@@ -402,7 +402,7 @@ export class Peers implements Transport {
   }
 
   #makeBeat(): Buffer {
-    return encodeBeat({ ...this.#ports.load(), wallMs: this.#ports.wallMs(), monotonicMs: Math.round(this.#lastTickMs) });
+    return encodeBeat({ wallMs: this.#ports.wallMs(), monotonicMs: Math.round(this.#lastTickMs), ...this.#ports.load() });
   }
 
   #hold(held: boolean): void {

@@ -181,7 +181,7 @@ export class PeerWatch implements IdleWatch {
 
   #send(toNode: NodeId, fields: DistributiveFields, round: number): void {
     const { clusterId, nodeId, transport } = this.#options;
-    transport.send(toNode, encodeWatch({ ...fields, clusterId, fromNode: nodeId, toNode, round }));
+    transport.send(toNode, encodeWatch({ clusterId, fromNode: nodeId, toNode, round, ...fields }));
   }
 }
 
@@ -260,14 +260,14 @@ function readFields(r: Reader, kind: number, { clusterId, fromNode, toNode }: En
     case WatchKind.Digest: {
       const count = r.u32('count');
       const xor = r.u32('xor');
-      return { ...head, kind, digest: { count, xor, sum: r.u32('sum') } };
+      return { kind, ...head, digest: { count, xor, sum: r.u32('sum') } };
     }
     case WatchKind.DigestAck:
-      return { ...head, kind, agrees: r.u8('agrees') !== 0 };
+      return { kind, ...head, agrees: r.u8('agrees') !== 0 };
     case WatchKind.Names:
-      return { ...head, kind, names: readMany(r, readName) };
+      return { kind, ...head, names: readMany(r, readName) };
     case WatchKind.NamesAck:
-      return { ...head, kind, unknown: readMany(r, (reader) => idOfBytes(reader.id16('log_uid'))) };
+      return { kind, ...head, unknown: readMany(r, (reader) => idOfBytes(reader.id16('log_uid'))) };
     default:
       return null;
   }

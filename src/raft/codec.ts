@@ -233,21 +233,21 @@ function readFields(r: Reader, kind: number, envelope: Envelope): Message | null
     case MessageKind.Vote: {
       const forTerm = r.u64('for_term');
       const lastIndex = r.u64('last_index');
-      return { ...envelope, kind, forTerm, lastIndex, lastTerm: r.u64('last_term'), transfer: flag(r) };
+      return { kind, ...envelope, forTerm, lastIndex, lastTerm: r.u64('last_term'), transfer: flag(r) };
     }
     case MessageKind.PreVoteReply:
     case MessageKind.VoteReply:
-      return { ...envelope, kind, forTerm: r.u64('for_term'), granted: flag(r) };
+      return { kind, ...envelope, forTerm: r.u64('for_term'), granted: flag(r) };
     case MessageKind.Append:
       return readAppend(r, envelope);
     case MessageKind.AppendAck: {
       const match = r.u64('match');
-      return { ...envelope, kind, match, commitIndex: r.u64('commit_index'), wantsCommit: flag(r) };
+      return { kind, ...envelope, match, commitIndex: r.u64('commit_index'), wantsCommit: flag(r) };
     }
     case MessageKind.AppendReject: {
       const prevIndex = r.u64('prev_index');
       const hintIndex = r.u64('hint_index');
-      return { ...envelope, kind, prevIndex, hintIndex, hintTerm: r.u64('hint_term') };
+      return { kind, ...envelope, prevIndex, hintIndex, hintTerm: r.u64('hint_term') };
     }
     default:
       return readSmallFields(r, kind as SmallKind, envelope);
@@ -258,23 +258,23 @@ function readSmallFields(r: Reader, kind: SmallKind, envelope: Envelope): Messag
   switch (kind) {
     case MessageKind.Heartbeat: {
       const commitIndex = r.u64('commit_index');
-      return { ...envelope, kind, commitIndex, readRound: r.u64('read_round'), idle: flag(r) };
+      return { kind, ...envelope, commitIndex, readRound: r.u64('read_round'), idle: flag(r) };
     }
     case MessageKind.HeartbeatAck: {
       const commitIndex = r.u64('commit_index');
       const readRound = r.u64('read_round');
       const idle = flag(r);
-      return { ...envelope, kind, commitIndex, readRound, idle, wantsCommit: flag(r) };
+      return { kind, ...envelope, commitIndex, readRound, idle, wantsCommit: flag(r) };
     }
     case MessageKind.ReadRequest:
-      return { ...envelope, kind, sequence: r.u64('sequence'), incarnation: r.u64('incarnation') };
+      return { kind, ...envelope, sequence: r.u64('sequence'), incarnation: r.u64('incarnation') };
     case MessageKind.ReadReply: {
       const sequence = r.u64('sequence');
-      return { ...envelope, kind, sequence, incarnation: r.u64('incarnation'), index: r.u64('index') };
+      return { kind, ...envelope, sequence, incarnation: r.u64('incarnation'), index: r.u64('index') };
     }
     case MessageKind.TimeoutNow:
     case MessageKind.HigherTerm:
-      return { ...envelope, kind };
+      return { kind, ...envelope };
     default:
       return null;
   }
@@ -293,8 +293,7 @@ function readAppend(r: Reader, envelope: Envelope): Append {
     runs.push({ fromIndex, term: r.u64('term') });
   }
   const body = r.bytes('body');
-  const range = { prevIndex, prevTerm, fromIndex: prevIndex + 1, toIndex };
-  return { ...envelope, kind: MessageKind.Append, ...range, runs, configs: [], commitIndex, body };
+  return { kind: MessageKind.Append, ...envelope, prevIndex, prevTerm, fromIndex: prevIndex + 1, toIndex, runs, configs: [], commitIndex, body };
 }
 
 function flag(r: Reader): boolean {

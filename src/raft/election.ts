@@ -90,7 +90,7 @@ export function handlePreVote(s: RaftState, message: PreVote): void {
     (message.forTerm === s.term && s.leader === NOBODY && (s.vote === NOBODY || s.vote === message.from));
   const granted =
     couldVote && canVote(s) && !hearsLeader(s) && s.log.isUpToDate(message.lastIndex, message.lastTerm);
-  send(s, { ...answer(s, message), kind: MessageKind.PreVoteReply, forTerm: message.forTerm, granted });
+  send(s, { kind: MessageKind.PreVoteReply, ...answer(s, message), forTerm: message.forTerm, granted });
 }
 
 /** Raft §5.2, §5.4.1. The message's term is the current one by now, or is being refused unread. */
@@ -113,7 +113,7 @@ export function handleVote(s: RaftState, message: Vote): void {
 
 /** A refusal is an answer too: it tells the candidate the term, and that it need not wait. */
 export function refuseOrGrantVote(s: RaftState, message: Vote, granted: boolean): void {
-  send(s, { ...answer(s, message), kind: MessageKind.VoteReply, forTerm: message.forTerm, granted });
+  send(s, { kind: MessageKind.VoteReply, ...answer(s, message), forTerm: message.forTerm, granted });
 }
 
 export function handlePreVoteReply(s: RaftState, message: PreVoteReply): void {

@@ -85,8 +85,8 @@ function reject(s: RaftState, message: Append): void {
   const hintIndex = s.log.terms.lastWithTermAtMost(top, message.prevTerm);
   const hintTerm = s.log.termAt(hintIndex);
   send(s, {
-    ...answer(s, message),
     kind: MessageKind.AppendReject,
+    ...answer(s, message),
     prevIndex: message.prevIndex,
     hintIndex,
     hintTerm,
@@ -100,8 +100,8 @@ export function acknowledge(s: RaftState): void {
 
 function sendAck(s: RaftState): void {
   send(s, {
-    ...envelope(s, s.leader, s.leaderNode),
     kind: MessageKind.AppendAck,
+    ...envelope(s, s.leader, s.leaderNode),
     match: Math.min(s.log.durableIndex, s.verifiedIndex),
     commitIndex: s.commitIndex,
     wantsCommit: s.wantsCommit,
@@ -126,8 +126,8 @@ export function handleHeartbeat(s: RaftState, message: Heartbeat): void {
   else wakeUp(s);
   askAgain(s);
   send(s, {
-    ...answer(s, message),
     kind: MessageKind.HeartbeatAck,
+    ...answer(s, message),
     commitIndex: s.commitIndex,
     readRound: message.readRound,
     idle,

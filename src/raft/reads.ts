@@ -150,8 +150,8 @@ export function sendHeartbeat(s: RaftState, peer: Progress): void {
   const idle = isQuiet(s) && hasEverything(s, peer);
   peer.commitSent = Math.max(peer.commitSent, commitIndex);
   send(s, {
-    ...envelope(s, peer.member.replicaId, peer.member.nodeId),
     kind: MessageKind.Heartbeat,
+    ...envelope(s, peer.member.replicaId, peer.member.nodeId),
     commitIndex,
     readRound: s.roundNumber,
     idle,

@@ -107,7 +107,7 @@ function receiveInTerm(s: RaftState, message: InTerm): void {
   if (message.term < s.term) {
     // The leader learns of the higher term and steps down, and there is an election. Without the answer this replica
     // could never follow that leader again.
-    if (ofLeader) send(s, { ...answer(s, message), kind: MessageKind.HigherTerm });
+    if (ofLeader) send(s, { kind: MessageKind.HigherTerm, ...answer(s, message) });
     return;
   }
   if (ofLeader) {

@@ -37,8 +37,8 @@ function sendAppend(s: RaftState, peer: Progress): boolean {
   const sizeMax = probing ? s.settings.probeSizeMax : s.settings.appendSizeMax;
   const toIndex = hasEntries ? lastWithin(s, fromIndex, sendableIndex, sizeMax) : prevIndex;
   send(s, {
-    ...envelope(s, peer.member.replicaId, peer.member.nodeId),
     kind: MessageKind.Append,
+    ...envelope(s, peer.member.replicaId, peer.member.nodeId),
     prevIndex,
     prevTerm: s.log.termAt(prevIndex),
     fromIndex,

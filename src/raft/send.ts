@@ -17,6 +17,7 @@ import type { RaftState } from './state.ts';
 import { MessageKind } from './types.ts';
 import type { Envelope, Message, NodeId, ReplicaId } from './types.ts';
 
+/** Spread it after `kind`: on Node 20 an object that begins with a spread and has more fields takes 25 times as long to make. */
 export function envelope(s: RaftState, to: ReplicaId, toNode: NodeId): Envelope {
   return {
     clusterId: s.identity.clusterId,

@@ -242,7 +242,7 @@ export class SegmentedLog {
     return index;
   }
 
-  /** Copies one checked batch that its leader stamped, and that continues this log. */
+  /** Copies checked batches that their leader stamped, and that continue this log. */
   appendStamped(source: Buffer, start: number, end: number): void {
     assert(this.#flusher.state === LogState.OPEN && !this.#truncator.loading, 'the log takes no appends now');
     this.#tail.appendStamped(source, start, end);
@@ -351,6 +351,14 @@ export class SegmentedLog {
    */
   readCached(index: number, maxBytes: number, limitIndex: number): BatchRange | null {
     return this.#tail.read(index, maxBytes, limitIndex);
+  }
+
+  /**
+   * The same for a caller that is done with the views before it returns. Their memory can then be used again; left to the
+   * garbage collector, it took a third of a replica's time.
+   */
+  borrowCached(index: number, maxBytes: number, limitIndex: number): BatchRange | null {
+    return this.#tail.read(index, maxBytes, limitIndex, 'borrowed');
   }
 
   /**

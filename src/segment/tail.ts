@@ -120,32 +120,42 @@ export class Tail {
     assert(batchSize(slab.buffer, at) === size, 'a batch is appended whole');
     const index = this.lastIndex + 1;
     stampBatch(slab.buffer, at, index, term, this.nextOffset, appendTime);
-    this.#take(slab, at, size, term, appendTime);
+    this.#take(slab, size, batchCount(source, start), term, appendTime);
     return index;
   }
 
-  /** Copies a batch that its leader stamped, and that continues this log. */
+  /** Copies batches that their leader stamped, and that continue this log: with one copy for each slab. */
   appendStamped(source: Buffer, start: number, end: number): void {
-    const size = end - start;
-    assert(size >= BATCH_HEADER_SIZE && batchSize(source, start) === size, 'a batch is appended whole');
-    const term = batchTerm(source, start);
-    const appendTime = timeOf(source, start);
-    assert(batchIndex(source, start) === this.lastIndex + 1, 'a stamped batch has the next index');
-    assert(baseOffset(source, start) === this.nextOffset, 'a stamped batch has the next offset');
-    assert(term >= this.lastTerm && appendTime >= this.lastAppendTime, 'term and append time never go down');
-    const slab = this.#room(size, appendTime);
-    const at = slab.length;
-    source.copy(slab.buffer, at, start, end);
-    this.#take(slab, at, size, term, appendTime);
+    let filled: Slab | null = null;
+    let copied = start;
+    for (let at = start; at < end; ) {
+      const size = batchSize(source, at);
+      assert(at + size <= end, 'a batch is appended whole');
+      const term = batchTerm(source, at);
+      const appendTime = timeOf(source, at);
+      assert(batchIndex(source, at) === this.lastIndex + 1, 'a stamped batch has the next index');
+      assert(baseOffset(source, at) === this.nextOffset, 'a stamped batch has the next offset');
+      assert(term >= this.lastTerm && appendTime >= this.lastAppendTime, 'term and append time never go down');
+      const slab = this.#room(size, appendTime);
+      if (slab !== filled) {
+        filled?.fillEnd(source, copied, at);
+        filled = slab;
+        copied = at;
+      }
+      this.#take(slab, size, batchCount(source, at), term, appendTime);
+      at += size;
+    }
+    filled?.fillEnd(source, copied, end);
   }
 
-  #take(slab: Slab, at: number, size: number, term: number, appendTime: number): void {
+  #take(slab: Slab, size: number, count: number, term: number, appendTime: number): void {
+    const at = slab.length;
     slab.starts[slab.count++] = at;
     slab.length = at + size;
     this.#position += size;
     this.unwrittenBytes += size;
     this.lastIndex++;
-    this.nextOffset += batchCount(slab.buffer, at);
+    this.nextOffset += count;
     this.lastAppendTime = appendTime;
     if (term !== this.lastTerm || this.terms.firstIndex > this.lastIndex) {
       this.lastTerm = term;
@@ -203,7 +213,7 @@ export class Tail {
   }
 
   /** Batches from `index` on as views, at most `maxBytes` but at least one, none above `limitIndex`. */
-  read(index: number, maxBytes: number, limitIndex: number): BatchRange | null {
+  read(index: number, maxBytes: number, limitIndex: number, use: 'kept' | 'borrowed' = 'kept'): BatchRange | null {
     if (index < this.firstIndex) return null;
     const last = Math.min(limitIndex, this.lastIndex);
     const buffers: Buffer[] = [];
@@ -219,7 +229,7 @@ export class Tail {
       if (endIndex === next) break;
       const to = slab.startOf(endIndex);
       buffers.push(slab.buffer.subarray(from, to));
-      slab.shared = true;
+      if (use === 'kept') slab.shared = true;
       bytes += to - from;
       next = endIndex;
       if (full) break;
@@ -362,6 +372,11 @@ export class Slab {
   constructor(size: number) {
     this.buffer = Buffer.allocUnsafeSlow(size);
     this.starts = new Uint32Array(Math.ceil(size / BATCH_HEADER_SIZE));
+  }
+
+  /** Copies the bytes of the batches that were counted last. */
+  fillEnd(source: Buffer, start: number, end: number): void {
+    source.copy(this.buffer, this.length - (end - start), start, end);
   }
 
   /** Index of the batch after the last one in here. */

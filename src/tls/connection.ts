@@ -27,7 +27,7 @@ export interface ConnectionPorts {
 }
 
 /** What a connection moves bytes for. */
-export type Talker = Pick<ConnectedSession, 'receive' | 'peerEnded' | 'peerClosed' | 'turnEnd' | 'takeOutput' | 'written'>;
+export type Talker = Pick<ConnectedSession, 'receive' | 'peerEnded' | 'peerClosed' | 'turnEnd' | 'takeOutput' | 'written' | 'outputBytes'>;
 
 /** The address at the other end; '' for a Unix socket. */
 export function peerOf({ remoteAddress, remotePort }: Socket): string {
@@ -197,7 +197,7 @@ export class Connection implements SessionHost {
     if (error) return;
     this.#talker?.written(this.#writingBytes);
     // There may be more output than fits one write, and a finished session still has to send its FIN.
-    this.outputReady();
+    if (this.#finishing || this.#talker?.outputBytes !== 0) this.outputReady();
   };
 
   readonly #onData = (chunk: Buffer): void => {

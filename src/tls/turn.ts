@@ -6,6 +6,12 @@ export class Turn {
   #tasks: Array<() => void> = [];
   #flushes: Array<{ flush(): void }> = [];
   #scheduled = false;
+  readonly #atEnd: (task: () => void) => void;
+
+  /** `atEnd` runs a task at the end of the present turn. */
+  constructor(atEnd: (task: () => void) => void = setImmediate) {
+    this.#atEnd = atEnd;
+  }
 
   /** Runs `task` once at the end of this turn, before any socket is written. */
   readonly defer = (task: () => void): void => {
@@ -22,17 +28,24 @@ export class Turn {
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    setImmediate(this.#run);
+    this.#atEnd(this.#run);
   }
 
-  readonly #run = (): void => {
-    this.#scheduled = false;
+  #runTasks(): void {
     const tasks = this.#tasks;
     this.#tasks = [];
     for (const task of tasks) task();
+  }
+
+  readonly #run = (): void => {
+    // Twice, because a follower's task appends entries, and asks for the task that writes them.
+    this.#runTasks();
+    this.#runTasks();
     // With those that the tasks have asked for.
     const flushes = this.#flushes;
     this.#flushes = [];
     for (const target of flushes) target.flush();
+    this.#scheduled = false;
+    if (this.#tasks.length + this.#flushes.length > 0) this.#schedule();
   };
 }

@@ -42,7 +42,7 @@ test('of a connection that comes while the node reads nothing only the beginning
       received += chunk.length;
       heard();
     },
-    peerEnded() {}, peerClosed() {}, tick() {}, turnEnd() {}, takeOutput: () => [], written() {}, goAway() {},
+    peerEnded() {}, peerClosed() {}, tick() {}, turnEnd() {}, outputBytes: 0, takeOutput: () => [], written() {}, goAway() {},
   };
   const listener = listenerOf(() => {
     created();
@@ -75,7 +75,7 @@ test('another node is heard also while nothing is read from clients', async () =
       received += chunk.length;
       if (received === 1_000_000) all();
     },
-    peerEnded() {}, peerClosed() {}, turnEnd() {}, takeOutput: () => [], written() {},
+    peerEnded() {}, peerClosed() {}, turnEnd() {}, outputBytes: 0, takeOutput: () => [], written() {},
   };
   const listener = listenerOf((host) => ({ ...talker, receive: (chunk: Buffer) => host.handOver(talker, chunk) }));
   const { port } = await listener.start();

@@ -133,7 +133,8 @@ export class RaftLoop {
   #verified(message: Message | null): Message | null {
     if (message === null || message.kind !== MessageKind.Append || message.toIndex < message.fromIndex) return message;
     const configs = this.#log.inspect(message);
-    return configs === null ? null : { ...message, configs };
+    if (configs === null) return null;
+    return configs.length === 0 ? message : { ...message, configs };
   }
 
   /** `elapsedMs`: real time since the last tick. The caller reads waiting messages first. */

@@ -19,7 +19,7 @@ export interface LogPort extends LogView {
   appendFrom(message: Append, from: Index, to: Index): void;
   /** Removes the entries after `afterIndex`. `ready` may be false until the truncation has read its place from disk. */
   truncateAfter(afterIndex: Index): void;
-  /** The entries' bytes, if they are in memory; null = ask `load`. */
+  /** The entries' bytes, if they are in memory, valid until the caller returns; null = ask `load`. */
   read(from: Index, to: Index): readonly Buffer[] | null;
   /** The same from disk; null when they cannot be had (damage, compacted away, a failed read). */
   load(from: Index, to: Index): Promise<readonly Buffer[] | null>;

@@ -64,7 +64,7 @@ export class RaftFeed {
     while (this.#state.appliedIndex < commitIndex && !this.ended) {
       if (this.#reading || this.#unread) return false;
       const from = this.#state.appliedIndex + 1;
-      const range = this.#log.readCached(from, APPLY_BYTES_MAX, commitIndex);
+      const range = this.#log.borrowCached(from, APPLY_BYTES_MAX, commitIndex);
       if (range === null) {
         void this.#readAndApply(from, commitIndex);
         return false;

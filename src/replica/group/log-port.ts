@@ -18,7 +18,7 @@ import { TrimmedError } from '../../segment/reader.ts';
 import type { StoredRange } from '../../segment/reader.ts';
 import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
-import { batchIndex, batchSize, buildControlBatch } from '../../wire/batch.ts';
+import { batchSize, buildControlBatch } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { ControlType, decodeControl, encodeControl, isConfigOf, StateError } from '../control.ts';
 
@@ -110,12 +110,10 @@ export class RaftLogPort implements LogPort {
 
   appendFrom(message: Append, from: Index, to: Index): void {
     const body = message.body as Buffer;
-    for (let at = 0; at < body.length; ) {
-      const end = at + batchSize(body, at);
-      const index = batchIndex(body, at);
-      if (index >= from && index <= to) this.#log.appendStamped(body, at, end);
-      at = end;
-    }
+    assert(to === message.toIndex, 'a follower takes a message to its end');
+    let at = 0;
+    for (let index = message.fromIndex; index < from; index++) at += batchSize(body, at);
+    this.#log.appendStamped(body, at, body.length);
   }
 
   truncateAfter(afterIndex: Index): void {
@@ -138,7 +136,7 @@ export class RaftLogPort implements LogPort {
   }
 
   read(from: Index, to: Index): readonly Buffer[] | null {
-    const found = this.#log.readCached(from, Number.MAX_SAFE_INTEGER, to);
+    const found = this.#log.borrowCached(from, Number.MAX_SAFE_INTEGER, to);
     if (found === null) return null;
     assert(found.nextIndex === to + 1, 'what is in memory reaches to the end of the log');
     return found.buffers;

@@ -15,7 +15,7 @@ import { Peers } from '../../../src/peers/peers.ts';
 import type { Load } from '../../../src/peers/peers.ts';
 import { Topic } from '../../../src/peers/topics.ts';
 import { Connection } from '../../../src/tls/connection.ts';
-import type { Turn } from '../../../src/tls/turn.ts';
+import { Turn } from '../../../src/tls/turn.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NodeService } from '../../../src/serve/service.ts';
 import { Session } from '../../../src/wire/session/session.ts';
@@ -38,7 +38,6 @@ import { SimProcess } from './process.ts';
 import { addressOf, NO_CHANNEL, nodeAt, peersOf } from './sim-peers.ts';
 import type { PeerWorld } from './sim-peers.ts';
 import { SimClock } from './sim-clock.ts';
-import { SimTurn } from './sim-turn.ts';
 
 const TICK_US = 50_000;
 const GRACE_MS = 2_000;
@@ -99,7 +98,7 @@ export class SimNode {
   #others: Peers | MessagePeers | null = null;
   readonly #sockets = new Set<SimSocket>();
   readonly #connections = new Set<Connection>();
-  #turn: SimTurn | null = null;
+  #turn: Turn | null = null;
   #service: NodeService | null = null;
   #identity: NodeIdentity = { nodeId: '', clusterId: '', startCount: 0, fresh: true, starts: [] };
   /** False when a full disk did not take the number of the last start. */
@@ -159,7 +158,7 @@ export class SimNode {
     this.process = process;
     this.clock.restart();
     this.#trace.say(TraceKind.NODE, `${this.name} starts, life ${this.incarnation}`);
-    this.#turn = new SimTurn((task) => process.later(1 + this.#prng.next(this.#options.turnMaxUs), task));
+    this.#turn = new Turn((task) => process.later(1 + this.#prng.next(this.#options.turnMaxUs), task));
     this.#start(process).then(
       (node) => this.#started(process, node),
       (error: unknown) => this.#startFailed(process, error),
@@ -221,7 +220,7 @@ export class SimNode {
     if (world === null) return null;
     world.messages?.attach(process, (frame) => this.node?.receive(frame));
     const others = world.messages !== null ? new MessagePeers(world, world.messages, this, process) : peersOf(world, {
-      node: this, process, identity: this.#identity, counted, turn: this.#turn as unknown as Turn, prng: this.#prng,
+      node: this, process, identity: this.#identity, counted, turn: this.#turn!, prng: this.#prng,
       memoryLimitBytes: this.#options.config.memoryLimitBytes,
     });
     this.#others = others;
@@ -422,7 +421,7 @@ export class SimNode {
   /** A client's end of a new stream came in. */
   accept(socket: SimSocket): void {
     const connection = new Connection(socket as unknown as Socket, false, {
-      turn: this.#turn as unknown as Turn,
+      turn: this.#turn!,
       monotonicMs: () => this.clock.monotonicMs(),
       closed: (ended) => {
         this.#connections.delete(ended);
