@@ -125,7 +125,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'clientSubscriptions', kind: 'count', fallback: null, min: 1, max: 1_000_000, hint: 'N', help: 'subscriptions that one client may have' },
   { key: 'maxLogs', kind: 'count', fallback: 1000, min: 1, max: 100_000, help: 'named logs' },
   { key: 'memoryLimit', kind: 'size', fallback: '64MiB', min: 8 * MIB, help: 'bytes waiting for the disk before clients are slowed down' },
-  { key: 'catchUpRate', kind: 'size', fallback: '128MiB', min: MIB, help: 'bytes a second that this node sends as whole copies of trimmed logs' },
+  { key: 'catchUpRate', kind: 'size', fallback: '128MiB', min: MIB, help: 'bytes a second that this node sends to replicas that catch up' },
   { key: 'idle', kind: 'duration', fallback: '30s', min: 5000, max: 600_000, help: 'a silent connection is closed after this' },
   { key: 'trashAfter', kind: 'duration', fallback: '1h', min: 0, help: 'a deleted log can be brought back for this long' },
   { key: 'reserve', kind: 'size', fallback: null, hint: 'SIZE', help: 'free disk space below which records are refused (default: the smaller of 256MiB and 2 %)' },

@@ -96,6 +96,8 @@ export interface NodeConfig {
   readonly incarnation?: number;
   readonly raft?: RaftSettings;
   readonly openLogsMax?: number;
+  /** Milliseconds without use after which a log may be closed. */
+  readonly unusedMs?: number;
   /** Logs that may be open at once, in use or not. File descriptors limit it. */
   readonly openLogsLimit?: number;
   /** Bytes of tail cache per log. */
@@ -117,6 +119,8 @@ const READS_AT_ONCE = 6;
 /** Openings of replicas in one start of a node. That leaves numbers for 2^21 starts. */
 const OPENINGS_MAX = 2 ** 32;
 
+/** A log whose group sleeps gets only one of this many ticks. */
+const RESTING_TICKS = 5;
 const SPACE_EVERY_MS = 1_000;
 const BALLAST_EVERY_MS = 10_000;
 
@@ -144,6 +148,7 @@ export class Node {
   #unknownSpace = '';
   #ballastAtMs: number;
   #tending: Promise<void> | null = null;
+  #ticks = 0;
   #stopped = false;
 
   private constructor(context: NodeContext, config: NodeConfig, peers: ClusterPeers | null) {
@@ -155,7 +160,7 @@ export class Node {
     const { openLogsMax = OPEN_LOGS_DEFAULT, openLogsLimit = Infinity, trashKeepMs } = config;
     // In a cluster the catalog says when a deleted log goes for ever.
     const keptMs = peers === null ? trashKeepMs : Infinity;
-    this.replicas = new Replicas(context, { openLogsMax: Math.min(openLogsMax, openLogsLimit), openLogsLimit, trashKeepMs: keptMs });
+    this.replicas = new Replicas(context, { openLogsMax: Math.min(openLogsMax, openLogsLimit), openLogsLimit, unusedMs: config.unusedMs, trashKeepMs: keptMs });
     const local = peers === null ? new LocalDirectory(context, this.replicas, config.logsMax) : null;
     this.cluster = peers === null ? null : new Cluster({ context, replicas: this.replicas, peers, self: () => factsOf(config), joined: config.joined ?? null, logsMax: config.logsMax, trashKeepMs, plan: config.plan });
     const directory = local ?? this.cluster!.directory;
@@ -263,9 +268,10 @@ export class Node {
   /** How many open logs this node leads, and how many bytes wait for its disk in the others. */
   get shares(): { leads: number; followedBytes: number } {
     const shares = { leads: 0, followedBytes: 0 };
-    for (const { replica } of this.replicas.slots()) {
+    for (const { replica, resting } of this.replicas.slots()) {
       if (replica === null) continue;
-      if (replica.group.office === 'leading') shares.leads++;
+      if (resting?.asleep === true) shares.leads += resting.role === 'leader' ? 1 : 0;
+      else if (replica.group.office === 'leading') shares.leads++;
       // A failed log writes nothing more.
       else if (replica.log.acceptsAppends) shares.followedBytes += replica.log.unwrittenBytes;
     }
@@ -279,8 +285,10 @@ export class Node {
     const nowMs = clock.monotonicMs();
     if (this.#stopped) return this.#tickGroups(nowMs);
     this.onTick(nowMs);
+    this.context.catchUpPace.tick(nowMs);
     this.context.raft.watch.tick(nowMs);
-    for (const slot of this.replicas.slots()) tickSlot(slot, nowMs);
+    const isForAll = ++this.#ticks % RESTING_TICKS === 0 || this.context.catchUpPace.sessionCount > 0;
+    for (const slot of this.replicas.slots()) if (isForAll || slot.resting?.asleep !== true) tickSlot(slot, nowMs);
     this.cluster?.tick(nowMs);
     this.replicas.opener.wake();
     const isDue = nowMs - this.#spaceAtMs >= SPACE_EVERY_MS;
@@ -398,6 +406,7 @@ function tickSlot(slot: LogSlot, nowMs: number): void {
   replica.log.tick(nowMs);
   replica.group.tick(nowMs, replica.readers.count > 0);
   upkeep.tick(nowMs);
+  slot.resting = replica.group.core.asleep ? replica.group.core : null;
 }
 
 /** From now on the clocks of the other servers count, too. */

@@ -7,6 +7,7 @@
 // exactly once. Everything that changes a slot (opening, closing, altering, retiring) runs under `slot.changing`, one
 // at a time. Only an idle log is closed while the node runs.
 import { DiskError, isShortage } from '../index/disk.ts';
+import type { RaftNode } from '../raft/node.ts';
 import type { Replacement } from '../replica/catch-up/staging.ts';
 import { openLog } from '../replica/open.ts';
 import type { OpenLog } from '../replica/open.ts';
@@ -22,6 +23,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { LogFiles } from './files.ts';
+import { ClosedFollower } from './sleep.ts';
 
 /** Readers that are remembered for a closed log: those furthest behind. */
 const LAGS_KEPT = 10;
@@ -44,6 +46,8 @@ export class LogSlot {
   /** Null while it is not open. */
   replica: LogReplica | null = null;
   upkeep: LogUpkeep | null = null;
+  /** Set while it is closed as a follower of an idle group. */
+  sleep: ClosedFollower | null = null;
   /** Set while it is being opened, closed, altered or retired. The next change waits for it. */
   changing: Promise<void> | null = null;
   /** Set once its end is on disk. The slot is not used after that. */
@@ -54,8 +58,10 @@ export class LogSlot {
   lastUsedMs = 0;
   /** Monotonic milliseconds when it was last opened for its age limit; null = never. */
   retainedMs: number | null = null;
-  /** `activity` of the replica at the last tick. */
+  /** `activity` and commit index of the replica together, at the last tick. */
   activitySeen = 0;
+  /** The core of its group, if that slept at the last tick. */
+  resting: RaftNode | null = null;
   /** The figures of DESCRIBE_LOG while it is closed; null before it was first opened. */
   figures: LogFigures | null = null;
   /** See replica.ts. */
@@ -142,6 +148,7 @@ export interface OpenerOptions {
   readonly openMax: number;
   /** Logs that may be open at once. */
   readonly limit: number;
+  readonly unusedMs?: number | undefined;
   readonly slots: () => Iterable<LogSlot>;
 }
 
@@ -152,6 +159,8 @@ export class LogOpener {
   readonly #options: OpenerOptions;
   /** Logs that are being opened; they count against the limit, too. */
   #opening = 0;
+  /** Closed followers. Their room is kept, because all of them wake up when a node dies. */
+  #sleeping = 0;
   readonly #lookAgain = new Latch();
   #stopping = false;
 
@@ -175,7 +184,13 @@ export class LogOpener {
   async open(slot: LogSlot): Promise<void> {
     while (slot.changing !== null) await slot.changing;
     if (slot.replica !== null || slot.ended !== null || slot.failure !== '') return;
-    await this.#exclusively(slot, () => this.#open(slot));
+    if (slot.sleep !== null) this.#context.raft.watch.forget(slot.uid);
+    await this.#exclusively(slot, () => this.#open(slot).finally(() => this.#endSleep(slot)));
+  }
+
+  #endSleep(slot: LogSlot): void {
+    if (slot.sleep !== null) this.#sleeping--;
+    slot.sleep = null;
   }
 
   /**
@@ -204,6 +219,8 @@ export class LogOpener {
   async change(slot: LogSlot, work: () => Promise<void>): Promise<void> {
     while (slot.changing !== null) await slot.changing;
     if (slot.ended !== null) throw new ProtocolError(slot.ended.code);
+    if (slot.sleep !== null) this.#context.raft.watch.forget(slot.uid);
+    this.#endSleep(slot);
     await this.#exclusively(slot, work);
   }
 
@@ -224,7 +241,7 @@ export class LogOpener {
 
   async #open(slot: LogSlot): Promise<void> {
     if (this.#stopping) return slot.failTasks(ErrorCode.SHUTTING_DOWN, 'the node is stopping');
-    if (!(await this.#makeRoom())) {
+    if (slot.sleep === null && !(await this.#makeRoom())) {
       return slot.failTasks(ErrorCode.OVERLOADED, `${this.#options.limit} logs are in use, and for more the limit of open files is too low`);
     }
     let opened: OpenLog;
@@ -232,6 +249,10 @@ export class LogOpener {
     try {
       const folder = await this.#files.generationFolder(slot.directory);
       opened = await openLog(this.#context, slot.descriptor, folder, (replica, replacement) => this.reinstall(slot, replica, replacement));
+      if (slot.sleep !== null) {
+        opened.group.receive(slot.sleep.heartbeat);
+        await new Promise<void>((resolve) => this.#context.defer(resolve));
+      }
     } catch (error) {
       return this.#openingFailed(slot, error);
     } finally {
@@ -245,6 +266,7 @@ export class LogOpener {
     this.openCount++;
     this.#context.counters.logsOpened++;
     slot.runTasks(opened.replica);
+    if (slot.sleep !== null) this.#context.ledAnew();
   }
 
   /**
@@ -254,10 +276,10 @@ export class LogOpener {
   async #makeRoom(): Promise<boolean> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + ROOM_PATIENCE_MS;
-    const isFull = (): boolean => this.openCount + this.#opening >= this.#options.limit;
+    const isFull = (): boolean => this.openCount + this.#opening + this.#sleeping >= this.#options.limit;
     while (isFull() || this.#context.disk.crowded) {
       let oldest: LogSlot | null = null;
-      for (const slot of this.#options.slots()) if (isIdle(slot) && (oldest === null || slot.lastUsedMs < oldest.lastUsedMs)) oldest = slot;
+      for (const slot of this.#options.slots()) if (isIdle(slot) && slot.replica!.group.core.isAlone && (oldest === null || slot.lastUsedMs < oldest.lastUsedMs)) oldest = slot;
       if (oldest !== null) await this.close(oldest);
       else if (!isFull()) return true;
       else if (clock.monotonicMs() >= untilMs || this.#stopping) return false;
@@ -310,7 +332,12 @@ export class LogOpener {
     }
     slot.noteLast(replica);
     replica.end(ErrorCode.LEADERSHIP_LOST, ErrorCode.SHUTTING_DOWN);
-    await this.release(slot, replica);
+    const released = this.release(slot, replica);
+    if (replica.group.core.followsAsleep && !this.#stopping) {
+      this.#sleeping++;
+      slot.sleep = new ClosedFollower(replica, (run) => this.whenOpen(slot, { deadlineMs: Infinity, run: ({ group }) => run(group), fail: () => {} }));
+    }
+    await released;
   }
 
   /** Replaces the files of an open replica, and opens it again. Never rejects. */
@@ -342,7 +369,7 @@ export class LogOpener {
 
   /** Closes the files of a log that takes no requests any more. Never rejects. */
   async release(slot: LogSlot, replica: LogReplica): Promise<void> {
-    slot.upkeep = null;
+    slot.upkeep = slot.resting = null;
     this.#context.counters.logsClosed++;
     await replica.group.close();
     try {
@@ -366,9 +393,10 @@ export class LogOpener {
     for (const slot of this.#options.slots()) {
       const { replica } = slot;
       if (replica === null || slot.changing !== null) continue;
-      if (!isIdle(slot) || replica.activity !== slot.activitySeen) slot.lastUsedMs = nowMs;
-      else if (nowMs - slot.lastUsedMs >= UNUSED_MS) unused.push(slot);
-      slot.activitySeen = replica.activity;
+      const activity = replica.activity + replica.commitIndex;
+      if (!isIdle(slot) || activity !== slot.activitySeen) slot.lastUsedMs = nowMs;
+      else if (nowMs - slot.lastUsedMs >= (this.#options.unusedMs ?? UNUSED_MS)) unused.push(slot);
+      slot.activitySeen = activity;
     }
     const tooMany = this.openCount - this.#options.openMax;
     if (tooMany <= 0) return;

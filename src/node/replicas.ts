@@ -43,6 +43,7 @@ export interface ReplicasOptions {
   readonly openLogsMax: number;
   /** Logs that may be open at once, in use or not. */
   readonly openLogsLimit: number;
+  readonly unusedMs?: number | undefined;
   readonly trashKeepMs: number;
 }
 
@@ -58,11 +59,11 @@ export class Replicas {
   #owner!: ReplicaOwner;
   #enteringUnknown: Promise<void> | null = null;
 
-  constructor(context: NodeContext, { openLogsMax: openMax, openLogsLimit: limit, trashKeepMs }: ReplicasOptions) {
+  constructor(context: NodeContext, { openLogsMax: openMax, openLogsLimit: limit, unusedMs, trashKeepMs }: ReplicasOptions) {
     this.#context = context;
     this.#trashKeepMs = trashKeepMs;
     this.#files = new LogFiles(context.disk);
-    this.opener = new LogOpener(context, this.#files, { openMax, limit, slots: () => this.slots() });
+    this.opener = new LogOpener(context, this.#files, { openMax, limit, unusedMs, slots: () => this.slots() });
     this.trash = new Trash(context, this.#files, trashKeepMs);
   }
 

@@ -26,8 +26,9 @@ const PROOF_MS = 5_000;
 const SILENT_MS = 3_000;
 /** A refused side has this time to read the reason. */
 const LAST_WORDS_MS = 1_000;
-/** Taken bytes are reported when there are this many, or at the next tick. */
+/** Taken bytes are reported when there are this many, or after this time. */
 const TAKEN_STEP = 64 * 1024;
+const TAKEN_EVERY_MS = 500;
 /** From here on a buffer is sent as it is; smaller ones are copied together. */
 const FOREIGN_SIZE_MIN = 16 * 1024;
 
@@ -117,6 +118,7 @@ export class PeerLink {
   #signalled = false;
   /** Of the acceptor: taken, and not told yet. */
   #takenBytes = 0;
+  #toldMs = -Infinity;
   #held = false;
 
   constructor(options: LinkOptions, host: LinkHost, events: LinkEvents, nowMs: number) {
@@ -237,7 +239,7 @@ export class PeerLink {
       this.close('the other node is silent');
     } else {
       this.#calls.tick(nowMs);
-      if (this.#takenBytes > 0) this.#tellTaken();
+      if (this.#takenBytes >= (nowMs - this.#toldMs < TAKEN_EVERY_MS ? TAKEN_STEP : 1)) this.#tellTaken();
     }
   }
 
@@ -370,6 +372,7 @@ export class PeerLink {
 
   /** While reports are held back, a 0 shows that this node is alive. */
   #tellTaken(): void {
+    this.#toldMs = this.#nowMs;
     this.#frame(FrameType.TAKEN, EMPTY, [this.#held ? 0 : this.#takenBytes]);
     if (!this.#held) this.#takenBytes = 0;
   }

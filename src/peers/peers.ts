@@ -38,6 +38,8 @@ const SAY_EVERY_MS = 60_000;
 const UNPROVED_MAX = 64;
 /** Over plane B a beat says only that the connection stands: it may wait there, and would tell an old time. */
 const NO_BEAT = Buffer.alloc(0);
+/** So plane B gets only one of this many. */
+const BEATS_PER_EMPTY = 5;
 /** A late tick counts as at most this, because messages may wait unread in the sockets. */
 const TICK_MS_MAX = 100;
 
@@ -158,6 +160,7 @@ export class Peers implements Transport {
   #nowMs = 0;
   #lastTickMs = -1;
   #beatMs = -Infinity;
+  #beats = 0;
   #tickBytes = 0;
   #closed = false;
 
@@ -395,9 +398,10 @@ export class Peers implements Transport {
   #beatAll(): void {
     this.#beatMs = this.#nowMs;
     const beat = this.#makeBeat();
+    this.#beats++;
     for (const { lanes } of this.#peers.values()) {
       lanes[Plane.CONTROL].beat(beat);
-      lanes[Plane.ENTRIES].beat(NO_BEAT);
+      if (this.#beats % BEATS_PER_EMPTY === 0 || lanes[Plane.ENTRIES].former !== null) lanes[Plane.ENTRIES].beat(NO_BEAT);
     }
   }
 

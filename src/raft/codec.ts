@@ -300,7 +300,7 @@ function flag(r: Reader): boolean {
   return r.u8('flag') !== 0;
 }
 
-function sizeOf(body: readonly Buffer[]): number {
+export function sizeOf(body: readonly Buffer[]): number {
   let size = 0;
   for (const buffer of body) size += buffer.length;
   return size;

@@ -15,7 +15,7 @@ import { isAlive } from './liveness.ts';
 import type { Progress, ProgressState } from './progress.ts';
 import { flushReads, requestRead } from './reads.ts';
 import { receive } from './receive.ts';
-import { catchUpDone, catchUpFailed, replicateToAll } from './replicate.ts';
+import { catchUpDone, catchUpFailed, isBacklog, replicateToAll } from './replicate.ts';
 import { releaseHeld } from './send.ts';
 import { checkSettings } from './settings.ts';
 import { RaftState } from './state.ts';
@@ -263,6 +263,17 @@ export class RaftNode {
   get asleep(): boolean {
     return this.#s.asleep;
   }
+  /** Whether it sleeps under a leader, and has all there is. */
+  get followsAsleep(): boolean {
+    const s = this.#s;
+    return s.asleep && s.role === 'follower' && s.leader !== NOBODY && s.serving === 'ready' && s.appliedIndex === s.log.lastIndex;
+  }
+
+  /** Whether the entries up to `index` are a backlog of that peer which no commit waits for. */
+  isBacklog(replicaId: ReplicaId, index: Index): boolean {
+    return isBacklog(this.#s, replicaId, index);
+  }
+
   get counters(): Readonly<Counters> {
     return this.#s.counters;
   }

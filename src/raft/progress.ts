@@ -24,6 +24,8 @@ export class Progress {
   match: Index = 0;
   /** Next entry to send. */
   next: Index;
+  /** What was committed when the last probe ended. As far as it lacks that, it is catching up. */
+  backlogTo: Index = 0;
   /** In probe: an Append is under way; the next one waits for its answer or for a heartbeat's. */
   probeSent = false;
   /** Send an Append even without new entries, to learn where the logs agree. */

@@ -5,12 +5,13 @@
 import { advanceCommit } from './commit.ts';
 import { heard, isAlive } from './liveness.ts';
 import type { Progress } from './progress.ts';
+import { majority } from './quorum.ts';
 import { sendHeartbeat } from './reads.ts';
 import { envelope, send } from './send.ts';
 import type { RaftState } from './state.ts';
 import { transferIfReady } from './transfer.ts';
 import { MessageKind } from './types.ts';
-import type { AppendAck, AppendReject, Index } from './types.ts';
+import type { AppendAck, AppendReject, Index, ReplicaId } from './types.ts';
 
 /** Sends every follower the entries that it lacks, as far as its window allows. */
 export function replicateToAll(s: RaftState): void {
@@ -61,6 +62,17 @@ function sendAppend(s: RaftState, peer: Progress): boolean {
   return true;
 }
 
+/**
+ * Whether entries up to `index` may go to a peer slowly: it missed them while it was away, and the others commit without it.
+ * Later entries are no backlog, so it catches up even with a log that grows faster than the pace.
+ */
+export function isBacklog(s: RaftState, replicaId: ReplicaId, index: Index): boolean {
+  const peer = s.role === 'leader' ? s.peer(replicaId) : null;
+  if (peer?.state !== 'replicate' || index > peer.backlogTo) return false;
+  const others = s.peers.filter((one) => one.voter && one.state === 'replicate' && one.match >= one.backlogTo && isAlive(s, one));
+  return others.length + (s.isVoter ? 1 : 0) >= majority(s.config.voters.length);
+}
+
 /** The last entry up to `to` such that `from …` fits `sizeMax`; at least `from` itself. */
 function lastWithin(s: RaftState, from: Index, to: Index, sizeMax: number): Index {
   const { view } = s.log;
@@ -94,7 +106,10 @@ export function handleAppendAck(s: RaftState, message: AppendAck): void {
   heard(s, peer, message);
   peer.exchangedAtMs = s.clockMs;
   const advanced = peer.advance(message.match);
-  if (peer.state === 'probe') peer.becomeReplicate();
+  if (peer.state === 'probe') {
+    peer.backlogTo = s.commitIndex;
+    peer.becomeReplicate();
+  }
   // It has caught up far enough: the next entries are still here.
   if (peer.state === 'snapshot' && peer.match >= s.log.baseIndex) peer.becomeReplicate();
   if (!advanced) return;

@@ -128,7 +128,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   /** Whether the log may be closed: no request waits, nothing is under way, and no peer needs it. */
   get idle(): boolean {
     const isAsked = this.pending.length > 0 || this.writes.stagedCount > 0 || this.readers.count > 0 || this.#pins > 0;
-    return this.group.core.isAlone && !isAsked && this.overlay.tailLength === 0;
+    const { core } = this.group;
+    return (core.isAlone || core.followsAsleep) && !isAsked && this.overlay.tailLength === 0;
   }
 
   /** Takes the settings that ALTER_LOG changed. */

@@ -279,7 +279,7 @@ export class LogUpkeep {
     this.#closing = true;
     while (this.#job !== null) await this.#job;
     this.#noteAge();
-    if (this.replica.condition.writes !== 0) return;
+    if (this.replica.condition.writes !== 0 && !this.replica.group.core.followsAsleep) return;
     try {
       await this.snapshot();
     } catch (error) {

@@ -71,7 +71,8 @@ export class Forwarder {
   mustPass(op: Op, { here }: Place, isForwarded = false): boolean {
     if (here === null) return true;
     // A follower's figures may lack what the client was acked.
-    if (FIGURES_OPS.has(op)) return here.replica?.condition.writes === ErrorCode.NOT_LEADER && (isForwarded || here.seen.end > here.replica.committedEnd);
+    const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
+    if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.seen.end > (here.replica ?? here.figures!).committedEnd);
     return this.service.parts.directory.cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 

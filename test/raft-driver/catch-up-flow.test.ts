@@ -15,7 +15,7 @@ const MIB = 1024 * 1024;
 const PARTS = 40;
 
 /** `parts` gets those with entries that arrive. The laggards run, but no time has passed since. */
-async function lagging(options: ClusterOptions = {}, count = 1): Promise<{ cluster: Cluster; leader: Member; laggard: Member; parts: Part[] }> {
+async function lagging(options: ClusterOptions = {}, count = 1, isTrimmed = true): Promise<{ cluster: Cluster; leader: Member; laggard: Member; parts: Part[] }> {
   const { cluster, leader } = await Cluster.led({ segmentBytes: 64 * MIB, ...options });
   await cluster.converge();
   const laggards = cluster.members.filter((member) => member !== leader).slice(0, count);
@@ -26,8 +26,8 @@ async function lagging(options: ClusterOptions = {}, count = 1): Promise<{ clust
     await cluster.settle();
     if (i === 0) for (const { log } of cluster.running) log.completeSegment();
   }
-  leader.replica.writes.trimByRetention(1);
-  await cluster.until('a segment to go', () => cluster.running.every(({ log }) => log.firstOffset === 1));
+  if (isTrimmed) leader.replica.writes.trimByRetention(1);
+  if (isTrimmed) await cluster.until('a segment to go', () => cluster.running.every(({ log }) => log.firstOffset === 1));
   const parts: Part[] = [];
   cluster.onBytes = (_kind, bytes) => {
     const message = decodeCatchUp(bytes);
@@ -97,6 +97,17 @@ test('two replicas that catch up share the pace of the node', async () => {
   assert.ok(Math.abs(parts.length - 42) <= 2, `${parts.length} parts are not 20 MiB`);
   assert.ok(Math.abs(parts.filter(({ to }) => to === laggard.replicaId).length - 21) <= 2);
   await finish(cluster, laggard);
+});
+
+test('entries that a replica has missed go at that pace too, until a commit waits for it', async () => {
+  const { cluster, leader, laggard } = await lagging({ catchUpRate: 2 * MIB }, 1, false);
+  await cluster.advance(3000);
+  const { nextOffset } = laggard.log;
+  assert.ok(nextOffset >= 10 && nextOffset <= 17, `${nextOffset} records are not 6 MiB`);
+  cluster.members.find((member) => member !== leader && member !== laggard)!.crash();
+  await cluster.advance(1000);
+  assert.is(laggard.log.nextOffset, PARTS + 1);
+  await cluster.stop();
 });
 
 test('a replica waits for its turn however long other logs take', async () => {

@@ -292,6 +292,7 @@ export class World implements ClientWorld {
         syncsMax: 4,
         ballastBytes: 65_536,
         openLogsMax: options.openLogsMax,
+        unusedMs: 0,
         cacheBytes: options.cacheBytes,
         catchUpRate: options.seed % 2 === 0 ? 1024 * 1024 : Infinity,
         scrubBytes: 32 * 1024,

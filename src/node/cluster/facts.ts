@@ -108,7 +108,7 @@ export class ClusterFacts {
     const known = this.#own.catalog.logs.get(log.uid);
     const roles = replica !== null ? configured(replica) : known === undefined ? [] : wished(known);
     return {
-      leader: replica === null ? '' : this.#nameOf(leaderOf(replica, this.#context.raft.nodeId)),
+      leader: this.#nameOf(replica === null ? (here?.sleep?.leaderNode ?? '') : leaderOf(replica, this.#context.raft.nodeId)),
       replicas: roles.map(({ nodeId, role }) => ({ node: this.#nameOf(nodeId), role })),
       replication: replicationShown(this.#own.catalog, log.settings),
     };

@@ -27,6 +27,9 @@ import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
 
 const STEP_EVERY_MS = 100;
+/** After so many looks without a step or a change of the catalog, it looks less often. */
+const CALM_LOOKS = 50;
+const CALM_EVERY_MS = 500;
 /** A step that failed is tried again after this time. */
 const RETRY_MS = 1_000;
 /** Steps at once, so that a node with many logs is not busy with them alone. */
@@ -48,6 +51,7 @@ export class Keeper {
   readonly #busy = new Set<Id>();
   readonly #retryMs = new Map<Id, number>();
   #steppedMs = -Infinity;
+  #looks = 0;
   #stopped = false;
 
   constructor(options: KeeperOptions) {
@@ -55,7 +59,8 @@ export class Keeper {
   }
 
   tick(nowMs: number): void {
-    if (this.#stopped || nowMs - this.#steppedMs < STEP_EVERY_MS) return;
+    if (this.#stopped || nowMs - this.#steppedMs < (this.#looks < CALM_LOOKS ? STEP_EVERY_MS : CALM_EVERY_MS)) return;
+    this.#looks++;
     this.#steppedMs = nowMs;
     const { own, context } = this.#options;
     const { catalog } = own;
@@ -67,6 +72,7 @@ export class Keeper {
   /** Something has changed: what comes next need not wait. */
   hurry(): void {
     this.#steppedMs = -Infinity;
+    this.#looks = 0;
   }
 
   stop(): void {
@@ -189,7 +195,7 @@ export class Keeper {
   #lead(log: CatalogLog, nowMs: number): void {
     const { replicas, own } = this.#options;
     const slot = replicas.get(log.uid);
-    if (slot === null) return;
+    if (slot === null || (slot.sleep !== null && log.phase === 'live')) return;
     // Its other replicas wait for this one, or its deletion does.
     if (slot.replica === null && (log.members.length + log.former.length > 1 || log.phase !== 'live') && slot.changing === null) return this.begin(`open ${log.uid}`, nowMs, () => replicas.opener.open(slot));
     const { replica } = slot;

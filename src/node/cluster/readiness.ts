@@ -31,7 +31,9 @@ export class Readiness {
     const behind = this.#behind().map(({ uid }) => uid);
     if (this.#caughtUp.has(catalog.logUid)) this.#owed = behind;
     for (const uid of behind) {
-      const replica = replicas.get(uid)?.replica;
+      const slot = replicas.get(uid);
+      if (slot?.sleep != null) void replicas.opener.open(slot);
+      const replica = slot?.replica;
       if (replica == null || this.#asking.has(replica)) continue;
       this.#asking.add(replica);
       confirmed(replica).then(() => this.#caughtUp.add(uid), () => this.#asking.delete(replica));

@@ -53,7 +53,10 @@ export class RaftLoop {
     this.#sink = sink;
     this.#defer = defer;
     this.#queue = new LogQueue(log);
-    this.#sender = new Sender(log, ports.transport);
+    this.#sender = new Sender(log, ports.transport, ({ to, toIndex }, bytes) => {
+      const isPaced = (): boolean => !this.closed && this.core.isBacklog(to, toIndex);
+      return isPaced() ? ports.pace?.after(bytes, isPaced) : undefined;
+    });
     this.#hardState = new HardStateWriter(ports.hardState, {
       hardStateStored: (sequence) => void this.input((core) => core.hardStatePersisted(sequence)),
       hardStateFailed: (full) => {

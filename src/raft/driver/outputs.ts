@@ -2,7 +2,7 @@
 // loop (loop.ts) calls them in order. None of them decides what may be sent before a sync: such messages wait in the
 // core (raft/send.ts).
 import { assert } from '../../wire/assert.ts';
-import { encodeMessage } from '../codec.ts';
+import { encodeMessage, sizeOf } from '../codec.ts';
 import type { AppendOp, LogOp } from '../effects.ts';
 import { MessageKind } from '../types.ts';
 import type { Append, HardState, Index, Message, NodeId } from '../types.ts';
@@ -132,6 +132,9 @@ export class LogQueue {
   }
 }
 
+/** Is told of an Append that was sent after a read. The next one to its node waits for the promise, if there is one. */
+type Pause = (sent: Append, bytes: number) => Promise<void> | undefined;
+
 /**
  * Gives messages to the transport, and Appends their bytes: at once if these are in memory, else after a read. Appends
  * to one node leave in order, because one that overtook another would look like a gap. While too much is under way to a
@@ -145,11 +148,13 @@ export class Sender {
   sentIndex: Index = 0;
   readonly #log: LogPort;
   readonly #transport: Transport;
+  readonly #pause: Pause;
   /** Appends that wait for a read or for their turn, by the node they are for. */
   readonly #lanes = new Map<NodeId, Append[]>();
   #ended = false;
 
-  constructor(log: LogPort, transport: Transport) {
+  constructor(log: LogPort, transport: Transport, pause: Pause) {
+    this.#pause = pause;
     this.#log = log;
     this.#transport = transport;
   }
@@ -198,24 +203,26 @@ export class Sender {
     while (lane.length > 0) {
       const end = turn === null ? noTurn : await turn;
       if (end === null) break;
-      const isSent = await this.#loadAndSend(lane[0]!, generation);
+      const bytes = await this.#loadAndSend(lane[0]!, generation);
       end();
       // After a gap the follower would reject the rest.
-      if (!isSent) break;
-      lane.shift();
+      if (bytes === 0) break;
+      const pause = this.#pause(lane.shift()!, bytes);
+      if (pause !== undefined) await pause;
       // A turn that was taken must be ended, so none is taken without a message to send.
       turn = lane.length === 0 ? null : (this.#transport.turn?.(node) ?? null);
     }
     this.#lanes.delete(node);
   }
 
-  async #loadAndSend(message: Append, generation: number): Promise<boolean> {
+  /** Resolves with the bytes of entries that were sent. */
+  async #loadAndSend(message: Append, generation: number): Promise<number> {
     // After a truncation those indexes hold other entries.
     const isCurrent = (): boolean => !this.#ended && this.#log.generation === generation;
     const body = isCurrent() ? await this.#log.load(message.fromIndex, message.toIndex) : null;
-    if (body === null || !isCurrent()) return false;
+    if (body === null || !isCurrent()) return 0;
     this.#sendAppend(message, body);
-    return true;
+    return sizeOf(body);
   }
 }
 

@@ -50,6 +50,12 @@ export interface Transport {
   turn?(nodeId: NodeId): Promise<EndTurn | null> | null;
 }
 
+/** How fast a node sends what other replicas have missed, over all its logs. */
+export interface Pace {
+  /** Counts bytes that were sent. Resolves when more may be, or soon after `isPaced` has become false. */
+  after(bytes: number, isPaced: () => boolean): Promise<void>;
+}
+
 /** Is told what the core has decided. */
 export interface LoopSink {
   /**
@@ -66,6 +72,7 @@ export interface LoopPorts {
   readonly log: LogPort;
   readonly hardState: HardStatePort;
   readonly transport: Transport;
+  readonly pace?: Pace;
   readonly sink: LoopSink;
   /** Runs a task at the end of this turn of the event loop. */
   readonly defer: (task: () => void) => void;

@@ -46,9 +46,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   term: Term;
   /** What the log may serve now. */
   condition: Condition;
-  /**
-   * Voters known to hold all that is committed, for the receipt in an ack. Counted at each commit, not for each ack.
-   */
+  /** Voters known to hold all that is committed, for the receipt in an ack. Counted at each commit, not for each ack. */
   copies = 1;
   readonly core: RaftNode;
 
@@ -70,6 +68,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   #termWasVain = false;
   /** Highest entry that another node may have been sent before the disk was full. */
   #sentIndex: Index = 0;
+  /** −1 while the group sleeps: that time does not count. */
   #lastTickMs = -1;
   readonly #settled = new Latch();
   readonly #opened = new Latch();
@@ -101,7 +100,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     // With damaged entries the state cannot follow the log, but records can still be read.
     this.#feed.ended = stopped !== '' || garbled;
     this.#terms = new TermStore(journal, logUid, raft.identity.replicaId);
-    this.#loop = new RaftLoop(raft, { log: this.#port, hardState: this.#terms, transport, sink: this, defer });
+    this.#loop = new RaftLoop(raft, { log: this.#port, hardState: this.#terms, transport, pace: options.catchUp.pace, sink: this, defer });
     this.core = this.#loop.core;
     this.#catchUp = catchUpPeer(options, this.#loop, this.#port);
     log.events = this;
@@ -236,6 +235,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     // A damaged replica does not campaign.
     if (core.serving === 'ready' || core.serving === 'damaged') core.setServing(this.#catchUp.damaged ? 'damaged' : 'ready');
     this.#loop.tick(elapsedMs);
+    if (core.asleep) this.#lastTickMs = -1;
     if (this.#feed.readsAgain(nowMs)) this.#goOn();
   }
 
