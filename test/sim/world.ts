@@ -216,7 +216,11 @@ export class World implements ClientWorld {
       const last = Math.max(...hosts.map((node) => replicaOf(node, log.uid)?.log.lastIndex ?? -1));
       for (const node of hosts) {
         const replica = replicaOf(node, log.uid);
+        // A follower that sleeps closed is opened and kept open, so that the last checks see it.
+        const slot = node.node?.replicas.get(log.uid);
+        if (slot?.sleep != null && slot.changing === null) void node.node!.replicas.opener.open(slot);
         if (replica === null) return `${log.name} is not open on ${node.name}`;
+        replica.pin();
         if (replica.commitIndex !== last) return `${log.name} is applied up to ${replica.commitIndex} of ${last} on ${node.name}: ${replica.condition.message}`;
       }
     }
