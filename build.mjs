@@ -112,7 +112,7 @@ const MEMBERS = [SyntaxKind.MethodDeclaration, SyntaxKind.GetAccessor, SyntaxKin
 /** These name a part of a plain object, which may be written as JSON, or listed. */
 const DATA = [SyntaxKind.PropertyAssignment, SyntaxKind.ShorthandPropertyAssignment, SyntaxKind.PropertySignature, SyntaxKind.GetAccessor];
 /** Rooms and files whose plain objects are not: they write bytes. */
-const BINARY = /^(raft\/|index\/|segment\/(?!lock|verify|damage|node-disk)|replica\/(group|catch-up)\/|peers\/(watch|link)\.)/;
+const BINARY = /^(raft\/|index\/|segment\/(?!lock|verify|damage|node-disk|head\.|journal-format)|replica\/(group|catch-up)\/|peers\/(watch|link)\.)/;
 
 /**
  * Matches the members that only our own classes have, for esbuild to shorten. A name stays that stands for anything

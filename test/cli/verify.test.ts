@@ -232,6 +232,7 @@ test('dump shows every kind of file, and where one stops holding', async () => {
   const [segment] = files(dataDir, '.seg');
   const shown = await dumped(segment!);
   assert.equal(shown.slice(0, 3).map(({ kind }) => kind), ['head', 'mark', 'mark']);
+  assert.equal([shown[0]!['termBefore'], shown[0]!['appendTimeBefore']], [0, 0], 'the build has not shortened these names');
   const batches = shown.filter(({ kind }) => kind === 'batch');
   assert.is(batches[0]!['index'], 1);
   assert.is(batches[0]!['position'], 4096);
