@@ -72,6 +72,10 @@ export class Bundle {
 
 const NO_ANSWERS = Buffer.alloc(0);
 
+function isSameLeader(one: Leader, other: Leader | null): boolean {
+  return one.nodeId === other?.nodeId && one.term === other.term;
+}
+
 export abstract class Lane {
   /** In order of arrival: first those that are under way, then those that wait. */
   readonly #bundles: Bundle[] = [];
@@ -80,8 +84,8 @@ export abstract class Lane {
   #leader: Leader | null = null;
   #channel = 0;
   #number = 0;
-  /** That leader has refused one. It is asked again after a tick, another one at once. */
-  #isRefused = false;
+  /** Those that have refused one are asked again after a tick, others at once. Without a connection a refusal takes no time. */
+  readonly #refusers: Leader[] = [];
   /** When it was last seen that nobody has replaced it. */
   #currentMs = 0;
 
@@ -118,11 +122,10 @@ export abstract class Lane {
     if (this.#sent === this.#bundles.length) return;
     const leader = this.leader();
     if (leader === null) return;
-    const isSame = leader.nodeId === this.#leader?.nodeId && leader.term === this.#leader.term;
+    const isSame = isSameLeader(leader, this.#leader);
     // Over a new channel nothing may overtake what is still under way over the one before it: that may be refused, too.
     if (this.#sent > 0 && (!isSame || this.#channel === 0)) return;
-    if (isSame && this.#isRefused) return;
-    this.#isRefused = false;
+    for (const refuser of this.#refusers) if (isSameLeader(leader, refuser)) return;
     if (!isSame) this.#channel = 0;
     this.#leader = leader;
     if (this.isHere(leader)) return this.#bundles.splice(0).forEach((bundle) => this.take(bundle));
@@ -155,7 +158,7 @@ export abstract class Lane {
     }
     this.#sent = from;
     this.#channel = 0;
-    this.#isRefused = true;
+    this.#refusers.push(this.#leader!);
   }
 
   /** Tells the client what is known, up to the first bundle without an answer. */
@@ -174,7 +177,7 @@ export abstract class Lane {
 
   /** To be called at each tick of the node. */
   tick(nowMs: number): void {
-    this.#isRefused = false;
+    this.#refusers.length = 0;
     const leader = this.leader();
     const isReplaced = this.#sent > 0 && leader !== null && leader.term > this.#leader!.term && this.#leader!.term > 0;
     if (!isReplaced) this.#currentMs = nowMs;

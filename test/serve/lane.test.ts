@@ -259,4 +259,23 @@ test('in random worlds nothing is doubled, reordered, or stored after "no effect
   if (process.env['SEED'] === undefined) assert.ok(acked > 5 * WORLDS, `${acked} were acked`);
 });
 
+test('nodes that refuse in turn are each asked once per tick', async () => {
+  let asked = 0;
+  const lane = new (class extends World {
+    protected override leader(): Leader | null {
+      return asked < 100 ? { nodeId: asked % 2 === 0 ? 'b' : 'c', term: 0 } : null;
+    }
+    protected override send(): Promise<null> {
+      asked++;
+      return Promise.resolve(null);
+    }
+  })(1);
+  lane.add({ id: 1, code: 0, field: null, detail: 0 }, 0, 1_000, NOTHING);
+  for (const ticks of [1, 2]) {
+    lane.tick(ticks);
+    await new Promise(setImmediate);
+    assert.is(asked, 2 * ticks);
+  }
+});
+
 test.run();
