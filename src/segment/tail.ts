@@ -7,6 +7,7 @@
 import type { TermTable } from '../index/terms.ts';
 import { assert } from '../wire/assert.ts';
 import { appendTime as timeOf, baseOffset, batchCount, batchIndex, batchSize, batchTerm, stampBatch } from '../wire/batch.ts';
+import { copyBytes } from '../wire/bytes.ts';
 import { BATCH_HEADER_SIZE, NONE, U32_MAX } from '../wire/limits.ts';
 import { LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
 import type { Segment } from './segment.ts';
@@ -116,7 +117,7 @@ export class Tail {
     assert(term >= this.lastTerm && appendTime >= this.lastAppendTime, 'term and append time never go down');
     const slab = this.#room(size, appendTime);
     const at = slab.length;
-    source.copy(slab.buffer, at, start, end);
+    copyBytes(source, start, end, slab.buffer, at);
     assert(batchSize(slab.buffer, at) === size, 'a batch is appended whole');
     const index = this.lastIndex + 1;
     stampBatch(slab.buffer, at, index, term, this.nextOffset, appendTime);

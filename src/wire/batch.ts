@@ -4,10 +4,10 @@
 // Invariant: header_crc covers bytes 8..71 and with them body_crc, so the four fields that a leader
 // stamps are changed through stampBatch only.
 import { assert } from './assert.ts';
-import { readU16, readU32, readU64, Writer, writeU16, writeU32, writeU64 } from './bytes.ts';
+import { getU64, readU16, readU32, readU64, setU64, viewOf, Writer, writeU16, writeU32, writeU64 } from './bytes.ts';
 import { crc32 } from './checksum.ts';
 import { ErrorCode } from './errors.ts';
-import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX, U64_MAX } from './limits.ts';
+import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX } from './limits.ts';
 import { checkNumber, encodeRecord, recordBytes, refused } from './record.ts';
 import type { RecordBytes, RecordInput } from './record.ts';
 
@@ -36,17 +36,17 @@ const ATTRIBUTE_CONTROL = 0x0010;
 /** KEY, HEADERS and NULL_VALUE. */
 const RECORD_FLAGS_KNOWN = 0x07;
 
-export const batchIndex = (b: Buffer, at: number): number => readU64(b, at + AT_INDEX);
-export const batchTerm = (b: Buffer, at: number): number => readU64(b, at + AT_TERM);
-export const baseOffset = (b: Buffer, at: number): number => readU64(b, at + AT_BASE_OFFSET);
-export const appendTime = (b: Buffer, at: number): number => readU64(b, at + AT_APPEND_TIME);
+export const batchIndex = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_INDEX);
+export const batchTerm = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_TERM);
+export const baseOffset = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_BASE_OFFSET);
+export const appendTime = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_APPEND_TIME);
 export const bodyCrc = (b: Buffer, at: number): number => readU32(b, at + AT_BODY_CRC);
 export const bodyLen = (b: Buffer, at: number): number => readU32(b, at + AT_BODY_LEN);
 export const batchCount = (b: Buffer, at: number): number => readU32(b, at + AT_COUNT);
 export const attributes = (b: Buffer, at: number): number => readU16(b, at + AT_ATTRIBUTES);
 export const producerEpoch = (b: Buffer, at: number): number => readU16(b, at + AT_PRODUCER_EPOCH);
 /** 0 = none. */
-export const producerId = (b: Buffer, at: number): number => readU64(b, at + AT_PRODUCER_ID);
+export const producerId = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_PRODUCER_ID);
 export const producerSeq = (b: Buffer, at: number): number => readU64(b, at + AT_SEQ);
 /** Bytes of the whole batch, header included. */
 export const batchSize = (b: Buffer, at: number): number => BATCH_HEADER_SIZE + readU32(b, at + AT_BODY_LEN);
@@ -63,10 +63,11 @@ export function stampBatch(
   baseOffset: number,
   appendTime: number,
 ): void {
-  writeU64(buffer, position + AT_INDEX, index);
-  writeU64(buffer, position + AT_TERM, term);
-  writeU64(buffer, position + AT_BASE_OFFSET, baseOffset);
-  writeU64(buffer, position + AT_APPEND_TIME, appendTime);
+  const view = viewOf(buffer);
+  setU64(view, position + AT_INDEX, index);
+  setU64(view, position + AT_TERM, term);
+  setU64(view, position + AT_BASE_OFFSET, baseOffset);
+  setU64(view, position + AT_APPEND_TIME, appendTime);
   stampHeaderCrc(buffer, position);
 }
 
@@ -190,9 +191,9 @@ function checkCompressed(buffer: Buffer, start: number, end: number, maxBatch: n
   return readU32(buffer, start) > maxBatch ? ErrorCode.BATCH_TOO_LARGE : 0;
 }
 
+/** At most 2^53 − 1. */
 function isU64(buffer: Buffer, at: number): boolean {
-  const value = readU64(buffer, at);
-  return value >= 0 && value <= U64_MAX;
+  return buffer[at] === 0 && buffer[at + 1]! < 0x20;
 }
 
 // Making batches: a client's, and the node's own control batches. The leader's four fields are left 0

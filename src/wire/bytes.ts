@@ -277,3 +277,43 @@ export function writeU64(buffer: Uint8Array, at: number, value: number): void {
   writeU32(buffer, at, (value / TWO_32) >>> 0);
   writeU32(buffer, at + 4, value >>> 0);
 }
+
+const EMPTY_VIEW: DataView = new DataView(new ArrayBuffer(0));
+/** The two buffers that were viewed last: a batch is read from one and written to another. */
+const viewed = { newer: EMPTY as Uint8Array, newerView: EMPTY_VIEW, older: EMPTY as Uint8Array, olderView: EMPTY_VIEW };
+
+/** A view of a buffer that holds many batches. It moves four bytes as fast as the buffer moves one, but making it takes time. */
+export function viewOf(buffer: Uint8Array): DataView {
+  return buffer === viewed.newer ? viewed.newerView : buffer === viewed.older ? viewed.olderView : newView(buffer);
+}
+
+function newView(buffer: Uint8Array): DataView {
+  viewed.older = viewed.newer;
+  viewed.olderView = viewed.newerView;
+  viewed.newer = buffer;
+  viewed.newerView = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
+  return viewed.newerView;
+}
+
+/** Not exact above 2^53 − 1. */
+export function getU64(view: DataView, at: number): number {
+  return view.getUint32(at) * TWO_32 + view.getUint32(at + 4);
+}
+
+/** 0 … 2^53 − 1, or NONE. */
+export function setU64(view: DataView, at: number, value: number): void {
+  view.setUint32(at, Math.floor(value / TWO_32));
+  view.setUint32(at + 4, value);
+}
+
+/** Up to here a loop is faster than `Buffer.copy`, which makes an object on Node 20. */
+const LOOP_SIZE_MAX = 256;
+
+/** Copies source[start, end) to another buffer. */
+export function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): void {
+  if (end - start > LOOP_SIZE_MAX) return void source.copy(target, at, start, end);
+  const from = viewOf(source);
+  const to = viewOf(target);
+  for (; start + 4 <= end; start += 4, at += 4) to.setInt32(at, from.getInt32(start, true), true);
+  while (start < end) to.setUint8(at++, from.getUint8(start++));
+}

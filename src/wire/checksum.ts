@@ -3,6 +3,7 @@
 // however short it is, against 50–90 ns for the 64 bytes under a header_crc (measured, Node 20 and
 // 26). From 256 bytes on zlib is as fast, from 1 KiB twice as fast, and then it is used.
 import { crc32 as zlibCrc32 } from 'node:zlib';
+import { viewOf } from './bytes.ts';
 
 /** Bytes from which the native implementation wins (measured: about equal at 256). */
 const NATIVE_SIZE_MIN = 288;
@@ -12,33 +13,28 @@ const TABLE = /* @__PURE__ */ makeTables();
 
 /** CRC-32 of buffer[start, end), as a u32. */
 export function crc32(buffer: Buffer, start: number, end: number): number {
-  return end - start < NATIVE_SIZE_MIN ? crc32Short(buffer, start, end) : zlibCrc32(buffer.subarray(start, end));
+  const isShort = end - start < NATIVE_SIZE_MIN && end <= buffer.length;
+  return isShort ? crc32Short(viewOf(buffer), start, end) : zlibCrc32(buffer.subarray(start, end));
 }
 
-function crc32Short(b: Buffer, at: number, end: number): number {
+function crc32Short(view: DataView, at: number, end: number): number {
   let crc = -1;
   for (; at + 16 <= end; at += 16) {
-    const x = crc ^ (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24));
+    // The word that depends on the step before comes last.
     crc =
-      TABLE[3840 | (x & 255)]! ^
-      TABLE[3584 | ((x >>> 8) & 255)]! ^
-      TABLE[3328 | ((x >>> 16) & 255)]! ^
-      TABLE[3072 | (x >>> 24)]! ^
-      TABLE[2816 | b[at + 4]!]! ^
-      TABLE[2560 | b[at + 5]!]! ^
-      TABLE[2304 | b[at + 6]!]! ^
-      TABLE[2048 | b[at + 7]!]! ^
-      TABLE[1792 | b[at + 8]!]! ^
-      TABLE[1536 | b[at + 9]!]! ^
-      TABLE[1280 | b[at + 10]!]! ^
-      TABLE[1024 | b[at + 11]!]! ^
-      TABLE[768 | b[at + 12]!]! ^
-      TABLE[512 | b[at + 13]!]! ^
-      TABLE[256 | b[at + 14]!]! ^
-      TABLE[b[at + 15]!]!;
+      advance(view.getInt32(at + 12, true), 0) ^
+      advance(view.getInt32(at + 8, true), 1024) ^
+      advance(view.getInt32(at + 4, true), 2048) ^
+      advance(view.getInt32(at, true) ^ crc, 3072);
   }
-  for (; at < end; at++) crc = TABLE[(crc ^ b[at]!) & 255]! ^ (crc >>> 8);
+  for (; at + 4 <= end; at += 4) crc = advance(view.getInt32(at, true) ^ crc, 0);
+  for (; at < end; at++) crc = TABLE[(crc ^ view.getUint8(at)) & 255]! ^ (crc >>> 8);
   return ~crc >>> 0;
+}
+
+/** Four bytes, through the four rows of the table that begin at `rows`. */
+function advance(word: number, rows: number): number {
+  return TABLE[rows + 768 + (word & 255)]! ^ TABLE[rows + 512 + ((word >>> 8) & 255)]! ^ TABLE[rows + 256 + ((word >>> 16) & 255)]! ^ TABLE[rows + (word >>> 24)]!;
 }
 
 /** Row k of 16 advances a byte over k zero bytes more than the row before. */
