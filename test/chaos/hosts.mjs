@@ -1,9 +1,12 @@
 // Hosts for the nodes of a cluster: network namespaces on one bridge, where this is permitted (root, with iproute2), else the
 // loopback address, where nothing can be cut.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
 
 const NETWORK = '10.213.84';
 const BRIDGE = 'slchaos';
+const WIRE = fileURLToPath(new URL('wire.py', import.meta.url));
 const ip = (...args) => execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'pipe'] });
 
 /** Why there can be no network of hosts; '' when there can. */
@@ -51,11 +54,24 @@ export class Network {
     return () => route('delete');
   }
 
-  /** Drops so many percent of all packets that it sends. Needs nftables. Returns what ends it. */
-  lose(host, percent) {
-    const [program, ...args] = this.on(host, ['nft']);
-    execFileSync(program, [...args, `table inet chaos { chain output { type filter hook output priority 0; numgen random mod 100 < ${percent} drop; }\n}`]);
-    return () => execFileSync(program, [...args, 'delete table inet chaos']);
+  /** Why `spoil` does not work here; '' when it does. */
+  whyNoWire() {
+    const [program, ...args] = this.on(1, ['python3', WIRE, '0', '0', this.address(1)]);
+    const { status, stderr } = spawnSync(program, args, { encoding: 'utf8' });
+    return status === 0 ? '' : stderr.trim().split('\n').at(-1) || 'wire.py has failed';
+  }
+
+  /** Delays the packets that it sends to other hosts, and drops some. Resolves with what ends it. */
+  async spoil(host, { delayMs = 0, lossPercent = 0 }) {
+    const others = this.#hosts.map((_, i) => this.address(i + 1)).filter((other) => other !== this.address(host));
+    const [program, ...args] = this.on(host, ['python3', WIRE, String(delayMs), String(lossPercent), this.address(host), ...others]);
+    const wire = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+    const ended = once(wire, 'exit');
+    await Promise.race([once(wire.stdout, 'data'), ended]);
+    return async () => {
+      wire.stdin.destroy();
+      if ((await ended)[0] !== 0) throw new Error('the bad wire did not work');
+    };
   }
 
   #remove() {
@@ -67,5 +83,3 @@ export class Network {
     spawnSync('ip', ['link', 'delete', BRIDGE]);
   }
 }
-
-export const canLose = () => spawnSync('nft', ['-v']).error === undefined;

@@ -1,4 +1,5 @@
-// Three real nodes, each on a host of its own where that is permitted, while they are killed, stopped, paused and cut off.
+// Three real nodes, each on a host of its own where that is permitted, while they are killed, stopped, paused and cut off, their
+// packets are late or lost, the disk of n2 is full and that of n3 (a test build) is slow.
 // Named producers write all the time, each through a node of its own, and read back what was acked. At the end each node
 // must have every acked record, once, in order.
 //
@@ -6,13 +7,14 @@
 //
 // The seed decides about faults, not about time: a second run is another one. Ends with `N passed, N failed` (faults).
 import { execFileSync, spawn } from 'node:child_process';
-import { createWriteStream, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readOptions } from '../support/run-options.mjs';
-import { canLose, Network, whyNoNetwork } from './hosts.mjs';
+import { buildSlowServer, fill, mountSmall, unmount } from './disks.mjs';
+import { Network, whyNoNetwork } from './hosts.mjs';
 
 const values = readOptions({
   name: 'chaos',
@@ -26,6 +28,8 @@ const values = readOptions({
 });
 
 const NODES = [1, 2, 3];
+const SMALL_NODE = 2;
+const SLOW_NODE = 3;
 const LOG = 'chaos';
 /** Once a fault is over, each writer gets an ack within this time. */
 const RECOVER_MS = 20_000;
@@ -41,13 +45,41 @@ const port = (number) => (network === null ? 18_400 + number : 8400);
 const addresses = NODES.map((number) => `${host(number)}:${port(number)}`);
 const nodes = new Map();
 const totals = { passed: 0, failed: 0 };
+const slowServer = buildSlowServer(join(home, 'slow.cjs'));
+const slowSwitch = join(home, 'slow');
+const small = join(home, 'small');
+const noWire = reason || network.whyNoWire();
+const noSmall = mountSmall(small, 256 + 4 * Math.ceil(Number(values.minutes)));
+
+/** `begin` returns what ends the fault; `whyNot` says why it cannot be had here; `only` is the one node that can have it. */
+const FAULTS = [
+  { name: 'kill', begin: (number) => end(number, 'SIGKILL') },
+  { name: 'restart', begin: (number) => end(number, 'SIGTERM') },
+  { name: 'pause', begin: pause },
+  { name: 'isolate', whyNot: reason, begin: (number) => network.cut(number, ['in', 'out']) },
+  { name: 'deafen', whyNot: reason, begin: (number) => network.cut(number, ['in']) },
+  { name: 'silence', whyNot: reason, begin: (number) => network.cut(number, ['out']) },
+  { name: 'lose 10 % of the packets of', whyNot: noWire, begin: (number) => network.spoil(number, { lossPercent: 10 }) },
+  { name: 'add 200 ms to the packets of', whyNot: noWire, begin: (number) => network.spoil(number, { delayMs: 200 }) },
+  { name: 'fill the disk of', whyNot: noSmall, only: SMALL_NODE, begin: () => fill(small) },
+  { name: 'slow down the disk of', only: SLOW_NODE, begin: slowDown },
+];
+/** No fault comes again before all others have come. */
+const due = [];
 
 process.on('exit', () => {
   for (const node of nodes.values()) node.kill('SIGKILL');
-  if (!values.keep && totals.failed === 0) rmSync(home, { recursive: true, force: true });
+  const isKept = values.keep || totals.failed > 0;
+  try {
+    if (isKept) cpSync(small, home, { recursive: true });
+  } finally {
+    if (noSmall === '') unmount(small);
+  }
+  if (!isKept) rmSync(home, { recursive: true, force: true });
 });
-process.on('SIGINT', () => process.exit(130));
-console.log(`chaos: ${values.minutes} minutes, seed ${values.seed}${network === null ? `; no partitions (${reason})` : ''}`);
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+console.log(`chaos: ${values.minutes} minutes, seed ${values.seed}`);
+for (const { name, whyNot } of FAULTS) if (whyNot) console.log(`skip ${name} a node: ${whyNot}`);
 
 const certs = join(home, 'certs');
 for (const number of NODES) {
@@ -73,11 +105,12 @@ process.exit(totals.failed === 0 ? 0 : 1);
 
 async function start(number) {
   const command = [
-    process.execPath, product, 'serve', '--node-name', `n${number}`, '--data-dir', join(home, `n${number}`), '--listen', addresses[number - 1],
+    process.execPath, number === SLOW_NODE ? slowServer : product, 'serve', '--node-name', `n${number}`, '--listen', addresses[number - 1],
+    '--data-dir', join(number === SMALL_NODE ? small : home, `n${number}`),
     '--tls-dir', number === 1 ? certs : join(certs, `n${number}`), '--join', addresses.join(), '--bootstrap-expect', '3',
   ];
   const [program, ...args] = network?.on(number, command) ?? command;
-  const node = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+  const node = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, SIDELOG_SLOW: slowSwitch } });
   nodes.set(number, node);
   node.stderr.pipe(createWriteStream(join(home, `n${number}.log`), { flags: 'a' }));
   await new Promise((resolve, reject) => {
@@ -89,46 +122,46 @@ async function start(number) {
 async function end(number, signal) {
   const node = nodes.get(number);
   const ended = new Promise((resolve) => node.once('exit', resolve));
-  node.kill(signal);
-  await ended;
+  if (node.kill(signal)) await ended;
+  return () => start(number);
 }
 
 // Faults
 
 async function disturb() {
-  const number = between(1, 4);
+  if (due.length === 0) due.push(...FAULTS.filter(({ whyNot }) => !whyNot));
+  const [{ name, begin, only: number = between(1, 4) }] = due.splice(between(0, due.length), 1);
   const seconds = between(1, 8);
-  const kinds = ['kill', 'restart', 'pause', ...(network === null ? [] : ['isolate', 'deafen', 'silence', ...(canLose() ? ['lose packets of'] : [])])];
-  const kind = kinds[between(0, kinds.length)];
-  await judge(`${kind} n${number} for ${seconds} s`, async () => {
-    const undo = await fault(kind, number);
+  // Faults drive the lead away from a node, and they do most harm to a leader.
+  const leads = random() < 0.5 && await using(addresses, (client) => client.logs.transferLeader(LOG, `n${number}`)).then(() => true, () => false);
+  await judge(`${name} n${number}${leads ? ', the leader,' : ''} for ${seconds} s`, async () => {
+    for (const writer of writers) writer.slowestMs = 0;
+    const undo = await begin(number);
     await delay(seconds * 1000);
     await undo();
     const sinceMs = performance.now();
     await Promise.all(writers.map((writer) => writer.ackAfter(sinceMs, RECOVER_MS)));
+    for (const [other, node] of nodes) if ((node.exitCode ?? node.signalCode) !== null) throw new Error(`n${other} has ended; see ${home}/n${other}.log`);
+    return `; slowest acks ${writers.map(({ slowestMs }) => Math.round(slowestMs)).join(', ')} ms`;
   });
-  await delay(between(0, 3000));
+  await delay(between(0, 2000));
 }
 
-/** Returns what ends it. */
-async function fault(kind, number) {
-  if (kind === 'kill' || kind === 'restart') {
-    await end(number, kind === 'kill' ? 'SIGKILL' : 'SIGTERM');
-    return () => start(number);
-  }
-  if (kind === 'pause') {
-    nodes.get(number).kill('SIGSTOP');
-    return () => nodes.get(number).kill('SIGCONT');
-  }
-  const directions = { isolate: ['in', 'out'], deafen: ['in'], silence: ['out'] }[kind];
-  return directions === undefined ? network.lose(number, 10) : network.cut(number, directions);
+function pause(number) {
+  nodes.get(number).kill('SIGSTOP');
+  return () => nodes.get(number).kill('SIGCONT');
+}
+
+function slowDown() {
+  writeFileSync(slowSwitch, '');
+  return () => rmSync(slowSwitch);
 }
 
 async function judge(what, work) {
   try {
-    await work();
+    const note = await work();
     totals.passed++;
-    console.log(`ok   ${what}`);
+    console.log(`ok   ${what}${note ?? ''}`);
   } catch (error) {
     totals.failed++;
     console.log(`FAIL ${what}: ${error.message}`);
@@ -141,6 +174,8 @@ function Writer(number) {
   this.name = `writer-${number}`;
   this.acked = [];
   this.lastAckMs = 0;
+  /** The longest wait for an ack since the last fault began. */
+  this.slowestMs = 0;
   this.isOver = false;
   /** What was read wrongly. */
   this.faults = [];
@@ -151,9 +186,11 @@ function Writer(number) {
     this.producer = this.client.producer(LOG, { name: this.name, deliveryTimeoutMs: Infinity });
     for (let i = 0; !this.isOver; i++) {
       const value = `${this.name} ${i}`;
+      const sentMs = performance.now();
       void this.producer.send({ value }).then(({ offset }) => {
         this.acked.push({ value, offset });
         this.lastAckMs = performance.now();
+        this.slowestMs = Math.max(this.slowestMs, this.lastAckMs - sentMs);
         if (i % 50 === 0) return this.readBack(value, offset);
       }).catch((error) => this.faults.push(`${value}: ${error.message}`));
       await delay(5);
