@@ -49,7 +49,8 @@ export const sessionCases = [
       const client = await t.ready();
       const log = await t.log(client);
       for (let i = 0; i < 10; i++) {
-        const bad = client.bytesOf('DESCRIBE_LOG', { log: 'no-such-log' });
+        // Not an unknown name: a cluster must confirm that (SL-CLUS-19), and a PING must not wait for it (SL-SESS-4).
+        const bad = client.bytesOf('DESCRIBE_LOG', { log: 'no name' });
         const wrong = client.bytesOf('TRIM', { log: '..', offset: 0n });
         client.conn.write(Buffer.concat([bad, wrong, client.bytesOf('PING', { data: Buffer.from([i]) })]));
         const seen: number[] = [];

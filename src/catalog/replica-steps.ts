@@ -118,6 +118,6 @@ function onlyCopyStep({ uid, phase }: CatalogLog): ReplicaStep | null {
   return phase === 'deleting' ? { kind: 'tell', command: { kind: 'deleteLog', uid, force: true, keepMs: KEEP_MS_UNKNOWN } } : null;
 }
 
-function isSame(a: LogSettings, b: LogSettings): boolean {
+export function isSame(a: LogSettings, b: LogSettings): boolean {
   return (Object.keys(b) as (keyof LogSettings)[]).every((key) => a[key] === b[key]);
 }

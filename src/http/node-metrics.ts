@@ -2,7 +2,7 @@
 // number fields.
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import { descriptorLimit, openDescriptors } from '../start-checks.ts';
-import { errorName } from '../wire/errors.ts';
+import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
@@ -55,6 +55,8 @@ function addLogs(text: MetricsText, { node }: SidecarFacts): void {
   text.single('sidelog_logs', 'gauge', 'Named logs.', slots.length);
   text.single('sidelog_logs_open', 'gauge', 'Logs that are open.', node.replicas.opener.openCount);
   text.single('sidelog_logs_stopped', 'gauge', 'Logs that take no records until an operator acts.', stoppedLogs(node).length);
+  const leaderless = slots.filter(({ replica }) => replica?.condition.writes === ErrorCode.NO_LEADER);
+  text.single('sidelog_logs_leaderless', 'gauge', 'Open logs of which this node knows no leader.', leaderless.length);
   text.single('sidelog_logs_in_trash', 'gauge', 'Deleted logs that can be brought back.', node.replicas.trash.size);
   text.single('sidelog_log_opens_total', 'counter', 'Logs opened.', counters.logsOpened);
   text.single('sidelog_snapshots_written_total', 'counter', 'Snapshots written.', counters.snapshotsWritten);

@@ -35,6 +35,7 @@ export function ringOfSecret(secret: Buffer, clusterId: string): Keyring {
 export function changeRing(ring: Keyring, change: string, keyId: string, newKey: Buffer): Keyring {
   const { keys } = ring;
   const version = ring.version + 1;
+  if (keyId !== '' && (change === 'list' || change === 'install')) throw new Error(`${change} takes no KEY_ID`);
   if (change === 'list') return ring;
   if (change === 'install') {
     if (keys.length >= KEYS_MAX) throw new Error(`there are ${KEYS_MAX} keys already: remove one first`);

@@ -16,5 +16,7 @@ export const Topic = {
   GOSSIP: 6,
   /** An operator has placed a lead on the node that is told. */
   KEEP_LEAD: 7,
+  /** The settings of a log have changed; answered when the node's replica has them. */
+  SETTINGS: 8,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];

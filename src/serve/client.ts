@@ -16,7 +16,6 @@ import { TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import type { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Session } from '../wire/session/ports.ts';
-import type { Fetch } from './fetch.ts';
 import type { Lane } from './lane.ts';
 import type { DeadlineQueue, ServiceTask } from './tasks.ts';
 
@@ -41,6 +40,25 @@ export interface Postponed {
   advance(): void;
 }
 
+/** A FETCH, served from a replica here or from another node. */
+export interface Fetching {
+  readonly waiting: boolean;
+  /** Ends its wait. */
+  expire(): void;
+  /** It shall not begin to wait. */
+  hurry(): void;
+  fail(code: ErrorCode, options?: ErrorOptions): void;
+  /** Forgets it without an answer. */
+  drop(): void;
+}
+
+/** A PRODUCE for a name that this node did not know when it came. */
+export interface Held {
+  /** What the directory has said; null = nothing yet. */
+  refusal: readonly [ErrorCode, ErrorOptions] | null;
+  goOn(place: Place | null): void;
+}
+
 /** A subscription, served from a replica here or from another node. */
 export interface Subscribed {
   /** Delivers what credit and the connection allow. */
@@ -58,10 +76,12 @@ export class Client {
   readonly session: Session;
   readonly deadlines: DeadlineQueue;
   readonly waitsMax: number;
-  readonly fetches = new Map<number, Fetch>();
+  readonly fetches = new Map<number, Fetching>();
   readonly subscriptions = new Map<number, Subscribed>();
   /** Requests that wait for a log to be opened, or for work on the catalog. */
   readonly tasks = new Map<number, ServiceTask>();
+  /** By name, in the order in which they came. */
+  readonly held = new Map<string, Held[]>();
   /** The log that the last PRODUCE named. */
   lastUse: LogUse | null = null;
   /** The connection ended, or its peer's side of it. */
@@ -177,11 +197,11 @@ export class Client {
     );
   }
 
-  /** Waits for other work than a disk read before an answer. It counts as a read, and must not fail. */
-  whileBusy(work: Promise<void>, then: () => void): void {
-    this.#storedReads++;
+  /** Waits for other work than a disk read before an answer. It counts as that `share` of a read, and must not fail. */
+  whileBusy(work: Promise<void>, then: () => void, share = 1): void {
+    this.#storedReads += share;
     void work.then(() => {
-      this.#storedReads--;
+      this.#storedReads -= share;
       then();
       this.resume();
     });

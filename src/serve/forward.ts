@@ -14,7 +14,9 @@ import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { fetchRequest, subscribeRequest } from '../wire/messages.ts';
 import { Op } from '../wire/ops.ts';
 import { ProduceView } from '../wire/produce-view.ts';
+import { Errand } from './client.ts';
 import type { Client, LogUse } from './client.ts';
+import { FarFetch, Watch } from './far-fetch.ts';
 import { READ_OVERHEAD_SIZE } from './fetch.ts';
 import { encodeQuestion, readAnswer, stamp, STAMP_SIZE, stampOf } from './guests.ts';
 import type { ChannelHead } from './guests.ts';
@@ -35,6 +37,8 @@ const LATE_MS = 2_000;
 const READING_MS = 60_000;
 /** Logs without a replica here whose leaders are remembered. */
 const TOLD_MAX = 10_000;
+/** While fewer requests are under way, a subscription waits at the other node, which saves two round trips. */
+const PASSING_FEW = 128;
 /** u32 length, u8 op, u8 flags, u16 status, u32 id. */
 const FRAME_HEAD_SIZE = 12;
 const UNKNOWN = Buffer.alloc(0);
@@ -48,6 +52,8 @@ const view = new ProduceView();
 
 export class Forwarder {
   readonly service: NodeService;
+  /** By op, log_uid and offset. */
+  readonly watches = new Map<string, Watch>();
   /** Those in which something waits or is under way. */
   readonly #lanes = new Set<Lane>();
   /** Requests that wait for a leader. */
@@ -60,6 +66,8 @@ export class Forwarder {
   #isHurried = false;
   /** Counts refusals that named nobody: another node is asked next. */
   #turn = 0;
+  /** Requests under way, other than PRODUCE. */
+  #passing = 0;
   #lastChannel = 0;
   #isDeferred = false;
 
@@ -184,14 +192,21 @@ export class Forwarder {
     let deadlineMs = this.service.deadline();
     if (op === Op.FETCH || op === Op.FETCH_STREAM) {
       // The other node does not know how large a frame the client takes.
-      const request = fetchRequest.read(new Reader(payload));
+      const asked = fetchRequest.read(new Reader(payload));
+      const request = { ...asked, maxBytes: Math.min(asked.maxBytes, client.session.peerMaxFrame - READ_OVERHEAD_SIZE) };
+      const goesAsItIs = client.session instanceof (request.maxWaitMs === 0 || this.#passing < PASSING_FEW ? Errand : Watch);
+      if (!goesAsItIs) return new FarFetch(this.service, client, op, id, place.log.uid, request).begin();
       const w = new Writer();
-      fetchRequest.write(w, { ...request, maxBytes: Math.min(request.maxBytes, client.session.peerMaxFrame - READ_OVERHEAD_SIZE) });
+      fetchRequest.write(w, request);
       payload = w.view();
       deadlineMs += Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
     }
     memory.add(payload.length);
-    void this.#pass(client, op, id, place, payload, deadlineMs).finally(() => memory.remove(payload.length));
+    this.#passing++;
+    void this.#pass(client, op, id, place, payload, deadlineMs).finally(() => {
+      this.#passing--;
+      memory.remove(payload.length);
+    });
   }
 
   async #pass(client: Client, op: Op, id: number, first: Place, payload: Buffer, deadlineMs: number): Promise<void> {

@@ -2,22 +2,17 @@
 // on like those of any client (forward.ts), so it outlives the node that it reads from.
 //
 // Invariant: at most one FETCH is under way, and one is made only while there is credit and the connection takes output.
-import { baseOffset, batchCount, batchSize } from '../wire/batch.ts';
-import { Reader } from '../wire/bytes.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';
 import { CREDIT_MAX } from '../wire/limits.ts';
-import { fetchRequest, fetchResponse } from '../wire/messages.ts';
-import type { FetchResponse, SubscribeRequest } from '../wire/messages.ts';
+import type { FetchRequest, FetchResponse, SubscribeRequest } from '../wire/messages.ts';
 import { From, Op } from '../wire/ops.ts';
 import type { Service } from '../wire/session/ports.ts';
 import { Errand } from './client.ts';
 import type { Client, Subscribed } from './client.ts';
+import { endOf, fetchBy, POLL_MS } from './far-fetch.ts';
 import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
-import { DELIVER_BYTES_MAX } from './subscription.ts';
-
-/** How long the other node waits for records, also when the subscription has ended meanwhile. */
-const POLL_MS = 5_000;
+import { DELIVER_BYTES_MAX, SUBSCRIBE_AFTER_MS } from './subscription.ts';
 
 export class Relay implements Subscribed {
   readonly #client: Client;
@@ -57,24 +52,32 @@ export class Relay implements Subscribed {
     this.#isAsking = true;
     const maxBytes = Math.min(Math.max(1, this.#balance), DELIVER_BYTES_MAX, this.#client.session.peerMaxFrame - READ_OVERHEAD_SIZE);
     const request = { ...this.#start, flags: 0, minBytes: 1, maxBytes, maxWaitMs: isStarted ? POLL_MS : 0 };
-    this.#exchange.ask(Op.FETCH, (w) => fetchRequest.write(w, request)).then(
-      ({ payload, data }) => this.#take(fetchResponse.read(new Reader(Buffer.concat([payload.rest(), ...data])))),
-      (error: ProtocolError) => this.fail(error.status as ErrorCode, optionsOf(error)),
-    );
+    this.#fetch(request).then((found) => this.#take(found), (error: ProtocolError) => this.fail(error.status as ErrorCode, optionsOf(error)));
   }
 
-  #take({ startOffset, logStart, committedEnd, logUid, batches }: FetchResponse): void {
+  async #fetch(request: FetchRequest): Promise<FetchResponse> {
+    const { after = 0 } = request;
+    if (after > 0) {
+      // This one ends as soon as `after` is reached. If it is not, or anything else is wrong, the next one says so.
+      const last = { ...request, from: From.OFFSET, value: after - 1, positionName: '', maxBytes: 1, maxWaitMs: SUBSCRIBE_AFTER_MS };
+      await fetchBy(this.#exchange, Op.FETCH, last).catch(() => {});
+    }
+    return fetchBy(this.#exchange, Op.FETCH, request);
+  }
+
+  #take(found: FetchResponse): void {
+    const { startOffset, logStart, committedEnd, logUid, batches } = found;
     if (this.#exchange.dead) return;
     const { session } = this.#client;
     if (this.#op === Op.SUBSCRIBE) session.reply(this.#id, this.#op, (w) => writeReadHead(w, startOffset, logStart, committedEnd, logUid ?? null), true);
     this.#op = Op.DELIVER;
     let value = startOffset;
     if (batches.length > 0 && this.#balance > 0) {
-      for (let at = 0; at < batches.length; at += batchSize(batches, at)) value = baseOffset(batches, at) + batchCount(batches, at);
+      value = endOf(found);
       this.#balance -= batches.length;
       session.replyWithData(this.#id, this.#op, (w) => writeDeliverHead(w, committedEnd), [batches], true);
     }
-    this.#start = { ...this.#start, from: From.OFFSET, value, positionName: '', prevTerm: undefined, logUid: this.#start.logUid ?? Buffer.from(logUid!) };
+    this.#start = { ...this.#start, from: From.OFFSET, value, positionName: '', after: undefined, prevTerm: undefined, logUid: this.#start.logUid ?? Buffer.from(logUid!) };
     this.#isAsking = false;
     this.pump();
   }

@@ -18,6 +18,7 @@ import type { Identity, Service, Session } from '../wire/session/ports.ts';
 import { ADMIN } from './admin.ts';
 import type { ClusterView } from './admin.ts';
 import { Client, Errand, LogUse } from './client.ts';
+import type { Held } from './client.ts';
 import { Forwarder } from './forward.ts';
 import { Guests } from './guests.ts';
 import { optionsOfRefusal } from './lane.ts';
@@ -134,13 +135,20 @@ export class NodeService implements Service {
     }
     const place = directory.find(name);
     const detail = excess?.retryAfterMs ?? 0;
-    if (place === null) {
+    if (place === null || client.held.has(name)) {
+      const entry = { id, code, field, detail };
       const former = client.useOf(name);
       // What is under way to a log that was just deleted is answered first.
-      if (former?.lane?.isEmpty === false) return this.forwarder.produce(client, former, { id, code, field, detail }, view.timeoutMs, buffer.subarray(start, end));
-      return this.refuseUnknown(client, name, { id, code, field, detail }, view, buffer);
+      if (former?.lane?.isEmpty === false) return this.forwarder.produce(client, former, entry, view.timeoutMs, buffer.subarray(start, end));
+      return this.#mayPass(client) ? this.#hold(client, name, entry, Buffer.from(buffer.subarray(start, end))) : this.refuseUnknown(client, name, entry, view, buffer);
     }
-    const use = this.#useOf(client, place, allowed);
+    this.#route(client, place, allowed, { id, code, field, detail }, buffer, start, end);
+  }
+
+  /** Hands a PRODUCE, as the view has parsed it, to this node's replica or to the leader. */
+  #route(client: Client, place: Place, mayProduce: boolean, { id, code, field, detail }: Entry, buffer: Buffer, start: number, end: number): void {
+    const view = this.#view;
+    const use = this.#useOf(client, place, mayProduce);
     client.lastUse = use;
     const isBusy = use.lane?.isEmpty === false;
     const mustPass = isBusy || this.forwarder.mustPass(Op.PRODUCE, place);
@@ -149,6 +157,41 @@ export class NodeService implements Service {
     if (!mustPass) this.#take(client, use, request, buffer, start, end);
     else if (code === 0 || isBusy) this.forwarder.produce(client, use, request, view.timeoutMs, buffer.subarray(start, end));
     else client.fail(id, Op.PRODUCE, code, optionsOfRefusal(request, this.forwarder.hintOf(place)));
+  }
+
+  /** Keeps a PRODUCE until it is certain whether its log exists: it may just have been made through another node. */
+  #hold(client: Client, name: string, entry: Entry, payload: Buffer): void {
+    const { directory, context: { clock, memory } } = this.parts;
+    const { id, code } = entry;
+    const deadlineMs = clock.monotonicMs() + (this.#view.timeoutMs || TIMEOUT_MS_DEFAULT);
+    const held: Held = {
+      refusal: code === 0 ? null : [code, optionsOfRefusal(entry, undefined)],
+      goOn: (place) => {
+        memory.remove(payload.length);
+        if (place === null) return client.fail(id, Op.PRODUCE, ...held.refusal!);
+        const isLate = client.session.dead || clock.monotonicMs() >= deadlineMs;
+        this.#view.parse(payload, 0, payload.length);
+        // The policy may have changed meanwhile, so the next PRODUCE is judged anew.
+        this.#route(client, place, false, code === 0 && isLate ? { ...entry, code: ErrorCode.TIMEOUT } : entry, payload, 0, payload.length);
+      },
+    };
+    memory.add(payload.length);
+    const queue = client.held.get(name) ?? [];
+    client.held.set(name, queue);
+    queue.push(held);
+    const release = (): void => {
+      const place = directory.find(name);
+      while (queue.length > 0 && (place !== null || queue[0]!.refusal !== null)) {
+        if (queue.length === 1) client.held.delete(name);
+        queue.shift()!.goOn(place);
+      }
+    };
+    release();
+    if (code !== 0 || queue.length === 0) return;
+    directory.confirm(name, null, (...refusal) => {
+      held.refusal = refusal;
+      release();
+    });
   }
 
   /** Refuses a PRODUCE, as `view` has parsed it, for a log that this node does not know. */

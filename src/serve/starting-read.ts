@@ -1,5 +1,5 @@
 // The start of a FETCH or SUBSCRIBE: may it be served here and now, and from which record on? Both are judged by the same
-// steps, and again after each wait: the log's condition, `after`, confirmed leadership, start, range, prev_term
+// steps, and again after each wait: the log's condition, confirmed leadership, `after`, start, range, prev_term
 // (docs/protocol.md §10). The rules about a single log are in replica/read.ts.
 //
 // Invariant: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client, reading,
@@ -66,11 +66,11 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     const { condition, committedEnd, group } = this.replica;
     const refusal = this.#spec.from === From.POSITION ? condition.stateReads : condition.reads;
     if (refusal !== 0) return this.fail(refusal);
-    if (this.#spec.after > committedEnd) return this.#awaitRecords();
     if (this.ticket === NONE) this.ticket = group.requestRead() || NONE;
     // The client may have the offset from a leader that this node does not hear now.
     if (this.ticket === NONE && this.#isBeyond) return this.#awaitRecords();
     if (this.isUnconfirmed) return this.wait(Infinity);
+    if (this.#spec.after > committedEnd) return this.#awaitRecords();
     try {
       this.#start();
     } catch (error) {

@@ -91,7 +91,7 @@ const tls = { ca: readFileSync(join(certs, 'ca.pem')), cert: readFileSync(join(c
 await Promise.all(NODES.map(start));
 await using(addresses, (client) => client.logs.create(LOG, { segmentBytes: 1024 * 1024 }));
 const writers = NODES.map((number) => new Writer(number));
-writers.forEach((writer) => void writer.run());
+await Promise.all(writers.map((writer) => writer.start()));
 
 const endMs = performance.now() + Number(values.minutes) * 60_000;
 while (performance.now() < endMs) await disturb();
@@ -142,6 +142,8 @@ async function disturb() {
     const sinceMs = performance.now();
     await Promise.all(writers.map((writer) => writer.ackAfter(sinceMs, RECOVER_MS)));
     for (const [other, node] of nodes) if ((node.exitCode ?? node.signalCode) !== null) throw new Error(`n${other} has ended; see ${home}/n${other}.log`);
+    // A client stays with the node that it has fled to, and soon all would use the same one.
+    for (const writer of writers) await writer.stop().then(writer.start);
     return `; slowest acks ${writers.map(({ slowestMs }) => Math.round(slowestMs)).join(', ')} ms`;
   });
   await delay(between(0, 2000));
@@ -177,14 +179,21 @@ function Writer(number) {
   /** The longest wait for an ack since the last fault began. */
   this.slowestMs = 0;
   this.isOver = false;
+  this.sent = 0;
   /** What was read wrongly. */
   this.faults = [];
   const own = [...addresses.slice(number - 1), ...addresses.slice(0, number - 1)];
 
-  this.run = async () => {
+  this.start = async () => {
     this.client = await connect({ address: own, tls });
     this.producer = this.client.producer(LOG, { name: this.name, deliveryTimeoutMs: Infinity });
-    for (let i = 0; !this.isOver; i++) {
+    this.isOver = false;
+    this.running = this.run();
+  };
+
+  this.run = async () => {
+    while (!this.isOver) {
+      const i = this.sent++;
       const value = `${this.name} ${i}`;
       const sentMs = performance.now();
       void this.producer.send({ value }).then(({ offset }) => {
@@ -214,6 +223,7 @@ function Writer(number) {
 
   this.stop = async () => {
     this.isOver = true;
+    await this.running;
     await this.producer.close();
     await this.client.close();
   };

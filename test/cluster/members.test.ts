@@ -126,6 +126,10 @@ test('keys are changed under load: nobody fails, and no packet is dropped', asyn
   const metrics = await (await fetch(`http://${first.address}/metrics`)).text();
   assert.match(metrics, /sidelog_members\{state="alive"\} 3/);
   assert.match(metrics, /sidelog_gossip_dropped_total 0/);
+  const leaderless = async (count: RegExp) => count.test(await (await fetch(`http://${first.address}/metrics`)).text());
+  await until(() => leaderless(/^sidelog_logs_leaderless 0/m));
+  for (const node of cluster.running) if (node !== first) await node.end('SIGKILL');
+  await until(() => leaderless(/^sidelog_logs_leaderless [1-9]/m));
   await endAll();
 });
 

@@ -159,6 +159,7 @@ rings('what cannot be done is said, and changes nothing', () => {
   assert.throws(() => changeRing(two, 'swap', used, unused), /none of install, use/);
   let full = two;
   while (full.keys.length < 8) full = changeRing(full, 'install', '', Buffer.alloc(KEY_SIZE, full.keys.length + 10));
+  for (const change of ['install', 'list']) assert.throws(() => changeRing(two, change, 'abc', unused), /takes no KEY_ID/);
   assert.throws(() => changeRing(full, 'install', '', unused), /remove one first/);
 });
 

@@ -274,6 +274,7 @@ export class Cluster {
     if (topic === Topic.CATALOG) return this.own.answer(question);
     if (topic === Topic.LOG) return Promise.resolve(this.#keeper.answerProof(question));
     if (topic === Topic.KEEP_LEAD) return Promise.resolve(this.#leads.keep(question));
+    if (topic === Topic.SETTINGS) return this.directory.awaitSettings(question.toString()).then(() => Buffer.alloc(0));
     if (topic === Topic.STATUS) return Promise.resolve(tell(this.#reportOptions));
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));

@@ -6,6 +6,7 @@
 import type { Command, Outcome } from '../../catalog/commands.ts';
 import { sourcesOf } from '../../catalog/log-rules.ts';
 import { copiesAsked, serversOf } from '../../catalog/placement.ts';
+import { isSame } from '../../catalog/replica-steps.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog } from '../../catalog/types.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../../replica/settings.ts';
@@ -22,6 +23,8 @@ import type { OwnCatalog } from './own-catalog.ts';
 const CHANGE_MS = 25_000;
 /** A client that asks for a log that this node does not know waits this long for the catalog's leader. */
 const CONFIRM_MS = 5_000;
+/** ALTER_LOG waits this long for a replica. One that is slower gets the settings after the answer. */
+const SETTINGS_MS = 2_000;
 const JUST_HEARD = 'this node has only now heard of the log';
 
 export class ClusterDirectory implements Directory, ReplicaOwner {
@@ -180,6 +183,17 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   async alter({ log: { uid, name } }: Place, change: SettingsChange): Promise<void> {
     const { retainBytes, retainMs, replication, compressions } = change;
     await this.#change(name, { kind: 'alterLog', uid, change: { retainBytes, retainMs, replication, compressions } });
+    await Promise.allSettled([this.awaitSettings(uid), this.cluster.spreadSettings(uid, SETTINGS_MS)]);
+  }
+
+  /** Resolves when the replica here, if there is one, has the newest settings of its log. Rejects with ProtocolError. */
+  async awaitSettings(uid: string): Promise<void> {
+    const deadlineMs = this.#context.clock.monotonicMs() + SETTINGS_MS;
+    await this.#own.refresh(deadlineMs);
+    await this.#own.until(({ logs }) => {
+      const [log, slot] = [logs.get(uid), this.#replicas.get(uid)];
+      return log?.phase !== 'live' || slot === null || isSame(slot.descriptor.settings, log.settings);
+    }, deadlineMs);
   }
 
   async delete({ log: { uid, name } }: Place): Promise<void> {

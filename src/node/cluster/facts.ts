@@ -90,6 +90,11 @@ export class ClusterFacts {
     return members.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== this.#context.raft.nodeId && this.#peers.isAlive(nodeId));
   }
 
+  /** Resolves when the other nodes' replicas of a log have its settings, or have not said so in time. */
+  async spreadSettings(uid: Id, timeoutMs: number): Promise<void> {
+    await Promise.allSettled(this.holdersOf(uid).map((nodeId) => this.#peers.ask(nodeId, Topic.SETTINGS, Buffer.from(uid), timeoutMs)));
+  }
+
   /**
    * Passes requests of clients on. Resolves with null when the node certainly did not get them. Rejects with ProtocolError
    * when nobody knows what became of them.
