@@ -58,14 +58,12 @@ export class Forwarder {
   readonly #lanes = new Set<Lane>();
   /** Requests that wait for a leader. */
   readonly #moved = new Latch();
-  /** Who leads logs that have no replica here, by log_uid, as other nodes have said. */
+  /** Whom to ask about logs that have no replica here, by log_uid: the leader, if another node has named it. */
   readonly #told = new Map<string, string>();
   /** The newest reading of each node's clock, and when it came here. It was made before that, so deadlines err to the early side. */
   readonly #readings = new Map<string, { clockId: number; ms: number; cameMs: number }>();
   /** Something was refused only for want of a good reading. It need not wait for the next tick. */
   #isHurried = false;
-  /** Counts refusals that named nobody: another node is asked next. */
-  #turn = 0;
   /** Requests under way, other than PRODUCE. */
   #passing = 0;
   #lastChannel = 0;
@@ -86,7 +84,7 @@ export class Forwarder {
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
   leaderOf({ log, here }: Place): Leader | null {
-    const { directory: { cluster }, opener, context } = this.service.parts;
+    const { opener, context } = this.service.parts;
     const { nodeId } = context.raft;
     if (here !== null && here.ended === null && here.failure === '') {
       if (here.replica === null) void opener.open(here);
@@ -97,9 +95,7 @@ export class Forwarder {
       // While it leaves, what was taken here has no answer yet.
       return group.office !== 'none' || leaderNode === '' || leaderNode === nodeId ? null : { nodeId: leaderNode, term: group.term };
     }
-    const holders = cluster?.holdersOf(log.uid) ?? [];
-    const told = this.#told.get(log.uid) ?? '';
-    const holder = holders.includes(told) ? told : holders[this.#turn % holders.length];
+    const [holder] = this.#holders(log.uid);
     return holder === undefined ? null : { nodeId: holder, term: 0 };
   }
 
@@ -109,12 +105,21 @@ export class Forwarder {
     return (leader === null ? null : this.service.parts.directory.cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
   }
 
+  /** The living nodes with a replica, in the order in which they are asked. */
+  #holders(uid: string): string[] {
+    const holders = this.service.parts.directory.cluster?.holdersOf(uid) ?? [];
+    const first = Math.max(0, holders.indexOf(this.#told.get(uid) ?? ''));
+    return [...holders.slice(first), ...holders.slice(0, first)];
+  }
+
   /** A node has refused a request for this log, and named the leader if it knows it. */
-  refused(uid: string, leader: LeaderHint | undefined): void {
-    const nodeId = this.service.parts.directory.cluster?.idOf(leader?.node ?? '') ?? '';
+  #refused(uid: string, by: string, leader?: LeaderHint): void {
+    const holders = this.#holders(uid);
+    // Of several refusals of one node the first counts: those of a channel that has ended name nobody.
+    if (by !== holders[0]) return;
+    const named = this.service.parts.directory.cluster!.idOf(leader?.node ?? '');
     if (this.#told.size >= TOLD_MAX) this.#told.clear();
-    this.#told.set(uid, nodeId);
-    if (nodeId === '') this.#turn++;
+    this.#told.set(uid, holders.includes(named) ? named : (holders[1] ?? by));
   }
 
   newChannel(): number {
@@ -137,10 +142,10 @@ export class Forwarder {
     }
     try {
       if (answer !== null) return readAnswer(answer);
-      this.refused(uid, undefined);
+      this.#refused(uid, nodeId);
     } catch (error) {
       if (!(error instanceof ProtocolError) || !isRefusal(error.status)) throw error;
-      this.refused(uid, error.detail.leader);
+      this.#refused(uid, nodeId, error.detail.leader);
     }
     return null;
   }

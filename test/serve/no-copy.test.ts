@@ -71,6 +71,21 @@ test('many large FETCHes of one connection are passed on a few at a time', async
   await story.until(() => heard.length === 30);
 });
 
+test('the leader is found when a follower refuses several bundles at once', async () => {
+  const { story, edge, heard, connect } = await begin();
+  const { send } = await connect();
+  for (const leader of story.nodes.filter((node) => node !== edge)) {
+    await story.transfer(LOG, leader);
+    // Each deadline begins a bundle. Only the refusal of the first one names the leader.
+    for (const timeoutMs of [1000, 2000, 3000, 4000]) {
+      send(Op.PRODUCE, produceRequest, { log: LOG, flags: 0, timeoutMs, expectedOffset: NONE, fence: 0, batch: records('a') }, produceResponse, () => 'OK');
+    }
+    for (const { name } of story.nodes) story.network.clog(edge.name, name, 20_000);
+    await story.pass(0.5);
+    assert.equal(heard.splice(0), ['OK', 'OK', 'OK', 'OK']);
+  }
+});
+
 test('waiting FETCHes are answered with what there is when the node stops', async () => {
   const { story, edge, heard, connect } = await begin();
   await story.produce(edge, LOG, 'a');
