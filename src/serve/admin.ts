@@ -47,11 +47,11 @@ const CATALOG_TERM = 1;
 /** Bytes that the folder and first segment of a new log take, roughly. */
 const NEW_LOG_SIZE = 256 * 1024;
 
-/** Runs work on the directory for a request. If it fails, the error is the answer. */
-function work(service: NodeService, client: Client, op: Op, id: number, begin: (task: ServiceTask) => Promise<void>): void {
+/** Runs work on the directory for a request. It resolves with what writes the answer, if that has fields; an error is the answer, too. */
+function work(service: NodeService, client: Client, op: Op, id: number, begin: () => Promise<((w: Writer) => void) | void>): void {
   const task = new ServiceTask(client, op, id, service.deadline(), null);
   client.deadlines.add(task);
-  begin(task).catch((error: unknown) => {
+  begin().then((write) => task.succeed(() => client.session.reply(id, op, write ?? null)), (error: unknown) => {
     if (error instanceof ProtocolError) return task.refuse(error);
     if (!(error instanceof DiskError)) throw error;
     const full = isShortage(error);
@@ -68,14 +68,14 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
   const settings = settingsFromWish(request, cluster.segmentBytes);
   // Checked even for a restored log, which keeps its own settings (SL-LOG-50).
   if (isFault(settings)) return client.fail(id, Op.CREATE_LOG, ErrorCode.INVALID_ARGUMENT, settings);
-  work(service, client, Op.CREATE_LOG, id, async (task) => {
+  work(service, client, Op.CREATE_LOG, id, async () => {
     if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE)) {
       throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
     }
     const { log } = restoreUid !== undefined ? await directory.undelete(request.log, restoreUid) : await directory.create(request.log, settings);
     context.logEvent('info', restoreUid === undefined ? 'log created' : 'log restored', { log: log.name, uid: log.uid });
     const logUid = Buffer.from(log.uid, 'hex');
-    task.succeed(() => client.session.reply(id, Op.CREATE_LOG, (w) => createLogResponse.write(w, { logUid, uid: logUid })));
+    return (w) => createLogResponse.write(w, { logUid, uid: logUid });
   });
 }
 
@@ -83,20 +83,14 @@ function alterLog(service: NodeService, client: Client, id: number, payload: Rea
   const request = alterLogRequest.read(payload);
   const place = service.findLog(client, Op.ALTER_LOG, id, request.log, request.logUid, 'manage');
   if (place === null) return;
-  work(service, client, Op.ALTER_LOG, id, async (task) => {
-    await service.parts.directory.alter(place, request);
-    task.succeed(() => client.session.reply(id, Op.ALTER_LOG, null));
-  });
+  work(service, client, Op.ALTER_LOG, id, () => service.parts.directory.alter(place, request));
 }
 
 function deleteLog(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = deleteLogRequest.read(payload);
   const place = service.findLog(client, Op.DELETE_LOG, id, request.log, request.logUid, 'manage');
   if (place === null) return;
-  work(service, client, Op.DELETE_LOG, id, async (task) => {
-    await service.parts.directory.delete(place);
-    task.succeed(() => client.session.reply(id, Op.DELETE_LOG, null));
-  });
+  work(service, client, Op.DELETE_LOG, id, () => service.parts.directory.delete(place));
 }
 
 function describeLog(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -104,13 +98,13 @@ function describeLog(service: NodeService, client: Client, id: number, payload: 
   const known = request.logUid !== undefined;
   const here = service.findHere(client, Op.DESCRIBE_LOG, id, request.log, request.logUid, 'describe');
   if (here === null) return;
-  work(service, client, Op.DESCRIBE_LOG, id, async (task) => {
+  work(service, client, Op.DESCRIBE_LOG, id, async () => {
     await service.parts.opener.makeKnown([here]);
     if (here.ended !== null) throw new ProtocolError(here.ended.code);
     // The directory has new settings before the replica.
     const info = infoOf(service, service.find(here.name, here.uid)?.log ?? here.descriptor, here);
     const uid = known ? undefined : info.logUid;
-    task.succeed(() => client.session.reply(id, Op.DESCRIBE_LOG, (w) => describeLogResponse.write(w, { ...info, uid })));
+    return (w) => describeLogResponse.write(w, { ...info, uid });
   });
 }
 
@@ -185,9 +179,9 @@ function transferLeader(service: NodeService, client: Client, id: number, payloa
   const { cluster } = service.parts.directory;
   service.withLog(client, Op.TRANSFER_LEADER, id, name, logUid, 'admin', (log) => {
     if (cluster !== null) {
-      return work(service, client, Op.TRANSFER_LEADER, id, async (task) => {
+      return work(service, client, Op.TRANSFER_LEADER, id, async () => {
         const leader = await cluster.transfer(log, node);
-        task.succeed(() => client.session.reply(id, Op.TRANSFER_LEADER, (w) => transferLeaderResponse.write(w, { leader, term: log.group.term })));
+        return (w) => transferLeaderResponse.write(w, { leader, term: log.group.term });
       });
     }
     if (node !== '' && node !== nodeName) {
@@ -203,10 +197,7 @@ function upgradeCluster(service: NodeService, client: Client, id: number, payloa
   if (!service.allow(client, Op.UPGRADE_CLUSTER, id, '', 'admin')) return;
   const { cluster } = service.parts.directory;
   if (cluster === null) return client.fail(id, Op.UPGRADE_CLUSTER, ErrorCode.UNKNOWN_OP, { message: 'this node is in no cluster' });
-  work(service, client, Op.UPGRADE_CLUSTER, id, async (task) => {
-    await cluster.upgrade(version);
-    task.succeed(() => client.session.reply(id, Op.UPGRADE_CLUSTER, null));
-  });
+  work(service, client, Op.UPGRADE_CLUSTER, id, () => cluster.upgrade(version));
 }
 
 function removeNode(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -214,10 +205,7 @@ function removeNode(service: NodeService, client: Client, id: number, payload: R
   if (!service.allow(client, Op.REMOVE_NODE, id, '', 'admin')) return;
   const { cluster } = service.parts.directory;
   if (cluster !== null) {
-    return work(service, client, Op.REMOVE_NODE, id, async (task) => {
-      await cluster.remove(node, (flags & REMOVE_NODE_FORCE) !== 0);
-      task.succeed(() => client.session.reply(id, Op.REMOVE_NODE, null));
-    });
+    return work(service, client, Op.REMOVE_NODE, id, () => cluster.remove(node, (flags & REMOVE_NODE_FORCE) !== 0));
   }
   const alone = node === service.parts.cluster.nodeName;
   const message = alone ? 'it is the only node of its cluster' : 'no node has this name';

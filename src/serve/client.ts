@@ -101,7 +101,7 @@ export class Client {
   }
 
   /** Answers a request with an error, and counts it. */
-  fail(id: number, op: Op, code: ErrorCode, options: ErrorOptions): void {
+  fail(id: number, op: Op, code: ErrorCode, options: ErrorOptions = {}): void {
     this.#context.counters.error(code);
     this.session.error(id, op, code, options);
   }

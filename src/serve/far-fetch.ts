@@ -69,7 +69,7 @@ export class FarFetch implements Fetching, Waiting {
   #isFinal = false;
 
   constructor(service: NodeService, client: Client, op: Op, id: number, uid: string, request: FetchRequest) {
-    this.deadlineMs = service.parts.context.clock.monotonicMs() + Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
+    this.deadlineMs = service.clockMs + Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
     this.#service = service;
     this.#client = client;
     this.#op = op;
@@ -100,7 +100,7 @@ export class FarFetch implements Fetching, Waiting {
   }
 
   get #mayWait(): boolean {
-    return !this.#isFinal && !this.#client.session.draining && this.#service.parts.context.clock.monotonicMs() < this.deadlineMs;
+    return !this.#isFinal && !this.#client.session.draining && this.#service.clockMs < this.deadlineMs;
   }
 
   /** They take turns like reads from disk, 8 large ones or 128 small ones at once: their answers share a connection with acks. */

@@ -51,7 +51,7 @@ function isRefusal(status: number): boolean {
 const view = new ProduceView();
 
 export class Forwarder {
-  readonly service: NodeService;
+  readonly #service: NodeService;
   /** By op, log_uid and offset. */
   readonly watches = new Map<string, Watch>();
   /** Those in which something waits or is under way. */
@@ -70,7 +70,7 @@ export class Forwarder {
   #isDeferred = false;
 
   constructor(service: NodeService) {
-    this.service = service;
+    this.#service = service;
   }
 
   /** Whether another node has to answer `op` for this log. */
@@ -79,12 +79,12 @@ export class Forwarder {
     // A follower's figures may lack what the client was acked.
     const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
     if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.seen.end > (here.replica ?? here.figures!).committedEnd);
-    return this.service.parts.directory.cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
+    return this.#service.parts.directory.cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
   leaderOf({ log, here }: Place): Leader | null {
-    const { opener, context } = this.service.parts;
+    const { opener, context } = this.#service.parts;
     const { nodeId } = context.raft;
     if (here !== null && here.ended === null && here.failure === '') {
       if (here.replica === null) void opener.open(here);
@@ -102,12 +102,12 @@ export class Forwarder {
   hintOf(place: Place | null): LeaderHint | undefined {
     if (place === null) return undefined;
     const leader = place.here === null ? null : this.leaderOf(place);
-    return (leader === null ? null : this.service.parts.directory.cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
+    return (leader === null ? null : this.#service.parts.directory.cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
   }
 
   /** The living nodes with a replica, in the order in which they are asked. */
   #holders(uid: string): string[] {
-    const holders = this.service.parts.directory.cluster?.holdersOf(uid) ?? [];
+    const holders = this.#service.parts.directory.cluster?.holdersOf(uid) ?? [];
     const first = Math.max(0, holders.indexOf(this.#told.get(uid) ?? ''));
     return [...holders.slice(first), ...holders.slice(0, first)];
   }
@@ -117,7 +117,7 @@ export class Forwarder {
     const holders = this.#holders(uid);
     // Of several refusals of one node the first counts: those of a channel that has ended name nobody.
     if (by !== holders[0]) return;
-    const named = this.service.parts.directory.cluster!.idOf(leader?.node ?? '');
+    const named = this.#service.parts.directory.cluster!.idOf(leader?.node ?? '');
     if (this.#told.size >= TOLD_MAX) this.#told.clear();
     this.#told.set(uid, holders.includes(named) ? named : (holders[1] ?? by));
   }
@@ -128,12 +128,12 @@ export class Forwarder {
 
   /** Resolves with what follows the status, or with null when the node does not take it. Rejects with ProtocolError. */
   async ask(uid: string, nodeId: string, question: Buffer, deadlineMs: number): Promise<Reader | null> {
-    const { context: { clock }, directory } = this.service.parts;
-    const nowMs = clock.monotonicMs();
+    const { directory } = this.#service.parts;
+    const nowMs = this.#service.clockMs;
     const reading = this.#readings.get(nodeId);
     if (reading !== undefined && nowMs - reading.cameMs < READING_MS) stamp(question, reading.clockId, reading.ms + deadlineMs - reading.cameMs);
     const answer = await directory.cluster!.forward(nodeId, question, deadlineMs - nowMs + LATE_MS);
-    const cameMs = clock.monotonicMs();
+    const cameMs = this.#service.clockMs;
     if (answer !== null) this.#readings.set(nodeId, { cameMs, ...stampOf(answer) });
     if (answer?.length === STAMP_SIZE) {
       this.#isHurried ||= cameMs < deadlineMs;
@@ -154,9 +154,9 @@ export class Forwarder {
 
   /** The payload is valid during the call. */
   produce(client: Client, use: LogUse, entry: Entry, timeoutMs: number, payload: Buffer): void {
-    const { context } = this.service.parts;
-    const nowMs = context.clock.monotonicMs();
-    use.lane ??= new ProduceLane(this, client, use);
+    const { context } = this.#service.parts;
+    const nowMs = this.#service.clockMs;
+    use.lane ??= new ProduceLane(this.#service, client, use);
     const { lane } = use;
     if (lane.isEmpty) use.lastDeadlineMs = 0;
     lane.add(entry, nowMs, use.deadline(nowMs, timeoutMs), payload);
@@ -169,12 +169,12 @@ export class Forwarder {
   readonly goOnLater = (): void => {
     if (this.#isDeferred) return;
     this.#isDeferred = true;
-    this.service.parts.context.defer(() => {
+    this.#service.parts.context.defer(() => {
       this.#isDeferred = false;
-      if (this.#isHurried) return this.tick(this.service.parts.context.clock.monotonicMs());
+      if (this.#isHurried) return this.tick(this.#service.clockMs);
       for (const lane of this.#lanes) lane.goOn();
       this.#moved.release();
-      this.service.guests.moved.release();
+      this.#service.guests.moved.release();
     });
   };
 
@@ -185,22 +185,22 @@ export class Forwarder {
       if (lane.isEmpty) this.#lanes.delete(lane);
     }
     this.#moved.release();
-    this.service.guests.moved.release();
+    this.#service.guests.moved.release();
   }
 
   // Other requests
 
   /** Lets another node answer. The payload is kept. */
   pass(client: Client, op: Op, id: number, place: Place, payload: Buffer): void {
-    const { memory } = this.service.parts.context;
-    if (op === Op.SUBSCRIBE) return new Relay(this.service, client, id, subscribeRequest.read(new Reader(payload))).begin();
-    let deadlineMs = this.service.deadline();
+    const { memory } = this.#service.parts.context;
+    if (op === Op.SUBSCRIBE) return new Relay(this.#service, client, id, subscribeRequest.read(new Reader(payload))).begin();
+    let deadlineMs = this.#service.deadline();
     if (op === Op.FETCH || op === Op.FETCH_STREAM) {
       // The other node does not know how large a frame the client takes.
       const asked = fetchRequest.read(new Reader(payload));
       const request = { ...asked, maxBytes: Math.min(asked.maxBytes, client.session.peerMaxFrame - READ_OVERHEAD_SIZE) };
       const goesAsItIs = client.session instanceof (request.maxWaitMs === 0 || this.#passing < PASSING_FEW ? Errand : Watch);
-      if (!goesAsItIs) return new FarFetch(this.service, client, op, id, place.log.uid, request).begin();
+      if (!goesAsItIs) return new FarFetch(this.#service, client, op, id, place.log.uid, request).begin();
       const w = new Writer();
       fetchRequest.write(w, request);
       payload = w.view();
@@ -215,21 +215,21 @@ export class Forwarder {
   }
 
   async #pass(client: Client, op: Op, id: number, first: Place, payload: Buffer, deadlineMs: number): Promise<void> {
-    const { context: { clock, raft }, deadlines } = this.service.parts;
+    const { context: { raft }, deadlines } = this.#service.parts;
     const isRead = !LEADERS_OPS.has(op);
-    const sinceMs = clock.monotonicMs();
+    const sinceMs = this.#service.clockMs;
     const task = new ServiceTask(client, op, id, deadlineMs, isRead ? () => {} : null);
     deadlines.add(task);
     const { uid, name } = first.log;
     while (!task.over) {
-      const place = this.service.find(name, uid);
+      const place = this.#service.find(name, uid);
       const leader = place === null ? null : this.leaderOf(place);
       // Of a deleted log there will be no leader.
       if (place === null || leader?.nodeId === raft.nodeId || !this.mustPass(op, place)) {
         task.end();
-        return this.service.request(client.session, op, id, new Reader(payload));
+        return this.#service.request(client.session, op, id, new Reader(payload));
       }
-      if (leader === null && clock.monotonicMs() - sinceMs >= LEADERLESS_MS) return task.error(ErrorCode.NO_LEADER, { message: 'nobody leads this log at the moment' });
+      if (leader === null && this.#service.clockMs - sinceMs >= LEADERLESS_MS) return task.error(ErrorCode.NO_LEADER, { message: 'nobody leads this log at the moment' });
       try {
         const question = encodeQuestion(0, op, JSON.stringify(client.session.identity), payload);
         const answer = leader === null ? null : await this.ask(uid, leader.nodeId, question, deadlineMs);
@@ -251,30 +251,32 @@ export class Forwarder {
 }
 
 class ProduceLane extends Lane {
+  readonly #service: NodeService;
   readonly #forwarder: Forwarder;
   readonly #client: Client;
   readonly #use: LogUse;
 
-  constructor(forwarder: Forwarder, client: Client, use: LogUse) {
+  constructor(service: NodeService, client: Client, use: LogUse) {
     super();
-    this.#forwarder = forwarder;
+    this.#service = service;
+    this.#forwarder = service.forwarder;
     this.#client = client;
     this.#use = use;
   }
 
   /** Null = the log was deleted. */
   get #place(): Place | null {
-    return this.#forwarder.service.find(this.#use.name, this.#use.uid);
+    return this.#service.find(this.#use.name, this.#use.uid);
   }
 
   /** For a deleted log this node answers. */
   protected leader(): Leader | null {
     const place = this.#place;
-    return place === null ? { nodeId: this.#forwarder.service.parts.context.raft.nodeId, term: 0 } : this.#forwarder.leaderOf(place);
+    return place === null ? { nodeId: this.#service.parts.context.raft.nodeId, term: 0 } : this.#forwarder.leaderOf(place);
   }
 
   protected isHere({ nodeId }: Leader): boolean {
-    return nodeId === this.#forwarder.service.parts.context.raft.nodeId;
+    return nodeId === this.#service.parts.context.raft.nodeId;
   }
 
   protected newChannel(): number {
@@ -305,14 +307,14 @@ class ProduceLane extends Lane {
         const start = r.skip(size, 'request');
         view.parse(r.buffer, start, start + size);
       }
-      if (replica == null) this.#forwarder.service.refuseUnknown(this.#client, this.#use.name, entry, view, r.buffer);
+      if (replica == null) this.#service.refuseUnknown(this.#client, this.#use.name, entry, view, r.buffer);
       else if (code === 0) replica.produce(session, this.#use, id, view, r.buffer);
       else replica.keepPlace(session, id, deadlineMs, code, detail, field);
     }
   }
 
   #forget({ length }: Writer): void {
-    this.#forwarder.service.parts.context.memory.remove(length);
+    this.#service.parts.context.memory.remove(length);
   }
 
   protected tell({ entries, requests }: Bundle, answers: Buffer, lost: ErrorCode): void {
@@ -325,7 +327,7 @@ class ProduceLane extends Lane {
       const { id, code } = entry;
       const at = code === 0 ? frames[place++] : undefined;
       if (at !== undefined) this.#answer(id, answers, at, seen);
-      else if (code === 0) this.#client.fail(id, Op.PRODUCE, lost, {});
+      else if (code === 0) this.#client.fail(id, Op.PRODUCE, lost);
       else this.#client.fail(id, Op.PRODUCE, code, optionsOfRefusal(entry, this.#forwarder.hintOf(this.#place)));
     }
   }

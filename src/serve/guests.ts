@@ -152,11 +152,10 @@ export class Guests {
 
   /** `from`: the node that asks. Rejects with ProtocolError for a question of another version. */
   async answer(from: string, question: Buffer): Promise<Buffer> {
-    const { context } = this.#service.parts;
-    this.#clockId ||= context.randomBytes(4).readUInt32BE() || 1;
+    this.#clockId ||= this.#service.parts.context.randomBytes(4).readUInt32BE() || 1;
     const { clockId, ms } = stampOf(question);
-    const answer = await this.#answer(from, question, () => clockId !== this.#clockId || context.clock.monotonicMs() >= ms);
-    return stamp(answer ?? Buffer.alloc(STAMP_SIZE), this.#clockId, context.clock.monotonicMs());
+    const answer = await this.#answer(from, question, () => clockId !== this.#clockId || this.#service.clockMs >= ms);
+    return stamp(answer ?? Buffer.alloc(STAMP_SIZE), this.#clockId, this.#service.clockMs);
   }
 
   /** Null = it came too late. */

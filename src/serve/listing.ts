@@ -102,6 +102,6 @@ export class Listing<Item, Element> implements Waiting, Postponed {
     if (this.#over) return;
     this.#over = true;
     this.#client.deadlines.remove(this);
-    this.#client.fail(this.#id, this.#op, code, {});
+    this.#client.fail(this.#id, this.#op, code);
   }
 }

@@ -29,7 +29,7 @@ export const READS: Handlers = {
 
 function fetch(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = fetchRequest.read(payload);
-  const nowMs = service.parts.context.clock.monotonicMs();
+  const nowMs = service.clockMs;
   service.withLog(client, Op.FETCH, id, request.log, request.logUid, 'consume', (log) => {
     const read = new Fetch(client, log, id, request, nowMs);
     client.fetches.set(id, read);
@@ -42,10 +42,10 @@ function subscribe(service: NodeService, client: Client, id: number, payload: Re
   if (!client.session.toWaiting(id, 'subscription')) {
     return client.fail(id, Op.SUBSCRIBE, ErrorCode.TOO_MANY_INFLIGHT, { limit: SUBSCRIPTIONS_DEFAULT, message: 'too many subscriptions' });
   }
-  const deadlineMs = service.parts.context.clock.monotonicMs() + SUBSCRIBE_AFTER_MS;
+  const deadlineMs = service.clockMs + SUBSCRIBE_AFTER_MS;
   service.withLog(client, Op.SUBSCRIBE, id, request.log, request.logUid, 'consume', (log, { extraCredit }) => {
     if (client.gone) return;
-    if (client.session.draining) return client.fail(id, Op.SUBSCRIBE, ErrorCode.SHUTTING_DOWN, {});
+    if (client.session.draining) return client.fail(id, Op.SUBSCRIBE, ErrorCode.SHUTTING_DOWN);
     const credited = { ...request, creditBytes: request.creditBytes + extraCredit };
     const subscription = new Subscription(client, log, id, credited, deadlineMs);
     client.subscriptions.set(id, subscription);
@@ -69,7 +69,7 @@ function getPosition(service: NodeService, client: Client, id: number, payload: 
   service.withLog(client, Op.GET_POSITION, id, name, logUid, 'consume', (log, { deadlineMs }) => {
     new LinearizableRead(client, log, Op.GET_POSITION, id, deadlineMs, () => {
       const offset = log.state.positions.get(position)?.offset;
-      if (offset === undefined) return client.fail(id, Op.GET_POSITION, ErrorCode.POSITION_NOT_FOUND, {});
+      if (offset === undefined) return client.fail(id, Op.GET_POSITION, ErrorCode.POSITION_NOT_FOUND);
       const uid = known ? undefined : log.uid;
       client.session.reply(id, Op.GET_POSITION, (w) => getPositionResponse.write(w, { offset, logUid: uid }));
     }).advance();

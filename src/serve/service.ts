@@ -161,15 +161,15 @@ export class NodeService implements Service {
 
   /** Keeps a PRODUCE until it is certain whether its log exists: it may just have been made through another node. */
   #hold(client: Client, name: string, entry: Entry, payload: Buffer): void {
-    const { directory, context: { clock, memory } } = this.parts;
+    const { directory, context: { memory } } = this.parts;
     const { id, code } = entry;
-    const deadlineMs = clock.monotonicMs() + (this.#view.timeoutMs || TIMEOUT_MS_DEFAULT);
+    const deadlineMs = this.clockMs + (this.#view.timeoutMs || TIMEOUT_MS_DEFAULT);
     const held: Held = {
       refusal: code === 0 ? null : [code, optionsOfRefusal(entry, undefined)],
       goOn: (place) => {
         memory.remove(payload.length);
         if (place === null) return client.fail(id, Op.PRODUCE, ...held.refusal!);
-        const isLate = client.session.dead || clock.monotonicMs() >= deadlineMs;
+        const isLate = client.session.dead || this.clockMs >= deadlineMs;
         this.#view.parse(payload, 0, payload.length);
         // The policy may have changed meanwhile, so the next PRODUCE is judged anew.
         this.#route(client, place, false, code === 0 && isLate ? { ...entry, code: ErrorCode.TIMEOUT } : entry, payload, 0, payload.length);
@@ -204,11 +204,11 @@ export class NodeService implements Service {
   /** Gives a PRODUCE to this node's replica, or its refusal, which waits for the answers before it. */
   #take(client: Client, use: LogUse, { id, code, field, detail }: Entry, buffer: Buffer, start: number, end: number): void {
     const view = this.#view;
-    const { context: { clock, memory }, opener } = this.parts;
+    const { context: { memory }, opener } = this.parts;
     const { session } = client;
     const slot = use.slot!;
     if (code === 0 && slot.replica !== null) return slot.replica.produce(session, use, id, view, buffer);
-    const deadlineMs = use.deadline(clock.monotonicMs(), view.timeoutMs);
+    const deadlineMs = use.deadline(this.clockMs, view.timeoutMs);
     if (slot.replica !== null) return slot.replica.keepPlace(session, id, deadlineMs, code, detail, field);
     const kept = code === 0 ? Buffer.from(buffer.subarray(start, end)) : Buffer.alloc(0);
     opener.whenOpen(slot, new ProduceTask(client, id, kept.length, deadlineMs, memory, (replica) => {
@@ -220,15 +220,15 @@ export class NodeService implements Service {
 
   /** Why a request must wait; null = it need not. The clients of other nodes are judged there. */
   #judge(client: Client, op: Op, size: number): Excess | null {
-    const { quotas, context } = this.parts;
-    return quotas === null || client.session.isForwarded || client.session instanceof Errand ? null : quotas.judge(client, op, size, context.clock.monotonicMs());
+    const { quotas } = this.parts;
+    return quotas === null || client.session.isForwarded || client.session instanceof Errand ? null : quotas.judge(client, op, size, this.clockMs);
   }
 
   #useOf(client: Client, place: Place, mayProduce: boolean): LogUse {
     let use = client.useOf(place.log.name);
     if (use === null || use.uid !== place.log.uid) {
       use = new LogUse(place);
-      client.remember(use, this.parts.context.clock.monotonicMs());
+      client.remember(use, this.clockMs);
     }
     use.slot = place.here;
     use.directoryVersion = this.parts.directory.version;
@@ -246,7 +246,7 @@ export class NodeService implements Service {
     this.#payload = payload;
     this.#payloadStart = payload.position;
     const handle = HANDLERS[op];
-    if (handle === undefined) client.fail(id, op, ErrorCode.UNKNOWN_OP, {});
+    if (handle === undefined) client.fail(id, op, ErrorCode.UNKNOWN_OP);
     else handle(this, client, id, payload);
   }
 
@@ -319,9 +319,14 @@ export class NodeService implements Service {
     return false;
   }
 
+  /** Monotonic milliseconds. */
+  get clockMs(): number {
+    return this.parts.context.clock.monotonicMs();
+  }
+
   /** When a request without a timeout of its own is answered with TIMEOUT. */
   deadline(): number {
-    return this.parts.context.clock.monotonicMs() + TIMEOUT_MS_DEFAULT;
+    return this.clockMs + TIMEOUT_MS_DEFAULT;
   }
 
   credit(session: Session, id: number, addBytes: number): void {

@@ -43,7 +43,7 @@ function describe(service: NodeService, client: Client, id: number, payload: Rea
 
 function fetch(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = fetchRequest.read(payload);
-  const nowMs = service.parts.context.clock.monotonicMs();
+  const nowMs = service.clockMs;
   service.withLog(client, Op.FETCH_STREAM, id, request.log, request.logUid, 'consume', (log) => {
     const read = new StreamFetch(client, log, id, request, nowMs);
     client.fetches.set(id, read);

@@ -34,7 +34,7 @@ export const WRITES: Handlers = {
 
 function trim(client: Client, log: LogReplica, id: number, offset: number, deadlineMs: number): void {
   // The log may have been deleted while its files were opened.
-  if (log.condition.reads !== 0) return client.fail(id, Op.TRIM, log.condition.reads, {});
+  if (log.condition.reads !== 0) return client.fail(id, Op.TRIM, log.condition.reads);
   try {
     log.writes.trim(client.session, id, offset, deadlineMs);
   } catch (error) {
