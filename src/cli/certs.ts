@@ -48,7 +48,7 @@ const KINDS: OptionSpecs = {
 
 export const certsCommands: readonly Command[] = [
   {
-    name: 'certs init', operands: '', arity: [0, 0], run: init,
+    name: 'certs init', run: init,
     summary: 'make an authority, and certificates for a server and a client',
     options: { ...DIR, name: { type: 'string', hint: 'NAME', help: 'name of the server, which becomes its --node-name (default the host name)' }, ...KINDS },
     details: `Then: sidelog serve --tls-dir certs. The client is called ${FIRST_CLIENT}; more are made by \`sidelog certs issue\`.`,
@@ -66,7 +66,7 @@ export const certsCommands: readonly Command[] = [
     details: 'Exits 1 when one does not hold now.',
   },
   {
-    name: 'certs renew', operands: '', arity: [0, 0], run: renew,
+    name: 'certs renew', run: renew,
     summary: 'give certificates in the folder of the authority more time',
     options: {
       ...DIR, 'valid-for': KINDS['valid-for']!,

@@ -20,9 +20,8 @@ const WATCH_MS = 1_000;
 const CLEAR_SCREEN = '\x1b[H\x1b[J';
 
 const statusCommand: Command = {
-  name: 'cluster status', operands: '',
+  name: 'cluster status',
   summary: 'show the nodes and logs of a cluster, and what it repairs',
-  arity: [0, 0],
   options: {
     watch: { type: 'boolean', short: 'w', help: 'show it anew every second' },
     json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },
@@ -87,7 +86,7 @@ const CLIENT_COMMANDS: readonly ClientCommand[] = [
 ];
 
 const membersCommand: Command = {
-  name: 'members', operands: '', arity: [0, 0],
+  name: 'members',
   summary: 'show the nodes of a cluster, and whether each is alive, suspect, dead or left',
   options: {
     watch: { type: 'boolean', short: 'w', help: 'go on, with a line for each change' },
@@ -145,7 +144,7 @@ those nodes is lost. The log has a new log_uid, by which clients notice. When th
 };
 
 const upgradeCommand: Command = {
-  name: 'cluster upgrade', operands: '', arity: [0, 0],
+  name: 'cluster upgrade',
   summary: 'let a cluster use what is new in the build that all its nodes run',
   options: { yes: { type: 'boolean', help: 'do it without a question' }, ...CONNECTION_OPTIONS },
   details: 'Until then nodes write only what the build before understands. Refused while any node, also a dead one, has an older build.',

@@ -37,13 +37,13 @@ export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 export interface Command {
   readonly name: string;
   /** What follows the name in the usage line. */
-  readonly operands: string;
+  readonly operands?: string;
   readonly summary: string;
   /** Paragraphs of help after the options. */
   readonly details?: string;
   readonly options: OptionSpecs;
-  /** Least and most operands. */
-  readonly arity: readonly [number, number];
+  /** Least and most operands; none by default. */
+  readonly arity?: readonly [number, number];
   run(input: CommandInput): Promise<ExitCode>;
 }
 
@@ -77,7 +77,7 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const dash = said!.includes('ambiguous') && ambiguous !== null ? `: a value that begins with a dash is given as ${ambiguous[1]}=VALUE` : '';
     throw new CliError(`${said}${dash}; see: sidelog ${command.name} --help`, Exit.usage);
   }
-  const [least, most] = command.arity;
+  const [least, most] = command.arity ?? [0, 0];
   if (parsed.positionals.length < least || parsed.positionals.length > most) {
     const extra = parsed.positionals[most];
     const what = extra === undefined ? 'something is missing' : `"${extra}" is one too many`;
@@ -91,7 +91,7 @@ export function listed({ options }: Command): [string, OptionSpec][] {
   return Object.entries(options).filter(([, { unlisted }]) => unlisted !== true);
 }
 
-export function usageLine({ name, operands, options }: Command): string {
+export function usageLine({ name, operands = '', options }: Command): string {
   const words = [operands, Object.keys(options).length > 0 ? '[OPTIONS]' : ''];
   // Behind `--` no options are read.
   if (operands.startsWith('--')) words.reverse();

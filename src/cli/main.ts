@@ -76,7 +76,7 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   const input = parseCommand(command, rest);
   // The title takes the place of the arguments, which every user of the host can read.
   if (input.values['token'] !== undefined) process.title = `sidelog ${command.name}`;
-  checkNames(command.operands, input.operands);
+  checkNames(command.operands ?? '', input.operands);
   try {
     return await command.run(input);
   } catch (error) {
@@ -86,7 +86,7 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
 
 /** The error of a command. For LOG_NOT_FOUND the server is asked for its logs, and the error names the one that was probably meant. */
 async function withNearLog(error: unknown, command: Command, { values, operands }: CommandInput): Promise<unknown> {
-  const log = operands[command.operands.split(' ').indexOf('LOG')];
+  const log = operands[(command.operands ?? '').split(' ').indexOf('LOG')];
   if (log === undefined || !(error instanceof CliError) || !isNotFound(error.cause)) return error;
   try {
     const logs = await withClient(values, (client) => client.logs.list());

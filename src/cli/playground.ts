@@ -24,9 +24,7 @@ const LOOK_MS = 50;
 
 export const playgroundCommand: Command = {
   name: 'playground',
-  operands: '',
   summary: 'run a cluster of three nodes in this terminal, to try it and to break it',
-  arity: [0, 0],
   options: {
     port: { type: 'string', hint: 'PORT', help: `of the first node; the others have the next two (default ${PORT_DEFAULT})` },
   },

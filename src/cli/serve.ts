@@ -35,9 +35,7 @@ const HEADINGS: Partial<Record<keyof Settings, string>> = {
 
 export const serveCommand: Command = {
   name: 'serve',
-  operands: '',
   summary: 'run a sidecar',
-  arity: [0, 0],
   options: {
     config: { type: 'string', hint: 'FILE', help: 'file of settings: lines such as "dataDir: /data", or one JSON object' },
     ...Object.fromEntries(SETTINGS.map((setting): [string, OptionSpec] => [

@@ -17,9 +17,7 @@ const READERS_SHOWN = 10;
 
 export const statusCommand: Command = {
   name: 'status',
-  operands: '',
   summary: 'show how a server is doing',
-  arity: [0, 0],
   options: {
     wait: { type: 'string', hint: 'DURATION', help: 'ask again for so long, such as 30s, until the server is ready' },
     json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },

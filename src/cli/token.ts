@@ -22,7 +22,7 @@ export const tokenCommands: readonly Command[] = [
     details: 'Only its hash is kept. Give it to the client as SIDELOG_TOKEN. A running server takes it within a second or two.',
   },
   {
-    name: 'token list', operands: '', arity: [0, 0], run: list,
+    name: 'token list', run: list,
     summary: 'show whose tokens there are, and how long they hold',
     options: FILE,
   },

@@ -138,14 +138,13 @@ export class FarFetch implements Fetching, Waiting {
   }
 
   #wait(end: number): void {
-    const { session, deadlines } = this.#client;
     this.#countWait();
     if (this.#isDone) return;
-    deadlines.add(this);
+    this.#client.deadlines.add(this);
     this.#request = { ...this.#request, logUid: this.#uid };
     const { watches } = this.#service.forwarder;
     const key = `${this.#op} ${this.#uid.toString('hex')} ${end}`;
-    const watch = (this.#watch = watches.get(key) ?? new Watch(this.#service, session.identity));
+    const watch = (this.#watch = watches.get(key) ?? new Watch(this.#service, this.#client.session.identity));
     watch.fetches.add(this);
     if (watches.has(key)) return;
     watches.set(key, watch);

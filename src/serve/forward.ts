@@ -2,7 +2,7 @@
 // has none, and brings the answers back. PRODUCEs keep their order (lane.ts); other requests have none.
 //
 // Invariant: a request that another node may have carried out is not sent again, unless it only reads.
-import type { Place } from '../node/directory.ts';
+import type { Directory, Place } from '../node/directory.ts';
 import { isElsewhere } from '../replica/group/condition.ts';
 import { confirmed } from '../replica/read.ts';
 import { Latch } from '../segment/gates.ts';
@@ -73,13 +73,17 @@ export class Forwarder {
     this.#service = service;
   }
 
+  get #cluster(): Directory['cluster'] {
+    return this.#service.parts.directory.cluster;
+  }
+
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here }: Place, isForwarded = false): boolean {
     if (here === null) return true;
     // A follower's figures may lack what the client was acked.
     const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
     if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.seen.end > (here.replica ?? here.figures!).committedEnd);
-    return this.#service.parts.directory.cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
+    return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
@@ -102,12 +106,12 @@ export class Forwarder {
   hintOf(place: Place | null): LeaderHint | undefined {
     if (place === null) return undefined;
     const leader = place.here === null ? null : this.leaderOf(place);
-    return (leader === null ? null : this.#service.parts.directory.cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
+    return (leader === null ? null : this.#cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
   }
 
   /** The living nodes with a replica, in the order in which they are asked. */
   #holders(uid: string): string[] {
-    const holders = this.#service.parts.directory.cluster?.holdersOf(uid) ?? [];
+    const holders = this.#cluster?.holdersOf(uid) ?? [];
     const first = Math.max(0, holders.indexOf(this.#told.get(uid) ?? ''));
     return [...holders.slice(first), ...holders.slice(0, first)];
   }
@@ -117,7 +121,7 @@ export class Forwarder {
     const holders = this.#holders(uid);
     // Of several refusals of one node the first counts: those of a channel that has ended name nobody.
     if (by !== holders[0]) return;
-    const named = this.#service.parts.directory.cluster!.idOf(leader?.node ?? '');
+    const named = this.#cluster!.idOf(leader?.node ?? '');
     if (this.#told.size >= TOLD_MAX) this.#told.clear();
     this.#told.set(uid, holders.includes(named) ? named : (holders[1] ?? by));
   }
@@ -128,11 +132,10 @@ export class Forwarder {
 
   /** Resolves with what follows the status, or with null when the node does not take it. Rejects with ProtocolError. */
   async ask(uid: string, nodeId: string, question: Buffer, deadlineMs: number): Promise<Reader | null> {
-    const { directory } = this.#service.parts;
     const nowMs = this.#service.clockMs;
     const reading = this.#readings.get(nodeId);
     if (reading !== undefined && nowMs - reading.cameMs < READING_MS) stamp(question, reading.clockId, reading.ms + deadlineMs - reading.cameMs);
-    const answer = await directory.cluster!.forward(nodeId, question, deadlineMs - nowMs + LATE_MS);
+    const answer = await this.#cluster!.forward(nodeId, question, deadlineMs - nowMs + LATE_MS);
     const cameMs = this.#service.clockMs;
     if (answer !== null) this.#readings.set(nodeId, { cameMs, ...stampOf(answer) });
     if (answer?.length === STAMP_SIZE) {

@@ -9,7 +9,7 @@ import { printJson } from '../stdout.ts';
 import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 
 export const abandonCommand: Command = {
-  name: 'cluster abandon', operands: '', arity: [0, 0],
+  name: 'cluster abandon',
   summary: 'free a stopped node that waits for a founder who is gone for good',
   options: { 'data-dir': DATA_DIR_OPTION, yes: { type: 'boolean', help: 'do it without a question' } },
   details: 'For a node that was never in a cluster; its log says when this is needed. It deletes nothing.',

@@ -10,9 +10,7 @@ import { DATA_DIR_OPTION, newId, withDataDirectory, yieldTurn } from './data-dir
 
 export const recoverCommand: Command = {
   name: 'recover',
-  operands: '',
   summary: 'make a new cluster of what this node has, when most nodes of the old one are gone for good',
-  arity: [0, 0],
   options: {
     'data-dir': DATA_DIR_OPTION,
     'accept-loss': { type: 'boolean', help: 'do it; without this it only says what would be kept and lost' },

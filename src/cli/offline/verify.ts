@@ -19,9 +19,7 @@ const JOURNAL_SIZE_MAX = 64 * 1024 * 1024;
 
 export const verifyCommand: Command = {
   name: 'verify',
-  operands: '',
   summary: 'check every checksum and index entry of a data directory',
-  arity: [0, 0],
   options: {
     'data-dir': DATA_DIR_OPTION,
     'repair-index': { type: 'boolean', help: 'build index files anew that do not agree with their segment' },
