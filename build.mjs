@@ -113,6 +113,8 @@ const MEMBERS = [SyntaxKind.MethodDeclaration, SyntaxKind.GetAccessor, SyntaxKin
 const DATA = [SyntaxKind.PropertyAssignment, SyntaxKind.ShorthandPropertyAssignment, SyntaxKind.PropertySignature, SyntaxKind.GetAccessor];
 /** Rooms and files whose plain objects are not: they write bytes. */
 const BINARY = /^(raft\/|index\/|segment\/(?!lock|verify|damage|node-disk|head\.|journal-format)|replica\/(group|catch-up)\/|peers\/(watch|link)\.)/;
+/** Frequent names of other plain objects that only join parts of the program. */
+const WIRING = ['yieldTurn', 'logEvent', 'operands', 'syncDirectory', 'descriptor'];
 
 /**
  * Matches the members that only our own classes have, for esbuild to shorten. A name stays that stands for anything
@@ -133,7 +135,7 @@ function ownMembers({ files, foreign }) {
     };
     visit(file);
   }
-  return new RegExp(`^(?:${[...own].filter((name) => /^[a-z]/.test(name ?? '') && !taken.has(name)).join('|')})$`);
+  return new RegExp(`^(?:${[...own].filter((name) => /^[a-z]/.test(name ?? '') && !taken.has(name)).concat(WIRING).join('|')})$`);
 }
 
 /** The parsed files of src by path, and the paths of all declarations that they are checked against. */
