@@ -314,6 +314,8 @@ const changing = [
         const { leader } = led;
         await nodes.end(leader, how);
         led = await nodes.led(led.log);
+        // A plain read may be answered before the new leader knows what is committed.
+        await fetch(await nodes.at(led.leader), { log: led.log, value: 0n, flags: LINEARIZABLE });
         t.equal((await readAll(await nodes.at(led.leader), led.log)).length, wanted.length, 'the number of batches at the next leader');
         await nodes.start(leader);
       }
