@@ -15,6 +15,8 @@ import type { LogOpener, LogSlot } from './opener.ts';
 
 /** Closed logs that are opened at one tick to end them. */
 const OPENS_MAX = 8;
+/** How long it may take until a leader hears of a use at a follower. */
+const HEARSAY_MS = 2_000;
 
 export class Expiry {
   readonly #context: NodeContext;
@@ -35,7 +37,7 @@ export class Expiry {
     let opens = 0;
     for (const slot of slots) {
       if (slot.replica !== null) this.#judge(slot, slot.replica);
-      else if (opens < OPENS_MAX && slot.changing === null && slot.failure === '' && this.#isClosedAndOver(slot)) {
+      else if (opens < OPENS_MAX && slot.sleep === null && slot.changing === null && slot.failure === '' && this.#isClosedAndOver(slot)) {
         opens++;
         void this.#opener.open(slot);
       }
@@ -46,10 +48,14 @@ export class Expiry {
     const properties = propertiesOf(replica);
     if (properties === null || (properties.ttlSeconds === NONE && properties.expiresAtMs === NONE)) return;
     const { ages, clock } = this.#context;
-    const isUsed = replica.activity !== (this.#seen.get(replica) ?? 0) || replica.readers.count > 0;
-    this.#seen.set(replica, replica.activity);
+    const { isAlone, term } = replica.group.core;
+    // A new leader does not know when the log was used at the old one, so a new term counts as a use.
+    const activity = replica.activity + (isAlone ? 0 : term);
+    const isUsed = activity !== (this.#seen.get(replica) ?? 0) || replica.readers.count > 0;
+    this.#seen.set(replica, activity);
+    if (isUsed) this.#directory.cluster?.tellUse(replica);
     if (isUsed || ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
-    if (replica.condition.writes === 0 && this.#isOver(slot.uid, properties)) void this.#end(slot);
+    if (replica.condition.writes === 0 && this.#isOver(slot.uid, properties, isAlone ? 0 : HEARSAY_MS)) void this.#end(slot);
   }
 
   /** One that was not open since the start must be opened to learn how it ends; `Ages` knows that it does. */
@@ -58,11 +64,11 @@ export class Expiry {
     return properties !== null && this.#isOver(uid, properties);
   }
 
-  #isOver(uid: string, { ttlSeconds, expiresAtMs }: StreamProperties): boolean {
+  #isOver(uid: string, { ttlSeconds, expiresAtMs }: StreamProperties, graceMs = 0): boolean {
     const { ages, clock } = this.#context;
     if (expiresAtMs !== NONE) return clock.nowMs() >= expiresAtMs;
     const usedMs = ages.usedAt(uid);
-    return ttlSeconds !== NONE && usedMs !== undefined && clock.passedMs() - usedMs >= ttlSeconds * 1000;
+    return ttlSeconds !== NONE && usedMs !== undefined && clock.passedMs() - usedMs >= ttlSeconds * 1000 + graceMs;
   }
 
   async #end({ name, uid }: LogSlot): Promise<void> {

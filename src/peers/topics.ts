@@ -18,5 +18,7 @@ export const Topic = {
   KEEP_LEAD: 7,
   /** The settings of a log have changed; answered when the node's replica has them. */
   SETTINGS: 8,
+  /** A log with a time to live was used at a follower; for its leader. */
+  USED: 9,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];

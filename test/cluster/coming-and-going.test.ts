@@ -153,4 +153,12 @@ test('a log that nobody writes to moves, although its followers were restarted s
   await story.until(() => story.cluster.unfinished() === '');
 });
 
+test('a leader below its reserve hands over, and records are taken again', async () => {
+  const story = await new Story(3, { reserveBytes: 1 << 22 }).start();
+  const full = story.leaderOf('default')!;
+  full.disk.totalBytes = full.disk.usedBytes + (1 << 21);
+  await story.until(() => (story.leaderOf('default') ?? full) !== full, 5);
+  await story.produce(full, 'default', 'a');
+});
+
 test.run();

@@ -63,4 +63,11 @@ test('a log is deleted while its followers are closed', async () => {
   await story.until(() => story.nodes.every(({ node }) => node!.replicas.trash.get(uid) !== null));
 });
 
+test('a closed log of one copy is well', async () => {
+  const { story, leader } = await asleep();
+  await story.create(leader, 'single', { replication: 1 });
+  await story.until(() => story.nodes.every((node) => replicaOn(node, 'single') === null));
+  assert.equal((await story.finish(partOf(leader).status())).logs.map(({ problem }) => problem), ['', '', '']);
+});
+
 test.run();

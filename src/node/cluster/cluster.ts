@@ -235,7 +235,8 @@ export class Cluster {
     this.#nodesVersion = version;
     const isOther = (node: PeerNode): boolean => node.nodeId !== nodeId;
     const index = replica?.state.appliedIndex ?? 0;
-    if (isCurrent(catalog, index, nodeId, this.#kept)) {
+    // A damaged catalog may have skipped the entries that name the others.
+    if (replica?.group.core.serving !== 'stopped' && isCurrent(catalog, index, nodeId, this.#kept)) {
       const known = [...catalog.nodes.values()].filter((node) => node.standing !== 'removed' && isOther(node));
       this.#keep(index, known);
     }
@@ -275,6 +276,10 @@ export class Cluster {
     if (topic === Topic.LOG) return Promise.resolve(this.#keeper.answerProof(question));
     if (topic === Topic.KEEP_LEAD) return Promise.resolve(this.#leads.keep(question));
     if (topic === Topic.SETTINGS) return this.directory.awaitSettings(question.toString()).then(() => Buffer.alloc(0));
+    if (topic === Topic.USED) {
+      this.#options.replicas.get(question.toString())?.replica?.countRead(0);
+      return Promise.resolve(Buffer.alloc(0));
+    }
     if (topic === Topic.STATUS) return Promise.resolve(tell(this.#reportOptions));
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));

@@ -17,6 +17,7 @@ import type { ClusterPeers } from './ports.ts';
 
 const TRANSFER_MS = 5_000;
 const UPGRADE_MS = 5_000;
+const TELL_MS = 3_000;
 const REMOVE_MS = 25_000;
 
 export interface NodeFigures {
@@ -105,6 +106,11 @@ export class ClusterFacts {
       if (error.maybeDone) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST, { message: error.message });
       return null;
     });
+  }
+
+  /** Tells the leader of a log, if that is elsewhere, that it was used here. */
+  tellUse({ group: { core: { leaderNode, role } }, descriptor }: LogReplica): void {
+    if (role === 'follower' && leaderNode !== '') this.#peers.ask(leaderNode, Topic.USED, Buffer.from(descriptor.uid), TELL_MS).catch(() => {});
   }
 
   /** Who has a log: by the configuration that this node's replica knows, else by the catalog. */

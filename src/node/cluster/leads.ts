@@ -1,6 +1,7 @@
 // Spreads leads: now and then a node that leads far more logs than another one passes one on (catalog/leader-steps.ts).
+// A node whose disk is full passes on all, because it would refuse records that the others have room for.
 //
-// Invariant: it never moves a lead that is young, that an operator has placed, or whose heir would keep writers waiting.
+// Invariant: spreading never moves a lead that is young, that an operator has placed, or whose heir would keep writers waiting.
 import { leadToPass } from '../../catalog/leader-steps.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { Id } from '../../catalog/types.ts';
@@ -9,6 +10,7 @@ import type { RaftGroup } from '../../replica/group/group.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
 const LOOK_EVERY_MS = 10_000;
+const FULL_LOOK_EVERY_MS = 1_000;
 const YOUNG_MS = 30_000;
 const TELL_MS = 3_000;
 
@@ -23,13 +25,23 @@ export class Leads {
   }
 
   tick(nowMs: number): void {
-    if (nowMs - this.#lookedMs < LOOK_EVERY_MS) return;
-    this.#lookedMs = nowMs;
     const { peers, own: { catalog }, context, replicas } = this.#parts;
+    const { full, freeBytes: room, reserveBytes } = context.space;
+    if (nowMs - this.#lookedMs < (full ? FULL_LOOK_EVERY_MS : LOOK_EVERY_MS)) return;
+    this.#lookedMs = nowMs;
     const led = new Map<Id, RaftGroup>();
     for (const { uid, replica } of replicas.slots()) if (replica?.group.office === 'leading') led.set(uid, replica.group);
     for (const group of led.values()) if (this.#stays.get(group)?.term !== group.term) this.#stays.set(group, { term: group.term, untilMs: nowMs + YOUNG_MS });
-    const takers = peers.list().filter(({ nodeId, alive, leads }) => alive && leads !== null && takesReplicas(catalog.nodes.get(nodeId)));
+    // From a full disk only to one with more room, so that leads do not go round among full ones.
+    const roomMin = reserveBytes + context.maxBatchBytes + (full ? room : 0);
+    const takers = peers.list().filter(({ nodeId, alive, freeBytes }) => alive && (freeBytes ?? 0) > roomMin && takesReplicas(catalog.nodes.get(nodeId)));
+    if (full) {
+      for (const group of led.values()) {
+        const heir = takers.map(({ nodeId }) => heirOn(group, nodeId)).find((replicaId) => replicaId !== undefined);
+        if (heir !== undefined) group.transferLeadership(heir);
+      }
+      return;
+    }
     const mayPass = (uid: Id, nodeId: Id): boolean => nowMs >= this.#stays.get(led.get(uid)!)!.untilMs && heirOn(led.get(uid)!, nodeId) !== undefined;
     const pass = leadToPass(catalog, context.raft.nodeId, [...led.keys()], new Map(takers.map(({ nodeId, leads }) => [nodeId, leads!])), mayPass);
     if (pass === null) return;

@@ -48,7 +48,7 @@ export interface ClusterStatus {
 /** What one node says to another that makes a page. */
 interface Told {
   readonly logs: readonly {
-    readonly uid: Id; readonly figures: LogFigures; readonly voters: readonly number[]; readonly learners: readonly number[]; readonly behind: readonly (readonly [number, number])[];
+    readonly uid: Id; readonly figures: LogFigures | undefined; readonly voters: readonly number[]; readonly learners: readonly number[]; readonly behind: readonly (readonly [number, number])[];
   }[];
   readonly silences: Silences | null;
 }
@@ -66,8 +66,14 @@ export interface ReportOptions {
 }
 
 /** What this node knows, for another one that makes a page. */
-export function tell({ replicas, leader }: ReportOptions): Buffer {
-  const told: Told = { logs: [...replicas.slots()].flatMap(({ uid, replica }) => (replica?.group.office === 'leading' ? { uid, ...sightOf(replica) } : [])), silences: leader.silences() };
+export function tell({ replicas, leader, own }: ReportOptions): Buffer {
+  const logs = [...replicas.slots()].flatMap(({ uid, replica, failure, figures, descriptor: { replicaId } }): Told['logs'] => {
+    if (replica !== null) return replica.group.office === 'leading' ? [{ uid, ...sightOf(replica) }] : [];
+    // The only copy is closed while nobody uses it, and leads as soon as it is opened.
+    const { voters = [] } = own.catalog.logs.get(uid)?.configured ?? {};
+    return failure === '' && voters.join() === `${replicaId}` ? [{ uid, figures: figures ?? undefined, voters, learners: [], behind: [[replicaId, 0]] }] : [];
+  });
+  const told: Told = { logs, silences: leader.silences() };
   return Buffer.from(JSON.stringify(told));
 }
 
