@@ -61,7 +61,7 @@ export function noteMove(loads: Map<Id, number>, before: readonly MemberWish[], 
   for (const { nodeId } of after) loads.set(nodeId, (loads.get(nodeId) ?? 0) + 1);
 }
 
-/** Another replica that stays open would take file descriptors that its logs need. */
+/** Another replica with peers would take file descriptors that its logs need. */
 export function isFull({ nodeId, replicasMax = Infinity }: CatalogNode, loads: ReadonlyMap<Id, number>): boolean {
   return (loads.get(nodeId) ?? 0) >= replicasMax;
 }

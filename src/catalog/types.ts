@@ -31,7 +31,7 @@ export interface CatalogNode {
   /** The highest `activeVersion` that its build understands. */
   readonly activeVersionMax: number;
   readonly role: NodeRole;
-  /** How many replicas its limit of open files allows, because those with peers stay open; missing = any number. */
+  /** How many replicas its limit of open files allows, because all with peers may be open at once; missing = any number. */
   readonly replicasMax?: number | undefined;
   readonly standing: NodeStanding;
   /** Index of the catalog entry in which it last spoke for itself. */
