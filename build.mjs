@@ -97,13 +97,30 @@ function packTexts(files) {
   return { sources, table };
 }
 
+const NODE_IMPORT = /\bimport \{([^}]*)\} from 'node:([\w/]+)'/g;
+
+/** One module for each of Node's that the sources import by names. Without it every file requires its own: 7 KB more. */
+function sharedImports(files) {
+  const names = new Map();
+  for (const [, { text }] of files) {
+    for (const [, list, from] of text.matchAll(NODE_IMPORT)) {
+      const values = list.split(',').map((one) => one.trim().split(' ')[0]).filter((name) => name !== '' && name !== 'type');
+      names.set(from, new Set([...(names.get(from) ?? []), ...values]));
+    }
+  }
+  return (from) => `export const { ${[...names.get(from)]} } = require('node:${from}');`;
+}
+
 async function shorterSources({ files }) {
   const inline = await inlineTables();
+  const shared = sharedImports(files);
   const { sources, table } = packTexts(files);
   const setup = ({ onLoad, onResolve }) => {
     onResolve({ filter: /^sidelog:texts$/ }, () => ({ path: 'texts', namespace: 'sidelog' }));
     onLoad({ filter: /^texts$/, namespace: 'sidelog' }, () => ({ contents: table }));
-    onLoad({ filter: /\/src\/.*\.ts$/ }, ({ path }) => ({ contents: inline(path, sources.get(path)), loader: 'ts' }));
+    onResolve({ filter: /^shared:/ }, ({ path }) => ({ path: path.slice('shared:'.length), namespace: 'shared' }));
+    onLoad({ filter: /./, namespace: 'shared' }, ({ path }) => ({ contents: shared(path) }));
+    onLoad({ filter: /\/src\/.*\.ts$/ }, ({ path }) => ({ contents: inline(path, sources.get(path)).replace(NODE_IMPORT, "import {$1} from 'shared:$2'"), loader: 'ts' }));
   };
   return { name: 'shorter-sources', setup };
 }
