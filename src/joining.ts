@@ -78,7 +78,7 @@ class WaitingRoom {
     this.#options = options;
     this.address = settings.listen;
     this.#joining = new Joining({
-      disk, identity, monotonicMs, wallMs: Date.now, isMissing, expect: settings.bootstrapExpect ?? 0,
+      disk, identity, monotonicMs, wallMs: Date.now, isMissing, expect: settings.bootstrapExpect ?? (settings.join.length > 0 ? 0 : 1),
       addresses: async () => (await Promise.all(settings.join.map(resolveAddress))).flat(),
       self: () => ({ ...node, address: formatAddress(settings.advertise ?? this.address) }),
       forgetLogs: () => forgetEmptyDefault(disk, settings),
@@ -95,6 +95,7 @@ class WaitingRoom {
     const { settings, trust, logger, turn, identity } = this.#options;
     const introduction = { name: settings.nodeName, starts: identity.starts };
     return new Peers({ clusterId: NOBODY, nodeId: identity.nodeId, introduction, secret: trust.secret, needsCertificate: needsCertificate(trust), heartbeatMs: TICK_MS }, {
+      sought: () => this.#joining.sought(),
       random: Math.random,
       randomBytes,
       dial: dialer(trust, turn, (connection) => channelOf(trust, connection)),
@@ -129,7 +130,7 @@ class WaitingRoom {
     } catch (error) {
       throw listenError(settings, error as NodeJS.ErrnoException);
     }
-    logger.log('info', 'waiting for a cluster', { address: formatAddress(this.address), join: settings.join.join(',') });
+    if (settings.join.length > 0) logger.log('info', 'waiting for a cluster', { address: formatAddress(this.address), join: settings.join.join(',') });
     const { tls } = this.#options.trust;
     if (tls !== null) tls.onChange = (files) => this.#listener.renewTls(files);
     this.#ticking = setInterval(() => {

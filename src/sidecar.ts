@@ -62,8 +62,6 @@ const STALL_MS = 300;
 const HTTP_HEADER_SIZE_MAX = 8192;
 /** Part of the grace in which clients can take their answers; the rest is for the disk. */
 const DRAIN_SHARE = 0.75;
-/** How long other nodes may take to take over the logs that this one leads: some elections. */
-const HAND_OVER_MS = 1_000;
 const HAND_OVER_STEP_MS = 5;
 /** Time to sync and close the logs, however short the grace is. */
 const CLOSE_MS_MIN = 500;
@@ -189,7 +187,9 @@ async function belong(
   if (belongs && !takesPeers(settings, trust)) {
     throw new SettingError(`--data-dir ${settings.dataDir} belongs to a cluster: give what its nodes know each other by, --cluster-secret-file or --tls-dir`);
   }
-  if (settings.join.length === 0 || belongs) return { identity, listen: settings.listen };
+  // The first node of a cluster that grew has no --join. If it has lost its disk, the others are dialing its address.
+  const mayBeSought = identity.fresh && takesPeers(settings, trust) && settings.listen.port !== 0;
+  if (belongs || (settings.join.length === 0 && !mayBeSought)) return { identity, listen: settings.listen };
   let notReady = 'it is in no cluster yet';
   const isMissing = (what: string): void => void (notReady = `it is in no cluster yet: ${what}`);
   const http = createHttp(httpPorts(settings, { notReady: () => notReady, metrics: () => '', status: () => null, cluster: null, gossip: null, streams: null, may: () => true }));
@@ -367,9 +367,9 @@ class RunningSidecar implements Sidecar {
     const { settings, node, lock, watch } = this.#parts;
     if (settings.leaveOnTerm) await node.cluster?.leave();
     const startedMs = monotonicMs();
-    while (!node.handOver() && monotonicMs() - startedMs < Math.min(HAND_OVER_MS, settings.shutdownGrace / 4)) await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
+    while (node.cluster?.leads.handOver() === false && monotonicMs() - startedMs < settings.shutdownGrace / 2) await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
     const drained = Promise.all([this.listener.drain('the node is shutting down'), this.#streams.drain()]);
-    await within(settings.shutdownGrace * DRAIN_SHARE, drained);
+    await within(settings.shutdownGrace * DRAIN_SHARE - (monotonicMs() - startedMs), drained);
     this.listener.close();
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const stopped = await within(Math.max(leftMs, CLOSE_MS_MIN), node.stop());
@@ -442,11 +442,8 @@ function createPeers(
       receive: (message) => running()?.node.receive(message),
       reset: (id) => running()?.node.peerReset(id),
       wallMs: Date.now,
-      load: () => {
-        const { node } = running()!;
-        return { freeBytes: node.context.space.freeBytes, leads: node.shares.leads };
-      },
-      overfull: () => running()!.node.shares.followedBytes > settings.memoryLimit,
+      load: () => running()!.node.load,
+      overfull: () => running()!.node.followedBytes > settings.memoryLimit,
       answer: (from, topic, question) => {
         if (topic === Topic.GOSSIP) return Promise.resolve(gossip.answer(question));
         return running()?.answer(from, topic, question) ?? Promise.reject(new Error('this node is not ready'));

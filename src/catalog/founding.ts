@@ -75,6 +75,8 @@ export class Founding {
   record: FoundingRecord;
   /** Where to ask; what names stand for may change at any time. */
   addresses: readonly string[];
+  /** A member of a cluster has expected another node at this address: this one has probably lost its disk. */
+  isSought = false;
   readonly #options: FoundingOptions;
   readonly #heard = new Map<string, Heard>();
   /** Node ids that have promised themselves to the own proposal, and since when each of it is silent. */
@@ -161,6 +163,8 @@ export class Founding {
     if (promise !== null) return this.#isFreed(promise) ? { ...this.record, promise: null } : null;
     const hasLooked = this.addresses.every((address) => this.#answered.has(address)) || nowMs - this.#options.nowMs >= FIRST_LOOK_MS;
     if (expect === 0 || !hasLooked) return null;
+    // It may know no other address, but the nodes of a cluster dial a missing one again and again.
+    if (expect === 1 && (this.isSought || nowMs - this.#options.nowMs < FIRST_LOOK_MS)) return null;
     const nodes = [nodeId, ...this.#recent(nowMs).filter((other) => other.expect === expect).map((other) => other.nodeId)];
     const chosen = [...new Set(nodes)].sort().slice(0, expect);
     if (chosen.length < expect || chosen[0] !== nodeId) return null;

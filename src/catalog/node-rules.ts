@@ -113,7 +113,7 @@ function faultOfRemoval(catalog: Catalog, { nodeId, dead, force, acceptOneCopy }
     else if (others.length < voters.length && others.filter((voter) => !dead.includes(voter)).length * 2 <= others.length) stopped.push(log.name);
     else if (log.members.length === 2 && log.settings.replication !== 1 && log !== catalog.own) lonely.push(log.name);
   }
-  if (only.length > 0) return wrongNode(`it has the only vote of ${listed(only)}: delete that first, or let the node leave`);
+  if (only.length > 0) return wrongNode(`it has the only vote of ${listed(only)}: let the node leave, or delete that first (if it is dead: sidelog cluster recover LOG)`);
   if (stopped.length > 0 && !force) return wrongNode(`without it ${listed(stopped)} would have no majority`);
   if (lonely.length > 0 && !acceptOneCopy) return wrongNode(`without it there is one copy of ${listed(lonely)}: accept that, or add a node first`);
   return null;

@@ -215,11 +215,13 @@ function isExpired(catalog: Catalog, facts: PlanFacts, log: CatalogLog, knownSin
 function restoreElsewhere(catalog: Catalog, health: Health, facts: PlanFacts, log: CatalogLog): Command | null {
   const { uid, replicaId } = log.source!;
   const source = catalog.logs.get(uid);
-  if (log.members.some(({ nodeId }) => isAlive(health, nodeId)) || source === undefined || source.deletion!.sealedBy.length === 0) return null;
-  const other = sourcesOf(source).find(
+  if (log.members.some(({ nodeId }) => isAlive(health, nodeId))) return null;
+  const sealed = source === undefined || source.deletion!.sealedBy.length === 0 ? [] : sourcesOf(source);
+  const other = sealed.find(
     (member) => member.replicaId !== replicaId && isAlive(health, member.nodeId) && takesReplicas(catalog.nodes.get(member.nodeId)),
   );
-  if (other === undefined) return null;
+  // A removed node never comes back, and the name must not stay taken.
+  if (other === undefined) return canEnd(catalog, log) ? null : { kind: 'withdraw', uid: log.uid, anew: null };
   const members = [{ nodeId: other.nodeId, votes: true, replicaId: 0 }];
   return { kind: 'withdraw', uid: log.uid, anew: { uid: facts.newId(), members, sourceReplicaId: other.replicaId } };
 }

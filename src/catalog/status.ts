@@ -5,7 +5,7 @@ import { holdersOf, memberOn } from './members.ts';
 import { pickServers, replicationShown, serversOf } from './placement.ts';
 import type { Health } from './placement.ts';
 import type { CatalogLog, Id } from './types.ts';
-import { isAlive } from './wishes.ts';
+import { hasMajority, isAlive } from './wishes.ts';
 
 /** What the leader of a log says of it. */
 export interface LogReport {
@@ -45,6 +45,8 @@ export interface LogStatus {
   readonly copiesWished: number;
   /** Can it be written? */
   readonly isServed: boolean;
+  /** It is listed only because its end is uncertain. */
+  readonly isDeleted: boolean;
   /** What is not as it should be; "" = all is well. */
   readonly problem: string;
   /** What the cluster does about it, or what a person can do. */
@@ -75,7 +77,7 @@ function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogSt
   const [problem, remedy] = explain(catalog, sight, log, { replicas, copies, copiesWished, isLed: report !== undefined });
   return {
     name: log.name, leader: report === undefined ? '' : nameOf(catalog, report.leader), replicas, copies, copiesWished,
-    isServed: report !== undefined && log.phase === 'live', problem, remedy,
+    isServed: report !== undefined && log.phase === 'live', isDeleted: log.phase === 'deleted', problem, remedy,
   };
 }
 
@@ -98,7 +100,7 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   if (log.phase === 'deleted') return ['it was deleted without its leader: where it ends is uncertain', 'until it expires it can be restored, perhaps without its last records'];
   if (log.phase === 'founding') return ['it is being founded', `${names(voters)} begin it; living servers are tried next`];
   if (gone.length * 2 >= voters.length) {
-    const remedy = `bring ${gone.length === 1 ? 'it' : 'one of them'} back; if that is impossible: sidelog ${log === catalog.own ? 'recover' : `cluster recover ${log.name}`}`;
+    const remedy = `bring ${gone.length === 1 ? 'it' : 'one of them'} back; if that is impossible: sidelog ${log !== catalog.own && hasMajority(sight.health, catalog.own) ? `cluster recover ${log.name}` : 'recover'}`;
     return [`no majority: ${names(gone)} silent, ${voters.length - gone.length} of ${voters.length} voters left`, remedy];
   }
   if (!isLed) return ['no leader is known', `an election takes about a second; if this stays, read the messages of ${names(voters)}`];

@@ -34,7 +34,7 @@ const statusCommand: Command = {
       const status = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
       if (isTable) await writeStdout((values['watch'] === true ? CLEAR_SCREEN : '') + describe(status));
       else printJson(status);
-      if (values['watch'] !== true) return status.logs.length > 0 && status.logs.every(({ isServed }) => isServed) ? Exit.ok : Exit.failed;
+      if (values['watch'] !== true) return status.logs.length > 0 && status.logs.every(({ isServed, isDeleted }) => isServed || isDeleted) ? Exit.ok : Exit.failed;
       await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
     }
   },
@@ -125,15 +125,19 @@ const recoverCommand: Command = {
   summary: 'go on with a log most of whose copies are gone for good',
   options: { 'accept-loss': { type: 'boolean', help: 'do it; without this it only says which nodes are missing' }, ...CONNECTION_OPTIONS },
   details: `Takes its silent nodes out of the cluster, and makes a log under the same name of a copy that is left. What was acked and is only on
-those nodes is lost. The log has a new log_uid, by which clients notice. When the cluster itself has no majority, see sidelog recover.`,
+those nodes is lost. The log has a new log_uid, by which clients notice. A log without any copy is deleted.
+When the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
-    const { logs } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
-    const voters = logs.find((log) => log.name === name)?.replicas.filter(({ votes }) => votes) ?? [];
+    const { logs, catalogLeader } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    const voters = logs.find((log) => log.name === name && !log.isDeleted)?.replicas.filter(({ votes }) => votes) ?? [];
     const silent = voters.filter(({ isAlive }) => !isAlive).map(({ node }) => node);
     if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up`);
-    if (silent.length === voters.length) throw new CliError(`no copy of log "${name}" is left on a node that is there: ${silent.join(', ')}`);
-    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${silent.join(' and ')} will never come back, add --accept-loss: what only they have of log "${name}" is lost`);
+    if (catalogLeader === '') throw new CliError('the cluster itself has no majority: bring a node back, or see sidelog recover');
+    const isLost = silent.length === voters.length;
+    const effect = isLost ? `no copy of log "${name}" is left, so it is deleted` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
+    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${silent.join(' and ')} will never come back, add --accept-loss: ${effect}`);
     await withClient(values, async (client) => {
+      if (isLost) return client.logs.abandon(name!).then(() => printJson({ log: name, deleted: true }));
       const { logUid } = await client.logs.describe(name!);
       for (const node of silent) await client.removeNode(node, { force: true });
       await client.logs.delete(name!, { logUid });

@@ -89,6 +89,12 @@ export class LogAdmin {
     this.#context.pins.forget(log);
   }
 
+  /** Deletes a log all of whose copies are on dead nodes, for which `delete` would wait. Needs `admin`. The op is sidelog's own. */
+  async abandon(log: string): Promise<void> {
+    await exchange(this.#context, { op: Op.ABANDON_LOG, request: deleteLogRequest, answer: emptyResponse, retry: 'certain' }, { log: checkName('log', log) });
+    this.#context.pins.forget(log);
+  }
+
   /**
    * Deletes the records before `offset`, rounded down to the start of a batch; resolves with the new log start.
    * Rejects with OFFSET_OUT_OF_RANGE, and deletes nothing, when the log does not reach that far.

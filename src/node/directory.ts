@@ -52,7 +52,8 @@ export interface Directory {
   /** Restores the deleted log `uid`, which gets a new uid. */
   undelete(name: string, uid: string): Promise<Place>;
   alter(place: Place, change: SettingsChange): Promise<void>;
-  delete(place: Place): Promise<void>;
+  /** With `force` it does not wait for the log's leader, so the end of the log is uncertain. */
+  delete(place: Place, force?: boolean): Promise<void>;
 }
 
 export interface LocalPlace extends Place {

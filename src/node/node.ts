@@ -11,10 +11,9 @@ import type { Transport } from '../raft/driver/ports.ts';
 import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
 import type { NodeFacts, NodeRole } from '../catalog/types.ts';
 import type { PlanSettings } from '../catalog/plan.ts';
-import type { PeerNode } from '../peers/peers.ts';
+import type { Load, PeerNode } from '../peers/peers.ts';
 import { RAFT_DEFAULTS } from '../raft/settings.ts';
 import type { RaftSettings } from '../raft/settings.ts';
-import { NOBODY } from '../raft/types.ts';
 import { CatchUpPace } from '../replica/catch-up/pace.ts';
 import { MemoryGate } from '../replica/context.ts';
 import type { LogEvent } from '../replica/context.ts';
@@ -149,6 +148,8 @@ export class Node {
   #ballastAtMs: number;
   #tending: Promise<void> | null = null;
   #ticks = 0;
+  /** Open logs that it led when all were ticked last. */
+  #leads = 0;
   #stopped = false;
 
   private constructor(context: NodeContext, config: NodeConfig, peers: ClusterPeers | null) {
@@ -265,17 +266,20 @@ export class Node {
     this.context.raft.watch.peerReset(nodeId);
   }
 
-  /** How many open logs this node leads, and how many bytes wait for its disk in the others. */
-  get shares(): { leads: number; followedBytes: number } {
-    const shares = { leads: 0, followedBytes: 0 };
+  /** What its beats say. A node that refuses records has no room, whatever it is short of, so nobody gives it a lead. */
+  get load(): Load {
+    const { full, freeBytes } = this.context.space;
+    return { freeBytes: full ? 0 : freeBytes, leads: this.#leads };
+  }
+
+  /** Bytes that wait for the disk in the logs that this node does not lead. */
+  get followedBytes(): number {
+    let bytes = 0;
     for (const { replica, resting } of this.replicas.slots()) {
-      if (replica === null) continue;
-      if (resting?.asleep === true) shares.leads += resting.role === 'leader' ? 1 : 0;
-      else if (replica.group.office === 'leading') shares.leads++;
       // A failed log writes nothing more.
-      else if (replica.log.acceptsAppends) shares.followedBytes += replica.log.unwrittenBytes;
+      if (resting?.asleep !== true && replica?.log.acceptsAppends === true && replica.group.office !== 'leading') bytes += replica.log.unwrittenBytes;
     }
-    return shares;
+    return bytes;
   }
 
   /** Checks deadlines, retention and disk space. Called about every 50 ms, after waiting input was read. */
@@ -289,6 +293,7 @@ export class Node {
     this.context.raft.watch.tick(nowMs);
     const isForAll = ++this.#ticks % RESTING_TICKS === 0 || this.context.catchUpPace.sessionCount > 0;
     for (const slot of this.replicas.slots()) if (isForAll || slot.resting?.asleep !== true) tickSlot(slot, nowMs);
+    if (isForAll) this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
     this.cluster?.tick(nowMs);
     this.replicas.opener.wake();
     const isDue = nowMs - this.#spaceAtMs >= SPACE_EVERY_MS;
@@ -350,16 +355,6 @@ export class Node {
     this.#saidReason = reason;
     if (reason === '') logEvent('info', 'disk has room again', { freeBytes, reserveBytes });
     else logEvent('error', 'records are refused', { reason, freeBytes, reserveBytes });
-  }
-
-  /**
-   * Begins to hand each lead to another voter of its log, so that nobody has to wait for an election after the stop. True
-   * once there is nothing left to hand over; until then it is called again.
-   */
-  handOver(): boolean {
-    const led = [...this.replicas.slots()].flatMap(({ replica }) => (replica?.group.office === 'leading' && !replica.group.core.isSoleVoter ? replica.group : []));
-    for (const group of led) group.transferLeadership(NOBODY);
-    return led.length === 0;
   }
 
   /** Finishes what was accepted, writes snapshots, closes all files. */

@@ -23,6 +23,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { LogFiles } from './files.ts';
+import { RestoreError } from './restore.ts';
 import { ClosedFollower } from './sleep.ts';
 
 /** Readers that are remembered for a closed log: those furthest behind. */
@@ -54,6 +55,8 @@ export class LogSlot {
   ended: Ending | null = null;
   /** Why it could not be opened; it is not tried again before the node restarts. '' = it can be opened. */
   failure = '';
+  /** Files of it are gone, which no repair brings back. In a cluster a new replica takes its place. */
+  lacksFiles = false;
   /** Monotonic milliseconds of the last use. The log that was unused for longest is closed first. */
   lastUsedMs = 0;
   /** Monotonic milliseconds when it was last opened for its age limit; null = never. */
@@ -241,11 +244,11 @@ export class LogOpener {
 
   async #open(slot: LogSlot): Promise<void> {
     if (this.#stopping) return slot.failTasks(ErrorCode.SHUTTING_DOWN, 'the node is stopping');
-    if (slot.sleep === null && !(await this.#makeRoom())) {
+    if (slot.sleep !== null) this.#opening++;
+    else if (!(await this.#takeRoom())) {
       return slot.failTasks(ErrorCode.OVERLOADED, `${this.#options.limit} logs are in use, and for more the limit of open files is too low`);
     }
     let opened: OpenLog;
-    this.#opening++;
     try {
       const folder = await this.#files.generationFolder(slot.directory);
       opened = await openLog(this.#context, slot.descriptor, folder, (replica, replacement) => this.reinstall(slot, replica, replacement));
@@ -258,7 +261,7 @@ export class LogOpener {
     } finally {
       this.#opening--;
     }
-    this.#countDamage(opened.replica);
+    this.#countDamage(slot, opened.replica);
     opened.replica.seen = slot.seen;
     slot.replica = opened.replica;
     slot.upkeep = opened.upkeep;
@@ -270,10 +273,10 @@ export class LogOpener {
   }
 
   /**
-   * At the limit, closes the log that was unused for longest. If all are in use it waits a little; false when that does
-   * not help.
+   * Counts an opening. At the limit, closes the log that was unused for longest. If all are in use it waits a little;
+   * false when that does not help.
    */
-  async #makeRoom(): Promise<boolean> {
+  async #takeRoom(): Promise<boolean> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + ROOM_PATIENCE_MS;
     const isFull = (): boolean => this.openCount + this.#opening + this.#sleeping >= this.#options.limit;
@@ -281,10 +284,11 @@ export class LogOpener {
       let oldest: LogSlot | null = null;
       for (const slot of this.#options.slots()) if (isIdle(slot) && slot.replica!.group.core.isAlone && (oldest === null || slot.lastUsedMs < oldest.lastUsedMs)) oldest = slot;
       if (oldest !== null) await this.close(oldest);
-      else if (!isFull()) return true;
+      else if (!isFull()) break;
       else if (clock.monotonicMs() >= untilMs || this.#stopping) return false;
       else await this.#lookAgain.wait();
     }
+    this.#opening++;
     return true;
   }
 
@@ -294,12 +298,14 @@ export class LogOpener {
   }
 
   /** Counts damage found at the opening, and reports missing segment files, which only the log's state shows. */
-  #countDamage(replica: LogReplica): void {
+  #countDamage(slot: LogSlot, replica: LogReplica): void {
     const { counters, logEvent } = this.#context;
     counters.damageFound += replica.log.damage.length;
     const readable = lostBelow(replica);
     if (readable === replica.logStart) return;
     counters.damageFound++;
+    // Not after it was copied from its leader, who lacks them too.
+    slot.lacksFiles ||= slot.figures === null && !replica.group.core.isSoleVoter;
     const damage = `the segment files of offsets ${replica.logStart}..${readable - 1} are missing`;
     logEvent('error', 'damage found', { log: replica.descriptor.name, damage });
   }
@@ -310,8 +316,10 @@ export class LogOpener {
     this.#context.logEvent('error', 'log cannot be opened', { log: slot.name, reason });
     // A shortage passes, so the next request tries again.
     if (isShortage(error)) return slot.failTasks(ErrorCode.OVERLOADED, reason);
+    slot.lacksFiles = error instanceof DamageError || error instanceof RestoreError;
     slot.failure = `the log cannot be opened: ${reason}; check the disk and restart sidelog`;
-    slot.failTasks(ErrorCode.LOG_STOPPED, slot.failure);
+    // The next attempt of a client is passed on to another replica.
+    slot.failTasks(slot.descriptor.voters === undefined ? ErrorCode.LOG_STOPPED : ErrorCode.OVERLOADED, slot.failure);
   }
 
   /** Writes a snapshot, so that the next opening is quick, and closes the log. Never rejects. */
@@ -390,15 +398,17 @@ export class LogOpener {
   tick(nowMs: number): void {
     this.#openForRetention(nowMs);
     const unused: LogSlot[] = [];
+    // Those that are being closed do not count.
+    let tooMany = -this.#options.openMax;
     for (const slot of this.#options.slots()) {
       const { replica } = slot;
       if (replica === null || slot.changing !== null) continue;
+      tooMany++;
       const activity = replica.activity + replica.commitIndex;
       if (!isIdle(slot) || activity !== slot.activitySeen) slot.lastUsedMs = nowMs;
       else if (nowMs - slot.lastUsedMs >= (this.#options.unusedMs ?? UNUSED_MS)) unused.push(slot);
       slot.activitySeen = activity;
     }
-    const tooMany = this.openCount - this.#options.openMax;
     if (tooMany <= 0) return;
     unused.sort((a, b) => a.lastUsedMs - b.lastUsedMs);
     for (const slot of unused.slice(0, tooMany)) void this.close(slot);

@@ -18,6 +18,8 @@ import { endReplica, endReplicas, takeBack, Trash } from './trash.ts';
 /** The replica_id of a log's only replica. */
 export const FIRST_REPLICA = 1;
 
+type ReplicaName = Pick<LogDescriptor, 'uid' | 'replicaId'>;
+
 /** The state of a log_uid in `logs/`. */
 type Folder =
   | { readonly state: 'living'; readonly slot: LogSlot }
@@ -56,6 +58,8 @@ export class Replicas {
   readonly #context: NodeContext;
   readonly #trashKeepMs: number;
   readonly #folders = new Map<string, Folder>();
+  /** The living ones; null after a change. Each tick goes through them. */
+  #slots: LogSlot[] | null = null;
   #owner!: ReplicaOwner;
   #enteringUnknown: Promise<void> | null = null;
 
@@ -68,8 +72,8 @@ export class Replicas {
   }
 
   /** All that are served, open or not. */
-  *slots(): IterableIterator<LogSlot> {
-    for (const folder of this.#folders.values()) if (folder.state === 'living') yield folder.slot;
+  slots(): readonly LogSlot[] {
+    return (this.#slots ??= [...this.#folders.values()].flatMap((folder) => (folder.state === 'living' ? folder.slot : [])));
   }
 
   get(uid: string): LogSlot | null {
@@ -79,7 +83,7 @@ export class Replicas {
 
   /** Whether this node had a replica whose folder is missing. */
   hasLost(uid: string, replicaId: number): boolean {
-    return this.#folders.get(uid)?.state === 'missing' && this.#context.journal.get(Buffer.from(uid, 'hex'), replicaId) !== null;
+    return (this.#folders.get(uid)?.state ?? 'missing') === 'missing' && this.#context.journal.get(Buffer.from(uid, 'hex'), replicaId) !== null;
   }
 
   /** Folders that are not served, and why. */
@@ -89,6 +93,7 @@ export class Replicas {
 
   /** Sets the state of a folder, and puts it last, so that the newest replica is listed last. */
   #note(uid: string, folder: Folder | null): void {
+    this.#slots = null;
     this.#folders.delete(uid);
     if (folder !== null) this.#folders.set(uid, folder);
   }
@@ -160,8 +165,8 @@ export class Replicas {
 
   /**
    * Damage may have removed whole replicas from the raft-state journal. A replica that is not in it may have made any
-   * promise, so it is entered as lost. After that the journal is complete, and new replicas can be made. Rejects with
-   * DiskError; it can be called again.
+   * promise, so it is entered as lost. After that the journal is complete; in a cluster only after `enterWished`. Rejects
+   * with DiskError; it can be called again.
    */
   async #enterUnknown(): Promise<void> {
     if (!this.#context.journal.mayMissReplicas) return;
@@ -172,15 +177,29 @@ export class Replicas {
   }
 
   async #enterAll(): Promise<void> {
-    const { journal } = this.#context;
-    for (const slot of [...this.slots()]) {
+    for (const slot of this.slots()) {
       // A sole voter that is being opened enters itself.
       while (slot.changing !== null) await slot.changing;
-      const logUid = Buffer.from(slot.uid, 'hex');
-      const { replicaId } = slot.descriptor;
-      if (journal.get(logUid, replicaId) === null) await journal.put({ logUid, replicaId, term: 0, vote: 0, state: 'lost' });
+      await this.#enter(slot.descriptor, 'lost');
     }
-    await journal.acceptIncomplete();
+    if (!this.#owner.knowsNames) await this.#context.journal.acceptIncomplete();
+  }
+
+  /**
+   * A replica may be gone from the journal and have lost its folder, too. Then only a confirmed catalog names it: these
+   * are all that it wishes for here. Rejects with DiskError or ProtocolError.
+   */
+  async enterWished(wished: readonly ReplicaName[]): Promise<void> {
+    if (this.doubt !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: this.doubt });
+    await this.#enterUnknown();
+    await Promise.all(wished.map((one) => this.#enter(one, 'lost')));
+    await this.#context.journal.acceptIncomplete();
+  }
+
+  async #enter({ uid, replicaId }: ReplicaName, state: 'active' | 'lost'): Promise<void> {
+    const { journal } = this.#context;
+    const logUid = Buffer.from(uid, 'hex');
+    if (journal.get(logUid, replicaId) === null) await journal.put({ logUid, replicaId, term: 0, vote: 0, state });
   }
 
   // Making
@@ -208,6 +227,8 @@ export class Replicas {
       if (descriptor.voters !== undefined) await this.trash.finishBurying(uid);
       try {
         await this.#files.create(descriptor);
+        // Else it would count as one that the journal has lost.
+        if (this.#context.journal.mayMissReplicas) await this.#enter(descriptor, 'active');
       } catch (error) {
         this.#note(uid, { state: 'half-made', name });
         await this.#discard(uid).catch(() => {});
@@ -390,7 +411,7 @@ export class Replicas {
   async stop(): Promise<void> {
     this.opener.stop();
     await Promise.all([...this.#folders.values()].map((folder) => (folder.state === 'changing' ? folder.done.catch(() => {}) : null)));
-    await Promise.all([...this.slots()].map((slot) => this.opener.close(slot)));
+    await Promise.all(this.slots().map((slot) => this.opener.close(slot)));
     await this.trash.close();
   }
 }

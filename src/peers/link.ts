@@ -96,6 +96,8 @@ export class PeerLink {
   peerName = '';
   /** Both sides have proved who they are, and the connection stands. */
   open = false;
+  /** Why this side has refused the other one, if it has. */
+  verdict: Verdict = Verdict.OK;
   /** The socket is gone. */
   gone = false;
   /** Of the dialer: bytes that the other side has not taken yet. */
@@ -338,6 +340,7 @@ export class PeerLink {
 
   /** The end, after what was written is read. */
   #refuse(verdict: Verdict): false {
+    this.verdict = verdict;
     this.#end(explainVerdict(verdict));
     this.host.finish();
     return false;

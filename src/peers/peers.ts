@@ -105,6 +105,8 @@ export interface PeersPorts {
   readonly liveness?: Liveness;
   /** Nodes whose build does not understand this version of the cluster are refused. */
   readonly activeVersion?: () => number | undefined;
+  /** Somebody has dialed this address for another node. */
+  readonly sought?: () => void;
   random(): number;
   randomBytes(size: number): Buffer;
   /** Connects; `attempt` chooses among the addresses that a name has. Calls one of the two, later. */
@@ -332,6 +334,7 @@ export class Peers implements Transport {
     },
     taken: () => {},
     ended: (link, why) => {
+      if (link.verdict === Verdict.OTHER_NODE) this.#ports.sought?.();
       if (!link.open) return this.#complain('', link.host.peer.replace(/:\d+$/, ''), why);
       const peer = this.#peers.get(link.peer!.nodeId);
       // The end of a replaced connection says nothing about its node.

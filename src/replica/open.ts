@@ -139,7 +139,7 @@ async function openSegments(
   const options = asked.durability === SYNCED ? asked : { ...asked, get durability() { return isAlone() ? asked.durability : SYNCED; } };
   const names = await disk.list(directory);
   const isNew = !names.some((name) => segmentFirstIndex(name) > 0);
-  const entered = journal.mayMissReplicas || journal.get(uid, descriptor.replicaId) !== null;
+  const entered = isLost(journal, uid, descriptor.replicaId) || (journal.get(uid, descriptor.replicaId)?.term ?? 0) > 0;
   // A lost replica takes no part in its group, and can say so only once its log is open.
   const isGivenUp = !scan.alone && isLost(journal, uid, descriptor.replicaId);
   if (isNew && (!entered || isGivenUp)) return SegmentedLog.create(options);
@@ -204,8 +204,7 @@ function whyStopped(context: ReplicaContext, descriptor: LogDescriptor, log: Seg
   if (log.state === LogState.READ_ONLY) return `how much of the log was durable is not known; ${repair}`;
   if (scan.fault !== '') return `${scan.fault}; ${repair}`;
   // Other replicas have the damaged entries.
-  if (!scan.alone) return '';
-  if (rebuild.fault !== '') return `${rebuild.fault}; ${repair}`;
+  if (scan.alone && rebuild.fault !== '') return `${rebuild.fault}; ${repair}`;
   if (rebuild.state.appliedIndex > log.lastIndex) return `entries below a snapshot are missing at the end; ${repair}`;
   return '';
 }

@@ -72,12 +72,14 @@ export class RaftStateJournal {
     const copies = [await readCopy(disk, JOURNAL_PATHS[0]), await readCopy(disk, JOURNAL_PATHS[1])] as const;
     const [a, b] = [copies[0].bytes, copies[1].bytes];
     const merged = mergeCopies(a, b);
+    // It is made before any log, so with logs somebody has removed it.
+    const incomplete = merged.incomplete || (a === null && b === null && (await disk.exists('logs')) && (await disk.list('logs')).length > 0);
     const unreadable = copies[0].unreadable ?? copies[1].unreadable;
     if (merged.damaged && unreadable !== null && !givesUp) throw unreadable;
-    const journal = new RaftStateJournal(disk, capacityMin, merged.entries, merged.incomplete, merged.nextSequence);
+    const journal = new RaftStateJournal(disk, capacityMin, merged.entries, incomplete, merged.nextSequence);
     if (merged.cleanEnd === null) {
       try {
-        await journal.#rewrite([], merged.incomplete);
+        await journal.#rewrite([], incomplete);
       } catch (error) {
         if (!isShortage(error)) throw error;
       }

@@ -24,7 +24,7 @@ import { ServiceTask } from './tasks.ts';
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
   [Op.DESCRIBE_LOG]: describeLog, [Op.LIST_LOGS]: listLogs, [Op.TRANSFER_LEADER]: transferLeader, [Op.REMOVE_NODE]: removeNode,
-  [Op.UPGRADE_CLUSTER]: upgradeCluster,
+  [Op.UPGRADE_CLUSTER]: upgradeCluster, [Op.ABANDON_LOG]: abandonLog,
 };
 
 /** What this node reports about its cluster. */
@@ -198,6 +198,17 @@ function upgradeCluster(service: NodeService, client: Client, id: number, payloa
   const { cluster } = service.parts.directory;
   if (cluster === null) return client.fail(id, Op.UPGRADE_CLUSTER, ErrorCode.UNKNOWN_OP, { message: 'this node is in no cluster' });
   work(service, client, Op.UPGRADE_CLUSTER, id, () => cluster.upgrade(version));
+}
+
+function abandonLog(service: NodeService, client: Client, id: number, payload: Reader): void {
+  const request = deleteLogRequest.read(payload);
+  const place = service.findLog(client, Op.ABANDON_LOG, id, request.log, request.logUid, 'admin');
+  if (place === null) return;
+  const { directory } = service.parts;
+  if (place.here !== null || directory.cluster!.holdersOf(place.log.uid).length > 0) {
+    return client.fail(id, Op.ABANDON_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'a living node has a copy of it' });
+  }
+  work(service, client, Op.ABANDON_LOG, id, () => directory.delete(place, true));
 }
 
 function removeNode(service: NodeService, client: Client, id: number, payload: Reader): void {

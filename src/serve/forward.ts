@@ -19,7 +19,7 @@ import type { Client, LogUse } from './client.ts';
 import { FarFetch, Watch } from './far-fetch.ts';
 import { READ_OVERHEAD_SIZE } from './fetch.ts';
 import { encodeQuestion, readAnswer, stamp, STAMP_SIZE, stampOf } from './guests.ts';
-import type { ChannelHead } from './guests.ts';
+import type { ChannelHead, RequestHead } from './guests.ts';
 import { Lane, LEADERLESS_MS, optionsOfRefusal } from './lane.ts';
 import type { Bundle, Entry, Leader } from './lane.ts';
 import { passPositions } from './reads.ts';
@@ -78,8 +78,8 @@ export class Forwarder {
   }
 
   /** Whether another node has to answer `op` for this log. */
-  mustPass(op: Op, { here }: Place, isForwarded = false): boolean {
-    if (here === null) return true;
+  mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
+    if (here === null || (here.failure !== '' && leader !== null)) return true;
     // A follower's figures may lack what the client was acked.
     const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
     if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.seen.end > (here.replica ?? here.figures!).committedEnd);
@@ -234,7 +234,7 @@ export class Forwarder {
       }
       if (leader === null && this.#service.clockMs - sinceMs >= LEADERLESS_MS) return task.error(ErrorCode.NO_LEADER, { message: 'nobody leads this log at the moment' });
       try {
-        const question = encodeQuestion(0, op, JSON.stringify(client.session.identity), payload);
+        const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0 } satisfies RequestHead), payload);
         const answer = leader === null ? null : await this.ask(uid, leader.nodeId, question, deadlineMs);
         if (answer !== null) {
           // A client sees here what it has changed.

@@ -57,6 +57,12 @@ export interface ChannelHead {
   readonly term: number;
 }
 
+/** Who asks for one request, and the term in which the log must be; 0 or none = any. */
+export interface RequestHead extends Identity {
+  readonly log: string;
+  readonly term?: number;
+}
+
 /** Asks for one request, or a bundle of them. It is not stamped yet. */
 export function encodeQuestion(channel: number, number: number, head: string, rest: Uint8Array): Buffer {
   const w = unstamped(head.length + rest.length);
@@ -166,7 +172,7 @@ export class Guests {
     const head = r.str('head');
     try {
       if (channel !== 0) return await this.#produce(`${from} ${channel}`, number, head, r, isLate);
-      return isLate() ? null : await this.#request(number as Op, JSON.parse(head) as Identity, r);
+      return isLate() ? null : await this.#request(number as Op, JSON.parse(head) as RequestHead, r);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       const w = unstamped();
@@ -176,7 +182,8 @@ export class Guests {
     }
   }
 
-  async #request(op: Op, identity: Identity, payload: Reader): Promise<Buffer> {
+  async #request(op: Op, { log, term = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+    if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const session = new Exchange(this.#service, identity, true);
     try {
       const { payload: head, data } = await session.ask(op, (w) => w.raw(payload.rest()));

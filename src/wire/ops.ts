@@ -50,6 +50,7 @@ const OPS = {
   ALTER_BUFFER: [0x73, OpKind.UNKNOWN],
   /** Private: `sidelog cluster upgrade`. */
   UPGRADE_CLUSTER: [0x74, OpKind.REQUEST],
+  ABANDON_LOG: [0x75, OpKind.REQUEST],
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */
   GREASE: [0x7f, OpKind.UNKNOWN],
 } as const;

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { SimNode } from '../sim/node/sim-node.ts';
-import { replicaOn, Story } from '../sim/story.ts';
+import { partOf, replicaOn, Story } from '../sim/story.ts';
 
 const test = suite('cluster/calm');
 
@@ -75,6 +75,21 @@ test('with 200 ms of delay an idle log keeps its leader, while another one of th
     await story.pass(round * 0.07);
   }
   assert.is(termOf(story), term);
+});
+
+test('a node that stops hands over many leads over a slow network, and does not wait long when nobody takes them', async () => {
+  const { story, leader, follower } = await settled();
+  for (let i = 0; i < 90; i++) await story.create(leader, `log-${i}`);
+  Object.assign(story.network.options, { delayMinUs: 100_000, delayMaxUs: 110_000 });
+  const handOver = async (node: SimNode): Promise<number> => {
+    while (!partOf(node).leads.handOver()) await story.pass(0.005);
+    return node.node!.replicas.slots().filter(({ replica }) => replica!.group.office === 'leading').length;
+  };
+  for (const node of story.nodes) if (node !== follower) assert.is(await handOver(node), 0);
+  story.cutOff(follower);
+  const beganUs = story.scheduler.nowUs;
+  await handOver(follower);
+  assert.ok(story.scheduler.nowUs - beganUs < 2_500_000);
 });
 
 test.run();

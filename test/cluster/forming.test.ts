@@ -6,8 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { endAll, exitOf, run, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
-import { TestCluster } from '../support/cluster.ts';
-import type { ClusterNode } from '../support/cluster.ts';
+import { ClusterNode, TestCluster } from '../support/cluster.ts';
 
 const test = suite('cluster/forming');
 test.after.each(endAll);
@@ -44,6 +43,21 @@ test('three nodes with the same flags become one cluster, and each log gets thre
   await Promise.all(cluster.nodes.map((node) => node.start()));
   assert.equal(await valuesOf(await cluster.leaderOf('orders'), 'orders'), ['one']);
   await Promise.all(cluster.nodes.map((node) => node.end()));
+});
+
+test('the first node of a cluster that grew loses its disk, and begins no second history with its old flags', async () => {
+  const { nodes, secret } = await TestCluster.prepare(3);
+  const [first, ...others] = nodes.map(({ name, address }) => new ClusterNode(name, address, ['--cluster-secret-file', secret])) as [ClusterNode, ClusterNode, ClusterNode];
+  await first.start();
+  await first.ask((client) => client.produce('default', { value: 'one' }));
+  await Promise.all(others.map((node) => node.start(['--join', first.address])));
+  await until(async () => (await run(['cluster', 'status', '--to', first.address])).stdout.match(/"copies":3/g)?.length === 2, 30_000);
+  await first.end('SIGKILL');
+  first.wipe();
+  await first.says(/a cluster expects one of its nodes at this address.*--join/);
+  await first.says(/a cluster expects one of its nodes/, ['--join', first.address, '--bootstrap-expect', '1']);
+  await first.start(['--join', others[0].address]);
+  await until(async () => (await valuesOf(first, 'default')).join() === 'one');
 });
 
 test('the very first record of a cluster of three has several copies', async () => {

@@ -25,7 +25,7 @@ test('a deleted log whose folder is missing is done with', async () => {
   for (const [i, command] of commands.entries()) assert.ok(catalog.apply(encodeCommand(command), i + 1, 0).ok);
   const asked: unknown[] = [];
   const keeper = new Keeper({
-    context: { raft: { nodeId: NODE }, clock: { monotonicMs: () => 0 }, logEvent: () => {} },
+    context: { raft: { nodeId: NODE }, journal: {}, clock: { monotonicMs: () => 0 }, logEvent: () => {} },
     replicas: { get: () => null, hasLost: () => true, slots: () => [], trash: { get: () => null } },
     own: { catalog, ask: ({ command }: { command: Command }) => Promise.resolve(asked.push(command)) },
     peers: { list: () => [] },

@@ -109,6 +109,24 @@ test('a log without a majority goes on with the copy that is left', async () => 
   await Promise.all(cluster.running.map((node) => node.end()));
 });
 
+test('a log whose only copy is gone is given up, and then its node can be removed', async () => {
+  const cluster = await TestCluster.start(3);
+  await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 1 }));
+  const holder = await cluster.leaderOf(LOG);
+  const other = cluster.nodes.find((node) => node !== holder)!;
+  const command = (...words: string[]): ReturnType<typeof run> => run(['cluster', ...words, '--to', other.address]);
+  assert.match(String(await other.ask((client) => client.logs.abandon(LOG)).catch(String)), /a living node has a copy/);
+  await holder.end('SIGKILL');
+  await until(async () => /add --accept-loss: no copy/.test((await command('recover', LOG)).stderr), 20_000);
+  await until(async () => /cluster recover/.test((await command('remove', holder.name)).stderr), 20_000);
+  for (const words of [['recover', LOG, '--accept-loss'], ['remove', holder.name], ['status']]) {
+    const { code, stderr } = await command(...words);
+    assert.is(code, 0, stderr);
+  }
+  await other.ask((client) => client.logs.create(LOG));
+  await endAll();
+});
+
 test('a node that is in no cluster has nothing to recover', async () => {
   const cluster = await TestCluster.prepare(1, { expect: 1 });
   const { stderr, code } = await run(['recover', '--data-dir', cluster.nodes[0]!.dataDir, '--accept-loss']);

@@ -38,6 +38,24 @@ test('a log is not found any more when only a copy without its end is left', asy
   assert.equal(partOf(first).directory.listDeleted(''), []);
 });
 
+test('a name is free again when the node that was restoring its log is gone for good', async () => {
+  const story = await new Story(3).start();
+  const { uid, restoreUid } = await deleted(story);
+  const leader = story.leaderOf('$cluster')!;
+  const { members, deletion } = story.cluster.catalog!.logs.get(uid)!;
+  const { nodeId } = members.find((one) => one.nodeId !== leader.nodeId && deletion!.sealedBy.includes(one.replicaId))!;
+  const holder = story.nodes.find((node) => node.nodeId === nodeId)!;
+  for (const other of story.nodes) if (other !== holder) await story.finish(other.node!.replicas.trash.discard(uid));
+  await story.pass(1);
+  holder.pause(false);
+  await story.create(leader, 'orders', { restoreUid }).catch(() => {});
+  assert.is(story.cluster.catalog!.named('orders')!.phase, 'founding');
+  kill(holder);
+  holder.wipe();
+  await story.start();
+  await story.create(leader, 'orders');
+});
+
 test('a log comes back on another node when one that has it is leaving', async () => {
   const story = await new Story(4).start();
   const { uid, restoreUid } = await deleted(story);

@@ -2,6 +2,7 @@
 // and each run is the same. For what worlds of random faults are too short for, or meet too seldom.
 import type { Cluster as NodeCluster } from '../../src/node/cluster/cluster.ts';
 import type { LogReplica } from '../../src/replica/replica.ts';
+import { endOf } from '../../src/serve/far-fetch.ts';
 import type { Reader } from '../../src/wire/bytes.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { NONE } from '../../src/wire/limits.ts';
@@ -9,7 +10,7 @@ import {
   createLogRequest, createLogResponse, fetchRequest, fetchResponse, produceRequest, produceResponse, transferLeaderRequest, transferLeaderResponse,
 } from '../../src/wire/messages.ts';
 import type { CreateLogRequest } from '../../src/wire/messages.ts';
-import { Op } from '../../src/wire/ops.ts';
+import { From, Op } from '../../src/wire/ops.ts';
 import { records, valuesOf } from '../replica/support.ts';
 import { Prng } from '../support/prng.ts';
 import { ClientLink } from './clients/link.ts';
@@ -110,8 +111,14 @@ export class Story {
 
   /** All records, as `offset:value`. */
   async read(node: SimNode, log: string): Promise<string[]> {
-    const request = { log, from: 1, flags: 0, value: 0, positionName: '', minBytes: 0, maxBytes: 1 << 20, maxWaitMs: 0 } as const;
-    return valuesOf((await this.call(node, Op.FETCH, fetchRequest, request, fetchResponse)).batches);
+    const values: string[] = [];
+    for (let from: From = From.EARLIEST, value = 0; ; from = From.OFFSET) {
+      const request = { log, from, flags: 0, value, positionName: '', minBytes: 0, maxBytes: 1 << 20, maxWaitMs: 0 };
+      const found = await this.call(node, Op.FETCH, fetchRequest, request, fetchResponse);
+      values.push(...valuesOf(found.batches));
+      value = endOf(found);
+      if (value >= found.committedEnd) return values;
+    }
   }
 
   /** As an operator does it. */

@@ -42,5 +42,6 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   PUT_POSITION: ask('consume', putPositionRequest, { name: 'r', offset: 0, expected: NONE }),
   GET_POSITION: ask('consume', getPositionRequest, { name: 'r' }),
   LIST_POSITIONS: ask('consume', listPositionsRequest, {}),
+  ABANDON_LOG: ask('admin', deleteLogRequest, {}),
   DELETE_LOG: ask('admin', deleteLogRequest, {}),
 };

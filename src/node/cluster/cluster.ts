@@ -53,11 +53,11 @@ export interface ClusterOptions {
 export class Cluster {
   readonly own: OwnCatalog;
   readonly directory: ClusterDirectory;
+  readonly leads: Leads;
   readonly #options: ClusterOptions;
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
   readonly #keeper: Keeper;
-  readonly #leads: Leads;
   readonly #readiness: Readiness;
   readonly #renewal: Renewal;
   /** Nodes that the catalog here does not name. */
@@ -75,8 +75,8 @@ export class Cluster {
     this.#options = options;
     this.own = new OwnCatalog(context, peers);
     const parts = { context, replicas, own: this.own, peers };
-    this.#leads = new Leads(parts);
-    this.#facts = new ClusterFacts(context, this.own, peers, this.#leads);
+    this.leads = new Leads(parts);
+    this.#facts = new ClusterFacts(context, this.own, peers, this.leads);
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs });
@@ -106,7 +106,8 @@ export class Cluster {
     const founding = { ...descriptor, replicaId: FIRST_REPLICA };
     const joining = { ...descriptor, replicaId: joined?.replicaId ?? FIRST_REPLICA, voters: [] };
     this.#kept = await readNodes(context.disk, clusterId);
-    const isFirst = this.#kept === null && context.journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
+    const { journal } = context;
+    const isFirst = this.#kept === null && (joined === null || !journal.mayMissReplicas) && journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
     const slot = replicas.get(uid) ?? (isFirst ? await replicas.make(joined === null ? founding : joining) : null);
     this.own.slot = slot;
     if (slot === null) return this.#beginLost(uid);
@@ -143,7 +144,7 @@ export class Cluster {
   #ownLogs(): Extract<Command, { kind: 'adopt' }>['logs'] {
     const { replicas, trashKeepMs } = this.#options;
     const facts = ({ uid, name, createdMs, settings, replicaId }: LogDescriptor) => ({ uid, name, createdMs, settings, replicaId });
-    const living = [...replicas.slots()].filter(({ name }) => name !== CLUSTER_LOG).map(({ descriptor }) => ({ ...facts(descriptor), deletion: null }));
+    const living = replicas.slots().filter(({ name }) => name !== CLUSTER_LOG).map(({ descriptor }) => ({ ...facts(descriptor), deletion: null }));
     const deleted = replicas.trash.list('').map((descriptor) => {
       const { deletedMs = 0, trashKeepMs: keepMs = trashKeepMs, figures = null } = descriptor;
       return { ...facts(descriptor), deletion: { deletedMs, keepMs, figures } };
@@ -185,7 +186,7 @@ export class Cluster {
     this.#leader.tick(nowMs);
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());
     this.#keeper.tick(nowMs);
-    this.#leads.tick(nowMs);
+    this.leads.tick(nowMs);
     this.#readiness.tick();
     this.#tellSelf();
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
@@ -274,7 +275,7 @@ export class Cluster {
   answer(from: Pick<PeerNode, 'nodeId' | 'name'>, topic: number, question: Buffer): Promise<Buffer> {
     if (topic === Topic.CATALOG) return this.own.answer(question);
     if (topic === Topic.LOG) return Promise.resolve(this.#keeper.answerProof(question));
-    if (topic === Topic.KEEP_LEAD) return Promise.resolve(this.#leads.keep(question));
+    if (topic === Topic.KEEP_LEAD) return Promise.resolve(this.leads.keep(question));
     if (topic === Topic.SETTINGS) return this.directory.awaitSettings(question.toString()).then(() => Buffer.alloc(0));
     if (topic === Topic.USED) {
       this.#options.replicas.get(question.toString())?.replica?.countRead(0);

@@ -196,8 +196,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
     }, deadlineMs);
   }
 
-  async delete({ log: { uid, name } }: Place): Promise<void> {
-    const deadlineMs = await this.#change(name, { kind: 'deleteLog', uid, force: false, keepMs: this.#trashKeepMs });
+  async delete({ log: { uid, name } }: Place, force = false): Promise<void> {
+    const deadlineMs = await this.#change(name, { kind: 'deleteLog', uid, force, keepMs: this.#trashKeepMs });
     await this.#own.until((catalog) => catalog.logs.get(uid)?.phase !== 'deleting', deadlineMs);
   }
 

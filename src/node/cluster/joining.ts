@@ -22,6 +22,7 @@ const JOIN_MS = 10_000;
 /** After this time the log says what is missing, and again every minute. */
 const SAY_FIRST_MS = 10_000;
 const SAY_EVERY_MS = 60_000;
+const SAY_SOUGHT_MS = 1_000;
 
 /** True when the node joined or founded a cluster before. Rejects with DiskError. */
 export async function isMember(disk: Disk, { joined, founding, clusterId }: NodeIdentity): Promise<boolean> {
@@ -149,6 +150,13 @@ export class Joining {
     }
   }
 
+  /** A member of a cluster has expected another node at this address. */
+  sought(): void {
+    // People hear of it within a second, unless it has joined by then.
+    if (this.#options.expect === 1 && !this.#founding.isSought) this.#saidMs = this.#options.monotonicMs() + SAY_SOUGHT_MS - SAY_EVERY_MS;
+    this.#founding.isSought = true;
+  }
+
   /** Another node that is in no cluster asks. Rejects with an error whose message it gets. */
   async answer(question: Buffer): Promise<Buffer> {
     const asked = JSON.parse(question.toString('utf8')) as JoinQuestion;
@@ -165,6 +173,7 @@ export class Joining {
     const others = this.#founding.waiting(nowMs);
     if (this.#refusal !== '') return `the cluster does not let this node in: ${this.#refusal}`;
     if (promise !== null && !others.includes(promise.proposer)) return 'the node that began to found it is silent: if it is gone for good, stop this one and run sidelog cluster abandon';
+    if (expect === 1 && this.#founding.isSought) return 'a cluster expects one of its nodes at this address, so no new one is begun: start this node with --join and the addresses of the others';
     if (expect === 0) return 'none of these nodes is in a cluster: to begin one, give all its nodes --bootstrap-expect N';
     return `${others.length + 1} of ${expect} nodes are here to begin a cluster`;
   }

@@ -65,6 +65,7 @@ export class Keeper {
     const { own, context } = this.#options;
     const { catalog } = own;
     if (catalog.clusterId === '') return;
+    if (context.journal.mayMissReplicas) this.begin('enter', nowMs, () => this.#enterWished());
     for (const step of replicaSteps(catalog, context.raft.nodeId, (uid) => this.#find(uid))) this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
     for (const log of catalog.logs.values()) this.#lead(log, nowMs);
   }
@@ -101,7 +102,7 @@ export class Keeper {
     const slot = replicas.get(uid);
     if (slot !== null) {
       const { replicaId, settings } = slot.descriptor;
-      return { replicaId, settings, state: isLost(slot.replica) ? 'lost' : 'here' };
+      return { replicaId, settings, state: slot.lacksFiles || isLost(slot.replica) ? 'lost' : 'here' };
     }
     const buried = replicas.trash.get(uid);
     if (buried !== null) return { replicaId: buried.replicaId, settings: buried.settings, state: 'trash' };
@@ -112,9 +113,19 @@ export class Keeper {
     return isUsed && replicas.hasLost(uid, replicaId) ? { replicaId, settings: log.settings, state: 'lost' } : null;
   }
 
+  async #enterWished(): Promise<void> {
+    const { own, context, replicas } = this.#options;
+    await own.refresh(context.clock.monotonicMs() + ASK_MS);
+    await replicas.enterWished([...own.catalog.logs.values()].flatMap((log) => {
+      const mine = memberOn(log, context.raft.nodeId);
+      return mine === null || log.deletion !== null ? [] : { uid: log.uid, replicaId: mine.replicaId };
+    }));
+  }
+
   async #replicaStep(step: ReplicaStep): Promise<void> {
     const { own, context } = this.#options;
     if (!needsConfirmation(step)) return this.#carryOut(step);
+    if (context.journal.mayMissReplicas) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: 'it may have been here before' });
     await own.refresh(context.clock.monotonicMs() + ASK_MS);
     const steps = replicaSteps(own.catalog, context.raft.nodeId, (uid) => this.#find(uid));
     const confirmed = steps.find((other) => other.kind === step.kind && keyOf(other) === keyOf(step));
@@ -195,7 +206,7 @@ export class Keeper {
   #lead(log: CatalogLog, nowMs: number): void {
     const { replicas, own } = this.#options;
     const slot = replicas.get(log.uid);
-    if (slot === null || (slot.sleep !== null && log.phase === 'live')) return;
+    if (slot === null || slot.failure !== '' || (slot.sleep !== null && log.phase === 'live')) return;
     // Its other replicas wait for this one, or its deletion does.
     if (slot.replica === null && (log.members.length + log.former.length > 1 || log.phase !== 'live') && slot.changing === null) return this.begin(`open ${log.uid}`, nowMs, () => replicas.opener.open(slot));
     const { replica } = slot;

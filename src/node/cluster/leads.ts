@@ -6,6 +6,7 @@ import { leadToPass } from '../../catalog/leader-steps.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { Id } from '../../catalog/types.ts';
 import { Topic } from '../../peers/topics.ts';
+import { NOBODY } from '../../raft/types.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
@@ -13,12 +14,18 @@ const LOOK_EVERY_MS = 10_000;
 const FULL_LOOK_EVERY_MS = 1_000;
 const YOUNG_MS = 30_000;
 const TELL_MS = 3_000;
+/** A node that stops waits so long for the next lead to be taken: some elections. */
+const HAND_OVER_MS = 1_000;
+/** Writers wait while their log is handed over, and each election waits for all others. */
+const HAND_OVERS_MAX = 16;
 
 export class Leads {
   readonly #parts: ClusterParts;
   /** Until when the lead of that term stays here, in monotonic milliseconds. */
   readonly #stays = new WeakMap<RaftGroup, { readonly term: number; readonly untilMs: number }>();
   #lookedMs = -Infinity;
+  /** While the node stops: the fewest leads that it has had, and since when. */
+  #fewest = { count: Infinity, sinceMs: 0 };
 
   constructor(parts: ClusterParts) {
     this.#parts = parts;
@@ -26,14 +33,13 @@ export class Leads {
 
   tick(nowMs: number): void {
     const { peers, own: { catalog }, context, replicas } = this.#parts;
-    const { full, freeBytes: room, reserveBytes } = context.space;
+    const { full, reserveBytes } = context.space;
     if (nowMs - this.#lookedMs < (full ? FULL_LOOK_EVERY_MS : LOOK_EVERY_MS)) return;
     this.#lookedMs = nowMs;
     const led = new Map<Id, RaftGroup>();
     for (const { uid, replica } of replicas.slots()) if (replica?.group.office === 'leading') led.set(uid, replica.group);
     for (const group of led.values()) if (this.#stays.get(group)?.term !== group.term) this.#stays.set(group, { term: group.term, untilMs: nowMs + YOUNG_MS });
-    // From a full disk only to one with more room, so that leads do not go round among full ones.
-    const roomMin = reserveBytes + context.maxBatchBytes + (full ? room : 0);
+    const roomMin = reserveBytes + context.maxBatchBytes;
     const takers = peers.list().filter(({ nodeId, alive, freeBytes }) => alive && (freeBytes ?? 0) > roomMin && takesReplicas(catalog.nodes.get(nodeId)));
     if (full) {
       for (const group of led.values()) {
@@ -47,6 +53,19 @@ export class Leads {
     if (pass === null) return;
     const group = led.get(pass.uid)!;
     group.transferLeadership(heirOn(group, pass.nodeId)!);
+  }
+
+  /**
+   * Goes on handing each lead to another voter, so that nobody waits for an election after the stop. True when that is done,
+   * or nobody takes the rest; until then it is called again.
+   */
+  handOver(): boolean {
+    const { replicas, context: { clock } } = this.#parts;
+    const led = replicas.slots().flatMap(({ replica }) => (replica?.group.office === 'leading' && !replica.group.core.isSoleVoter ? replica.group : []));
+    let begun = 0;
+    for (const group of led) if (group.transferLeadership(NOBODY) !== 'target_not_alive' && ++begun === HAND_OVERS_MAX) break;
+    if (led.length < this.#fewest.count) this.#fewest = { count: led.length, sinceMs: clock.monotonicMs() };
+    return led.length === 0 || clock.monotonicMs() - this.#fewest.sinceMs >= HAND_OVER_MS;
   }
 
   /** An operator has put the lead of a log on that node, in that term. If the node does not hear it, it is a lead like any other. */

@@ -67,7 +67,7 @@ export interface ReportOptions {
 
 /** What this node knows, for another one that makes a page. */
 export function tell({ replicas, leader, own }: ReportOptions): Buffer {
-  const logs = [...replicas.slots()].flatMap(({ uid, replica, failure, figures, descriptor: { replicaId } }): Told['logs'] => {
+  const logs = replicas.slots().flatMap(({ uid, replica, failure, figures, descriptor: { replicaId } }): Told['logs'] => {
     if (replica !== null) return replica.group.office === 'leading' ? [{ uid, ...sightOf(replica) }] : [];
     // The only copy is closed while nobody uses it, and leads as soon as it is opened.
     const { voters = [] } = own.catalog.logs.get(uid)?.configured ?? {};

@@ -150,7 +150,7 @@ export function isLost(journal: RaftStateJournal, logUid: Buffer, replicaId: Rep
 
 /** A sole voter is never lost: it goes on in a term above any in its log. */
 function servingOf({ log, scan, stopped }: RaftStart, lost: boolean): Serving {
-  const forgetful = lost || log.state === LogState.READ_ONLY;
+  const forgetful = lost || log.state === LogState.READ_ONLY || scan.rebuild.state.appliedIndex > log.lastIndex;
   if (forgetful && !scan.alone) return 'lost';
   if (stopped !== '') return 'stopped';
   return scan.garbled || (!scan.alone && log.damage.length > 0) ? 'damaged' : 'ready';

@@ -132,8 +132,7 @@ export class SimNode {
 
   /** What it says of itself to other nodes. */
   get load(): Load {
-    const { node } = this;
-    return { freeBytes: node?.context.space.freeBytes ?? 0, leads: node?.shares.leads ?? 0 };
+    return this.node?.load ?? { freeBytes: 0, leads: 0 };
   }
 
   /** Another node has a question. */

@@ -50,7 +50,7 @@ export function peersOf(world: PeerWorld, life: Life): Peers {
       reset: (nodeId) => node.node?.peerReset(nodeId),
       wallMs: () => Math.round(node.clock.wallMs()),
       load: () => node.load,
-      overfull: () => (node.node?.shares.followedBytes ?? 0) > life.memoryLimitBytes,
+      overfull: () => (node.node?.followedBytes ?? 0) > life.memoryLimitBytes,
       answer: (from, topic, question) => node.answer(from, topic, question),
       logEvent: (level, event, fields) => node.say(level, event, fields),
     },

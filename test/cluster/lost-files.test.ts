@@ -1,0 +1,69 @@
+// A node of a cluster has lost some of its files. It gets them back by itself, promises nothing twice, and tells no reader
+// to skip a record meanwhile.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
+import { ErrorCode } from '../../src/wire/errors.ts';
+import type { ProtocolError } from '../../src/wire/errors.ts';
+import { replicaOn, Story } from '../sim/story.ts';
+import type { SimDisk } from '../support/sim-disk.ts';
+
+const test = suite('cluster/lost-files');
+
+const LOG = 'orders';
+const VALUES = Array.from({ length: 45 }, (_, i) => `record ${i} ${'x'.repeat(60_000)}`);
+
+interface Files {
+  readonly disk: SimDisk;
+  readonly uid: string;
+  readonly segments: readonly string[];
+}
+
+/** Damages all that both copies of the journal say of the log. */
+function forgetVotes({ disk, uid }: Files): void {
+  for (const path of JOURNAL_PATHS) {
+    for (let at; (at = disk.contents(path).indexOf(Buffer.from(uid, 'hex'))) >= 0; ) disk.corrupt(path, at);
+  }
+}
+
+const isPassing = ({ status, message }: ProtocolError): void => assert.is(status, ErrorCode.OVERLOADED, message);
+const loseFolder = ({ disk, uid }: Files): void => disk.vanish(`logs/${uid}`);
+const loseJournal = ({ disk }: Files): void => JOURNAL_PATHS.forEach((path) => disk.vanish(path));
+
+/** What is lost, how, and whether the replica needs a new id. */
+const LOSSES: [string, ((files: Files) => void)[], boolean][] = [
+  ['its folder and its votes', [loseFolder, forgetVotes], true],
+  ['the whole journal', [loseJournal], true],
+  ['its folder and the whole journal', [loseFolder, loseJournal], true],
+  ['all its segments', [({ disk, segments }) => segments.forEach((path) => disk.vanish(path))], true],
+  ['its first segment', [({ disk, segments }) => disk.vanish(segments[0]!)], true],
+  ['its last segment', [({ disk, segments }) => disk.vanish(segments.at(-1)!)], true],
+  ['a segment in the middle', [({ disk, segments }) => disk.vanish(segments[1]!)], false],
+  ['a bit of its first record', [({ disk, segments: [path] }) => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'))], false],
+];
+
+for (const [what, losses, isRenewed] of LOSSES) {
+  test(`a follower has lost ${what}`, async () => {
+    const story = await new Story(3).start();
+    const uid = Buffer.from((await story.create(story.nodes[0]!, LOG)).logUid).toString('hex');
+    const leader = story.leaderOf(LOG)!;
+    for (const value of VALUES) await story.produce(leader, LOG, value);
+    await story.pass(1);
+    const node = story.nodes.find((one) => one !== leader)!;
+    const { replicaId } = replicaOn(node, LOG)!.descriptor;
+    const folder = `logs/${uid}/${node.disk.contents(`logs/${uid}/CURRENT`).toString().trim()}`;
+    const segments = (await story.finish(node.disk.list(folder))).filter((name) => name.endsWith('.seg')).map((name) => `${folder}/${name}`);
+    node.stop();
+    await story.until(() => node.process === null);
+    for (const lose of losses) lose({ disk: node.disk, uid, segments });
+    node.start();
+    await story.read(node, LOG).catch(isPassing);
+    await story.read(node, LOG).catch(isPassing);
+    await story.pass(20);
+    assert.is(story.cluster.unfinished(), '');
+    assert.is(replicaOn(node, LOG)!.descriptor.replicaId !== replicaId, isRenewed);
+    assert.ok((await story.read(node, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
+  });
+}
+
+test.run();
