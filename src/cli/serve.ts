@@ -2,6 +2,7 @@
 // is the log on stderr.
 import { fstatSync, writeSync } from 'node:fs';
 import { basename, relative, resolve } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { isSea } from 'node:sea';
 import { environmentName, flagName, loadSettings, SettingError, SETTINGS, unknownVariables } from '../config.ts';
 import type { Settings } from '../config.ts';
@@ -98,12 +99,21 @@ export async function begin(values: OptionValues): Promise<Begun> {
   }
   crashLoudly(logger);
   logWarnings(logger);
+  tuneEngine();
   // Until run() listens, SIGHUP would end the process. The certificate it asks for is read now anyway.
   if (process.stderr.isTTY !== true) process.on('SIGHUP', () => undefined);
   const sidecar = await start(settings, logger);
   const { address, node, version, dataDir } = sidecar.ready;
   logger.log('info', 'started', { address, node, version, dataDir });
   return { sidecar, settings, logger };
+}
+
+/**
+ * The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second. And the way
+ * of a record is made of many small functions. Only for versions that were measured: another may not know these flags.
+ */
+function tuneEngine(): void {
+  if (parseInt(process.versions.node) <= 26) setFlagsFromString('--heap-growing-percent=300 --max-inlined-bytecode-size-cumulative=3000');
 }
 
 async function start(settings: Settings, logger: Logger): Promise<Sidecar> {

@@ -119,7 +119,7 @@ const READS_AT_ONCE = 6;
 const OPENINGS_MAX = 2 ** 32;
 
 /** A log whose group sleeps gets only one of this many ticks. */
-const RESTING_TICKS = 5;
+const RESTING_TICKS = 10;
 const SPACE_EVERY_MS = 1_000;
 const BALLAST_EVERY_MS = 10_000;
 

@@ -242,7 +242,8 @@ function readFields(r: Reader, kind: number, envelope: Envelope): Message | null
       return readAppend(r, envelope);
     case MessageKind.AppendAck: {
       const match = r.u64('match');
-      return { kind, ...envelope, match, commitIndex: r.u64('commit_index'), wantsCommit: flag(r) };
+      const { clusterId, logUid, from, fromNode, to, toNode, term } = envelope;
+      return { kind, clusterId, logUid, from, fromNode, to, toNode, term, match, commitIndex: r.u64('commit_index'), wantsCommit: flag(r) };
     }
     case MessageKind.AppendReject: {
       const prevIndex = r.u64('prev_index');
@@ -280,7 +281,7 @@ function readSmallFields(r: Reader, kind: SmallKind, envelope: Envelope): Messag
   }
 }
 
-function readAppend(r: Reader, envelope: Envelope): Append {
+function readAppend(r: Reader, { clusterId, logUid, from, fromNode, to, toNode, term }: Envelope): Append {
   const prevIndex = r.u64('prev_index');
   const prevTerm = r.u64('prev_term');
   const toIndex = r.u64('to_index');
@@ -293,7 +294,10 @@ function readAppend(r: Reader, envelope: Envelope): Append {
     runs.push({ fromIndex, term: r.u64('term') });
   }
   const body = r.bytes('body');
-  return { kind: MessageKind.Append, ...envelope, prevIndex, prevTerm, fromIndex: prevIndex + 1, toIndex, runs, configs: [], commitIndex, body };
+  return {
+    kind: MessageKind.Append, clusterId, logUid, from, fromNode, to, toNode, term,
+    prevIndex, prevTerm, fromIndex: prevIndex + 1, toIndex, runs, configs: [], commitIndex, body,
+  };
 }
 
 function flag(r: Reader): boolean {

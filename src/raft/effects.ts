@@ -111,7 +111,7 @@ export class Effects {
   }
 }
 
-/** Setting a length costs a call into the runtime, also when nothing changes (measured: 100 ns). */
+/** Setting a length costs a call into the runtime, and gives up the array's memory (measured: 100 ns). */
 function empty(list: unknown[]): void {
-  if (list.length > 0) list.length = 0;
+  while (list.length > 0) list.pop();
 }

@@ -99,9 +99,10 @@ export function acknowledge(s: RaftState): void {
 }
 
 function sendAck(s: RaftState): void {
+  const { clusterId, logUid, from, fromNode, to, toNode, term } = envelope(s, s.leader, s.leaderNode);
   send(s, {
     kind: MessageKind.AppendAck,
-    ...envelope(s, s.leader, s.leaderNode),
+    clusterId, logUid, from, fromNode, to, toNode, term,
     match: Math.min(s.log.durableIndex, s.verifiedIndex),
     commitIndex: s.commitIndex,
     wantsCommit: s.wantsCommit,

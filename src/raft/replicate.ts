@@ -37,9 +37,10 @@ function sendAppend(s: RaftState, peer: Progress): boolean {
   const fromIndex = peer.next;
   const sizeMax = probing ? s.settings.probeSizeMax : s.settings.appendSizeMax;
   const toIndex = hasEntries ? lastWithin(s, fromIndex, sendableIndex, sizeMax) : prevIndex;
+  const { clusterId, logUid, from, fromNode, to, toNode, term } = envelope(s, peer.member.replicaId, peer.member.nodeId);
   send(s, {
     kind: MessageKind.Append,
-    ...envelope(s, peer.member.replicaId, peer.member.nodeId),
+    clusterId, logUid, from, fromNode, to, toNode, term,
     prevIndex,
     prevTerm: s.log.termAt(prevIndex),
     fromIndex,

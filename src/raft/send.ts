@@ -17,7 +17,10 @@ import type { RaftState } from './state.ts';
 import { MessageKind } from './types.ts';
 import type { Envelope, Message, NodeId, ReplicaId } from './types.ts';
 
-/** Spread it after `kind`: on Node 20 an object that begins with a spread and has more fields takes 25 times as long to make. */
+/**
+ * Spread it after `kind`: on Node 20 an object that begins with a spread and has more fields takes 25 times as long to make.
+ * Appends and their acks name each field, because any spread calls into the runtime.
+ */
 export function envelope(s: RaftState, to: ReplicaId, toNode: NodeId): Envelope {
   return {
     clusterId: s.identity.clusterId,

@@ -267,6 +267,15 @@ function bothCuts(older: PendingCut, newer: PendingCut): PendingCut {
 /** Bytes after which a group ends, so that the acks of a long queue do not all wait for its end. */
 const GROUP_SIZE_MAX = 8 * 1024 * 1024;
 
+/** Bytes [from, to) and batches [fromCount, toCount) of a slab. */
+interface GroupPart {
+  readonly slab: Slab;
+  readonly from: number;
+  readonly to: number;
+  readonly fromCount: number;
+  readonly toCount: number;
+}
+
 /**
  * The queued batches of one segment that one write and one sync cover. A log has one such object and reuses it.
  * Invariant: its parts are contiguous in the file and in index. A truncation may cut the slabs, but not the bytes that the
@@ -279,12 +288,7 @@ export class WriteGroup {
   bytes = 0;
   /** After its last batch. */
   readonly end = new LogEnd(0, 0, 0, 0, 0);
-  readonly slabs: Slab[] = [];
-  /** Bytes [from, to) and batches [firstCount, lastCount) of each slab. */
-  readonly from: number[] = [];
-  readonly to: number[] = [];
-  readonly fromCount: number[] = [];
-  readonly toCount: number[] = [];
+  parts: GroupPart[] = [];
 
   /** Takes the queued batches of the oldest segment that has any; false when nothing is queued. */
   take(tail: Tail, generation: number): boolean {
@@ -298,7 +302,7 @@ export class WriteGroup {
     for (let i = first; i < all.length && all[i]!.segment === this.segment && this.bytes < GROUP_SIZE_MAX; i++) {
       this.#add(all[i]!);
     }
-    const slab = this.slabs[this.slabs.length - 1]!;
+    const { slab } = this.parts[this.parts.length - 1]!;
     const at = slab.starts[slab.count - 1]!;
     this.end.position = slab.filePosition + slab.length;
     this.end.index = slab.endIndex - 1;
@@ -309,19 +313,14 @@ export class WriteGroup {
   }
 
   #add(slab: Slab): void {
-    this.slabs.push(slab);
-    this.from.push(slab.written);
-    this.to.push(slab.length);
-    this.fromCount.push(slab.writtenCount);
-    this.toCount.push(slab.count);
+    this.parts.push({ slab, from: slab.written, to: slab.length, fromCount: slab.writtenCount, toCount: slab.count });
     this.bytes += slab.length - slab.written;
     this.batchCount += slab.count - slab.writtenCount;
   }
 
-  /** Writes the index entries of part `i`. The index must have room. */
-  indexPart(i: number, index: OffsetIndex): void {
-    const slab = this.slabs[i]!;
-    for (let k = this.fromCount[i]!; k < this.toCount[i]!; k++) {
+  /** Writes the index entries of a part. The index must have room. */
+  indexPart({ slab, fromCount, toCount }: GroupPart, index: OffsetIndex): void {
+    for (let k = fromCount; k < toCount; k++) {
       const at = slab.starts[k]!;
       index.append(slab.filePosition + at, baseOffset(slab.buffer, at), appendTime(slab.buffer, at));
     }
@@ -329,10 +328,9 @@ export class WriteGroup {
 
   /** Marks the group as written in its slabs. */
   noteWritten(tail: Tail): void {
-    for (let i = 0; i < this.slabs.length; i++) {
-      const slab = this.slabs[i]!;
-      slab.written = Math.min(this.to[i]!, slab.length);
-      slab.writtenCount = Math.min(this.toCount[i]!, slab.count);
+    for (const { slab, to, toCount } of this.parts) {
+      slab.written = Math.min(to, slab.length);
+      slab.writtenCount = Math.min(toCount, slab.count);
     }
     tail.unwrittenBytes -= this.bytes;
   }
@@ -342,6 +340,6 @@ export class WriteGroup {
     this.segment = null;
     this.batchCount = 0;
     this.bytes = 0;
-    this.slabs.length = this.from.length = this.to.length = this.fromCount.length = this.toCount.length = 0;
+    this.parts = [];
   }
 }

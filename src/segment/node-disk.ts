@@ -132,6 +132,7 @@ class NodeFile implements DiskFile {
   #sizeChanged = false;
   /** Some file systems report 0 links for every file. */
   readonly #countsLinks: boolean;
+  #hasProc = true;
 
   constructor(fd: number, path: string, mmap: Mmap | null, descriptors: Descriptors) {
     this.#descriptors = descriptors;
@@ -185,7 +186,7 @@ class NodeFile implements DiskFile {
     return new Promise((resolve, reject) => {
       const done = (error: NodeJS.ErrnoException | null): void => {
         // The data of a removed file is gone when this process ends, synced or not.
-        if (!error && this.#countsLinks && fs.fstatSync(this.#fd).nlink === 0) return this.#end(() => reject(new DiskError('ENOENT', 'sync', this.path)));
+        if (!error && this.#isRemoved) return this.#end(() => reject(new DiskError('ENOENT', 'sync', this.path)));
         if (!error) return this.#end(resolve);
         this.#sizeChanged ||= whole;
         this.#end(() => reject(diskError(error, 'sync', this.path)));
@@ -193,6 +194,19 @@ class NodeFile implements DiskFile {
       if (whole) fs.fsync(this.#fd, done);
       else fs.fdatasync(this.#fd, done);
     });
+  }
+
+  /**
+   * Once its times were read, Linux stamps a file anew at the next write (since 6.13), which the next sync may have to store
+   * too. So the name of the descriptor is looked at first (proc_pid_fd(5)).
+   */
+  get #isRemoved(): boolean {
+    try {
+      if (this.#hasProc && !fs.readlinkSync(`/proc/self/fd/${this.#fd}`).endsWith(' (deleted)')) return false;
+    } catch {
+      this.#hasProc = false;
+    }
+    return this.#countsLinks && fs.fstatSync(this.#fd).nlink === 0;
   }
 
   truncate(size: number): Promise<void> {

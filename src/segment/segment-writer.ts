@@ -81,21 +81,20 @@ export class SegmentWriter {
     const room = index.ensureRoom(group.batchCount);
     if (room !== null) await room;
     const { durability, segmentBytes } = this.#parts.options;
-    for (let i = 0; i < group.slabs.length; i++) {
-      const slab = group.slabs[i]!;
-      const from = group.from[i]!;
-      const size = group.to[i]! - from;
+    for (const part of group.parts) {
+      const { slab, from, to } = part;
+      const size = to - from;
       const position = slab.filePosition + from;
       // With a sync after each group the kernel has few dirty pages, so it does not block a small write.
       const now = durability.mode === 'fsync' && size <= WRITE_NOW_SIZE_MAX;
       if (now) file.writeNow(slab.buffer, from, size, position);
       const write = now ? null : file.write(slab.buffer, from, size, position);
-      group.indexPart(i, index);
+      group.indexPart(part, index);
       if (write !== null) await write;
     }
     this.#entries += group.batchCount;
     // Zeros for the next groups, if more seem to come.
-    if (this.#entries > 1 && durability.mode === 'fsync') await zeroAhead(segment, group.end.position, group.bytes, segmentBytes);
+    if (this.#entries > 1 && durability.mode === 'fsync' && group.end.position > segment.zeroedTo) await zeroAhead(segment, group.end.position, group.bytes, segmentBytes);
     // In advance, so that the next group finds room.
     index.ensureRoom(group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
   }
@@ -227,7 +226,7 @@ const zeros = Buffer.alloc(AHEAD_SIZE_MAX);
  * `segmentBytes`. Rejects with DiskError. ENOSPC here counts as a full disk, because the reserve is far larger.
  */
 async function zeroAhead(segment: Segment, end: number, groupBytes: number, segmentBytes: number): Promise<void> {
-  if (end <= segment.zeroedTo || groupBytes > GROUP_SIZE_MAX || end >= segmentBytes) return;
+  if (groupBytes > GROUP_SIZE_MAX || end >= segmentBytes) return;
   const size = Math.min(AHEAD_SIZE_MAX, Math.max(AHEAD_SIZE_MIN, end - SEGMENT_HEAD_SIZE));
   segment.zeroedTo = end + size;
   await segment.file!.write(zeros, 0, size, end);

@@ -29,7 +29,7 @@ import type { ClusterPeers } from './ports.ts';
 const STEP_EVERY_MS = 100;
 /** After so many looks without a step or a change of the catalog, it looks less often. */
 const CALM_LOOKS = 50;
-const CALM_EVERY_MS = 500;
+const CALM_EVERY_MS = 1_000;
 /** A step that failed is tried again after this time. */
 const RETRY_MS = 1_000;
 /** Steps at once, so that a node with many logs is not busy with them alone. */
