@@ -3,7 +3,10 @@
 // leader costs the writer of a record every 2 ms, when the leader is killed and when each node is restarted in turn;
 // whether short stalls cause elections, how fast a wiped node comes back, and what idle logs cost.
 //
-//   npm run bench:cluster -- [--quick] [--case P1,P2,…,failover,restart,…] [--node PATH] [--dir DIR]
+//   npm run bench:cluster -- [--quick] [--case P1,P2,…,failover,restart,…] [--node PATH] [--dir DIR] [--nats PATH]
+//
+// With the path of a nats-server, three of those take their turns too, with default settings: without fsync.
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -17,12 +20,13 @@ import { here, median, PRODUCE, Processes, product } from './processes.mjs';
 const CASES = [...Object.keys(PRODUCE), 'C1', 'E1', 'failover', 'restart', 'stalls', 'wiped', 'idle'];
 const values = readOptions({
   name: 'bench:cluster',
-  usage: `usage: npm run bench:cluster -- [--quick] [--case ${CASES.join(',')}] [--node PATH] [--dir DIR]`,
+  usage: `usage: npm run bench:cluster -- [--quick] [--case ${CASES.join(',')}] [--node PATH] [--dir DIR] [--nats PATH]`,
   options: {
     quick: { type: 'boolean', default: false },
     case: { type: 'string', default: CASES.join(',') },
     node: { type: 'string', default: process.execPath },
     dir: { type: 'string', default: tmpdir() },
+    nats: { type: 'string' },
   },
   isValid: (given) => given.case.split(',').every((name) => CASES.includes(name)),
 });
@@ -129,19 +133,37 @@ async function produceCase(name, shape) {
   const bare = (...args) => processes.serve([join(here, 'bare.mjs'), ...args]);
   const followers = [await bare('follow', processes.folder('f1')), await bare('follow', processes.folder('f2'))];
   const leader = await bare('produce', processes.folder('f0'), ...followers.map(({ port }) => String(port)));
-  const samples = { sidelog: [], bare: [] };
+  const rivals = values.nats === undefined || shape.count > 1 ? [] : await startJetStream(name);
+  const samples = { sidelog: [], bare: [], nats: [] };
   for (let round = 0; round < rounds; round++) {
     const port = cluster.port(await cluster.settled());
     const load = { ...shape, warmMs: 300, runMs, log: 'default' };
+    if (rivals.length > 0) {
+      samples.nats.push(await processes.client('jetstream.mjs', { ...load, ports: rivals.map((rival) => rival.port) }));
+      // What it has left unsynced must not be in the way of the others.
+      await delay(500);
+      execFileSync('sync');
+    }
     samples.bare.push(await processes.client('load.mjs', { ...load, port: leader.port, hello: false }));
     samples.sidelog.push(await processes.client('load.mjs', { ...load, port, hello: true }));
   }
-  await processes.stop(leader, ...followers);
+  await processes.stop(leader, ...followers, ...rivals);
   await admin.logs.trim('default', (await admin.logs.describe('default')).committedEnd);
   const by = name === 'P1' ? 'p50ms' : 'rps';
   const ratio = median(samples.sidelog.map((sample, i) => ({ ratio: sample[by] / samples.bare[i][by] })), 'ratio');
   const show = (side) => `${median(side, 'rps').toLocaleString('en')}/s p50 ${median(side, 'p50ms')} ms`;
   console.log(`${name.padEnd(9)} sidelog ${show(samples.sidelog)} | bare ${show(samples.bare)} | ${by} ratio ${ratio.toFixed(2)}`);
+  if (rivals.length > 0) console.log(`          JetStream without fsync ${show(samples.nats)}`);
+}
+
+async function startJetStream(name) {
+  const addresses = await Promise.all(Array.from({ length: 6 }, freeAddress));
+  const routes = addresses.slice(3).map((address) => `nats://${address}`);
+  return routes.map((route, i) => {
+    const port = addresses[i].split(':')[1];
+    const flags = ['-js', '-sd', processes.folder(`nats-${name}-${i}`), '-n', `n${i}`, '-a', '127.0.0.1', '-p', port];
+    return { port, ...processes.start(values.nats, [...flags, '--cluster_name', 'bench', '--cluster', route, '--routes', routes.join()]) };
+  });
 }
 
 /** Makes a log of so many batches. Resolves with its leader. */

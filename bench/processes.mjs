@@ -68,6 +68,13 @@ export class Processes {
     return { child, readyMs, port: ready.port ?? Number(ready.address.split(':').at(-1)) };
   }
 
+  /** Starts another program, which says nothing. */
+  start(program, args) {
+    const child = spawn(program, args, { stdio: 'ignore' });
+    this.#children.add(child);
+    return { child };
+  }
+
   async stop(...servers) {
     await Promise.all(
       servers.map(({ child }) => {

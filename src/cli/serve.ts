@@ -109,11 +109,11 @@ export async function begin(values: OptionValues): Promise<Begun> {
 }
 
 /**
- * The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second. And the way
- * of a record is made of many small functions. Only for versions that were measured: another may not know these flags.
+ * The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.
+ * Only for versions that were measured: another may not know this flag.
  */
 function tuneEngine(): void {
-  if (parseInt(process.versions.node) <= 26) setFlagsFromString('--heap-growing-percent=300 --max-inlined-bytecode-size-cumulative=3000');
+  if (parseInt(process.versions.node) <= 26) setFlagsFromString('--heap-growing-percent=300');
 }
 
 async function start(settings: Settings, logger: Logger): Promise<Sidecar> {

@@ -286,7 +286,8 @@ export class Nemesis {
     const log = prng.pick(cluster.logs.filter(({ name }) => name !== CLUSTER_LOG));
     const hosts = cluster.hosts(log);
     const others = nodes.filter((node) => !hosts.includes(node));
-    if (others.length === 0) return;
+    // Its only copy may have been on a disk that is gone.
+    if (others.length === 0 || hosts.length === 0) return;
     const to = prng.pick(others);
     // At most one of its disks is a weak one.
     const from = weak.includes(to) ? hosts.find((host) => weak.includes(host)) ?? prng.pick(hosts) : prng.pick(hosts);
