@@ -67,7 +67,7 @@ function start() {
       sendAll();
     }
     const now = performance.now();
-    const out = Buffer.allocUnsafe(Math.ceil((buffer.length + 46) / FRAME_HEADER_SIZE) * frame.length);
+    const out = Buffer.allocUnsafe(Math.min(ids, Math.ceil(buffer.length / FRAME_HEADER_SIZE)) * frame.length);
     let used = 0;
     while (buffer.length - at >= FRAME_HEADER_SIZE) {
       const size = buffer.readUInt32BE(at) + 4;
