@@ -273,6 +273,7 @@ export class Replicas {
     // complete.
     if (this.doubt !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: this.doubt });
     await this.#enterUnknown();
+    await this.#context.journal.ensureStored();
     const slot = this.#begin(await make());
     // The request is answered once the log takes records.
     await this.opener.open(slot);

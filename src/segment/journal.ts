@@ -177,6 +177,11 @@ export class RaftStateJournal {
     return this.#enqueue(null);
   }
 
+  /** Before a log is made: a full disk may not have taken a new journal, and logs without one count as lost. Rejects with DiskError. */
+  async ensureStored(): Promise<void> {
+    if (this.inDoubt && !this.#incomplete) await this.#enqueue(null);
+  }
+
   /** Waits for all puts, and closes both copies. */
   async close(): Promise<void> {
     this.#closed = true;
