@@ -19,11 +19,11 @@ import { propertiesOf } from '../replica/streams.ts';
 import type { LogUpkeep } from '../replica/upkeep.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
 import { Latch } from '../segment/gates.ts';
+import { NO_SEGMENT } from '../segment/heads-read.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { LogFiles } from './files.ts';
-import { RestoreError } from './restore.ts';
 import { ClosedFollower } from './sleep.ts';
 
 /** Readers that are remembered for a closed log: those furthest behind. */
@@ -55,7 +55,7 @@ export class LogSlot {
   ended: Ending | null = null;
   /** Why it could not be opened; it is not tried again before the node restarts. '' = it can be opened. */
   failure = '';
-  /** Files of it are gone, which no repair brings back. In a cluster a new replica takes its place. */
+  /** All its segments are gone, so nothing is lost when a new replica takes its place. */
   lacksFiles = false;
   /** Monotonic milliseconds of the last use. The log that was unused for longest is closed first. */
   lastUsedMs = 0;
@@ -261,7 +261,7 @@ export class LogOpener {
     } finally {
       this.#opening--;
     }
-    this.#countDamage(slot, opened.replica);
+    this.#countDamage(opened.replica);
     opened.replica.seen = slot.seen;
     slot.replica = opened.replica;
     slot.upkeep = opened.upkeep;
@@ -298,14 +298,12 @@ export class LogOpener {
   }
 
   /** Counts damage found at the opening, and reports missing segment files, which only the log's state shows. */
-  #countDamage(slot: LogSlot, replica: LogReplica): void {
+  #countDamage(replica: LogReplica): void {
     const { counters, logEvent } = this.#context;
     counters.damageFound += replica.log.damage.length;
     const readable = lostBelow(replica);
     if (readable === replica.logStart) return;
     counters.damageFound++;
-    // Not after it was copied from its leader, who lacks them too.
-    slot.lacksFiles ||= slot.figures === null && !replica.group.core.isSoleVoter;
     const damage = `the segment files of offsets ${replica.logStart}..${readable - 1} are missing`;
     logEvent('error', 'damage found', { log: replica.descriptor.name, damage });
   }
@@ -316,7 +314,7 @@ export class LogOpener {
     this.#context.logEvent('error', 'log cannot be opened', { log: slot.name, reason });
     // A shortage passes, so the next request tries again.
     if (isShortage(error)) return slot.failTasks(ErrorCode.OVERLOADED, reason);
-    slot.lacksFiles = error instanceof DamageError || error instanceof RestoreError;
+    slot.lacksFiles = error instanceof DamageError && error.reason === NO_SEGMENT;
     slot.failure = `the log cannot be opened: ${reason}; check the disk and restart sidelog`;
     // The next attempt of a client is passed on to another replica.
     slot.failTasks(slot.descriptor.voters === undefined ? ErrorCode.LOG_STOPPED : ErrorCode.OVERLOADED, slot.failure);

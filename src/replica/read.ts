@@ -16,9 +16,6 @@ import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
 import { From } from '../wire/ops.ts';
 import type { LogReplica } from './replica.ts';
 
-/** A reader asks again for damaged records after this time. */
-const REPAIR_MS = 500;
-
 /** Where a request wants to start. */
 export interface ReadSpec {
   readonly from: From;
@@ -72,16 +69,11 @@ export function lostBelow(replica: LogReplica): number {
   return Math.max(replica.logStart, replica.log.firstOffset);
 }
 
-/** Where other replicas have the records, they come back. DATA_LOSS would tell a reader to go on without them. */
-export function codeOfDamage({ group }: LogReplica): ErrorCode {
-  return group.core.isSoleVoter ? ErrorCode.DATA_LOSS : ErrorCode.OVERLOADED;
-}
-
-/** 0, OFFSET_OUT_OF_RANGE, LOG_CHANGED or the code of damage for a read from `offset` on. */
+/** 0, OFFSET_OUT_OF_RANGE, DATA_LOSS or LOG_CHANGED for a read from `offset` on. */
 export function judgeStart(replica: LogReplica, offset: number, prevTerm: number): ErrorCode | 0 {
   if (offset < replica.logStart || offset > replica.committedEnd) return ErrorCode.OFFSET_OUT_OF_RANGE;
   const readable = lostBelow(replica);
-  if (offset < readable) return codeOfDamage(replica);
+  if (offset < readable) return ErrorCode.DATA_LOSS;
   // At the first readable offset, the batch before it is gone, and its term with it.
   if (prevTerm === NONE || offset <= readable) return 0;
   const term = replica.log.termAt(replica.log.indexOfOffset(offset - 1));
@@ -98,15 +90,14 @@ export function isBeyondEnd(replica: LogReplica, offset: number, code: ErrorCode
 
 /** Range and message for an error of a read. */
 export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOptions {
+  const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
   switch (code) {
     case ErrorCode.OFFSET_OUT_OF_RANGE:
     case ErrorCode.LOG_CHANGED:
     case ErrorCode.BEHIND:
       return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd } };
     case ErrorCode.DATA_LOSS:
-      return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: 'the segment files of these records are missing: "sidelog verify" says which, with the server stopped' };
-    case ErrorCode.OVERLOADED:
-      return { retryAfterMs: REPAIR_MS, message: 'this node has to fetch these records from another one first' };
+      return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: `the segment files of these records are missing${advice}` };
     default:
       return {};
   }

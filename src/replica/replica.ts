@@ -29,7 +29,7 @@ import { judgeProduce, Judgment, Verdict } from './judge.ts';
 import { Overlay } from './overlay.ts';
 import { PendingRing } from './pending.ts';
 import type { PendingVisitor } from './pending.ts';
-import { codeOfDamage, LogReaders, readErrorOptions } from './read.ts';
+import { LogReaders } from './read.ts';
 import type { LogDescriptor, LogFigures } from './settings.ts';
 import type { ReplicaState } from './state.ts';
 import { answerWrite, expireWrite, LogWrites, PendingKind } from './writes.ts';
@@ -428,12 +428,13 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     if (error instanceof DamageError) {
       this.context.counters.damageFound++;
       this.context.logEvent('error', 'damage found', { log: this.descriptor.name, damage: error.message });
-      const code = codeOfDamage(this);
-      if (code !== ErrorCode.DATA_LOSS) return { code, options: readErrorOptions(this, code) };
       // At most the committed end, because readers do not know of records after it.
       const committedEnd = error.lastOffset < error.firstOffset ? this.committedEnd : Math.min(error.lastOffset + 1, this.committedEnd);
       const range = { logStart: error.firstOffset, committedEnd };
-      return { code, options: { range, message: 'these records are damaged on disk: "sidelog verify" says where, with the server stopped' } };
+      // Other replicas have them, and DATA_LOSS would tell a reader to go on without.
+      const message = `offsets ${range.logStart} to ${committedEnd - 1} are damaged on this node, which asks another one for them`;
+      if (!this.group.core.isSoleVoter) return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message } };
+      return { code: ErrorCode.DATA_LOSS, options: { range, message: 'these records are damaged on disk: "sidelog verify" says where, with the server stopped' } };
     }
     const message = error instanceof Error ? error.message : String(error);
     this.context.logEvent('error', 'read failed', { log: this.descriptor.name, reason: message });

@@ -170,9 +170,11 @@ async function sizeOf(disk: Disk, path: string): Promise<number> {
   }
 }
 
+export const NO_SEGMENT = 'no segment file';
+
 /** A log without any segment file. It is lost, not empty, because every log is made with one. */
 export function noSegment(directory: string): DamageRange {
-  return { file: directory, position: 0, firstIndex: 1, lastIndex: NONE, firstOffset: 0, lastOffset: NONE, reason: 'no segment file' };
+  return { file: directory, position: 0, firstIndex: 1, lastIndex: NONE, firstOffset: 0, lastOffset: NONE, reason: NO_SEGMENT };
 }
 
 /** Both slots of the newest segment's mark are bad; `end` is where its valid batches end. */

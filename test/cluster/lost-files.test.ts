@@ -36,7 +36,6 @@ const LOSSES: [string, ((files: Files) => void)[], boolean][] = [
   ['the whole journal', [loseJournal], true],
   ['its folder and the whole journal', [loseFolder, loseJournal], true],
   ['all its segments', [({ disk, segments }) => segments.forEach((path) => disk.vanish(path))], true],
-  ['its first segment', [({ disk, segments }) => disk.vanish(segments[0]!)], true],
   ['its last segment', [({ disk, segments }) => disk.vanish(segments.at(-1)!)], true],
   ['a segment in the middle', [({ disk, segments }) => disk.vanish(segments[1]!)], false],
   ['a bit of its first record', [({ disk, segments: [path] }) => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'))], false],

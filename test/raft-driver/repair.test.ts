@@ -434,7 +434,7 @@ test('entries that the follower can serve again include those that were damaged'
   await spoilAndStart(follower, 0, [HEAD + 2 * RECORD + 5000]);
   const client = await follower.connect();
   const refused = await client.fetch(LOG, { value: 2 });
-  assert.is(refused.code, 'DATA_LOSS');
+  assert.is(refused.code, 'OVERLOADED');
   await isWhole(cluster, follower);
   const again = await (await follower.connect()).fetch(LOG, { value: 2 });
   assert.is(again.code, 'OK');

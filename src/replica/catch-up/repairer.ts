@@ -131,8 +131,8 @@ export class Repairer {
     let size = 0;
     for (let next = range.firstIndex; next <= range.lastIndex; ) {
       this.#at = next;
-      const want = { ...envelope(replicaId, nodeId), kind: CatchUpKind.Want, session: NO_SESSION, piece: Piece.ENTRIES, at: next };
-      const bytes = await this.#pull.question(() => send(nodeId, encodeCatchUp(want)));
+      const want = { kind: CatchUpKind.Want, session: NO_SESSION, piece: Piece.ENTRIES, at: next };
+      const bytes = await this.#pull.question(() => send(nodeId, encodeCatchUp({ ...envelope(replicaId, nodeId), ...want })));
       const part = bytes === null ? null : upTo(bytes, next, range.lastIndex);
       if (part === null || size + part.length > RANGE_SIZE_MAX) return null;
       parts.push(part);

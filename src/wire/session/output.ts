@@ -338,7 +338,7 @@ export class OutputQueue {
 
   #trimReady(): void {
     if (this.#readyHead === this.#ready.length) {
-      while (this.#ready.length > 0) this.#ready.pop();
+      this.#ready.length = 0;
       this.#readyHead = 0;
     } else if (this.#readyHead > CONSUMED_MAX && this.#readyHead * 2 > this.#ready.length) {
       this.#ready.splice(0, this.#readyHead);
