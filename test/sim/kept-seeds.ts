@@ -57,4 +57,6 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 300704, nodes: 5, found: 'a new leader took a replaced voter for alive, and promoted a fourth beside it' },
   { seed: 301506, nodes: 3, found: 'a clock before 1970 wrote a log.json that no start could read' },
   { seed: 301471, nodes: 3, found: 'an undelete waited for ever when full disks had taken every copy with the seal' },
+  { seed: 69, nodes: 5, found: 'a replica was made before a full disk had taken the journal, and counted as lost' },
+  { seed: 620056, nodes: 3, found: 'a lost replica stored its old term again after a start on a full disk, and was lost no more' },
 ];

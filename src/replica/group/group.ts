@@ -99,7 +99,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     });
     // With damaged entries the state cannot follow the log, but records can still be read.
     this.#feed.ended = stopped !== '' || garbled;
-    this.#terms = new TermStore(journal, logUid, raft.identity.replicaId);
+    this.#terms = new TermStore(journal, logUid, raft);
     this.#loop = new RaftLoop(raft, { log: this.#port, hardState: this.#terms, transport, pace: options.catchUp.pace, sink: this, defer });
     this.core = this.#loop.core;
     this.#catchUp = catchUpPeer(options, this.#loop, this.#port);

@@ -190,8 +190,11 @@ export class TermStore implements HardStatePort {
   readonly #journal: RaftStateJournal;
   readonly #logUid: Buffer;
   readonly #replicaId: ReplicaId;
+  readonly #state: 'active' | 'lost';
 
-  constructor(journal: RaftStateJournal, logUid: Buffer, replicaId: ReplicaId) {
+  /** A lost replica stores its term again after a start on a full disk, and must stay lost by that. */
+  constructor(journal: RaftStateJournal, logUid: Buffer, { identity: { replicaId }, serving }: LoopOptions) {
+    this.#state = serving === 'lost' ? 'lost' : 'active';
     this.#journal = journal;
     this.#logUid = logUid;
     this.#replicaId = replicaId;
@@ -205,7 +208,7 @@ export class TermStore implements HardStatePort {
 
   async #put(term: Term, vote: ReplicaId): Promise<Stored> {
     try {
-      await this.#journal.put({ logUid: this.#logUid, replicaId: this.#replicaId, term, vote, state: 'active' });
+      await this.#journal.put({ logUid: this.#logUid, replicaId: this.#replicaId, term, vote, state: this.#state });
       return 'stored';
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
