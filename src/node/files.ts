@@ -160,16 +160,20 @@ export class LogFiles {
     for (const moved of again ? [folder, `${LOGS}/${descriptor.uid}`] : []) {
       if (!(await this.#disk.exists(moved))) continue;
       await this.writeDescriptor(moved, descriptor);
-      await this.#disk.syncDirectory(LOGS);
-      await this.#disk.syncDirectory(TRASH);
+      await this.syncRestoring();
       return moved;
     }
     // The new descriptor is written first, so that a start after a crash knows what the folder is to become.
     await this.writeDescriptor(`${TRASH}/${trashUid}`, descriptor);
     await this.#disk.rename(`${TRASH}/${trashUid}`, folder);
+    await this.syncRestoring();
+    return folder;
+  }
+
+  /** Makes moves out of the trash durable on both sides. Else a power cut may leave a folder in both places. */
+  async syncRestoring(): Promise<void> {
     await this.#disk.syncDirectory(LOGS);
     await this.#disk.syncDirectory(TRASH);
-    return folder;
   }
 
   /** The same for a log that is not deleted, while no server runs. Can be repeated with the same descriptor. */

@@ -108,6 +108,7 @@ export class Replicas {
     const trash = await this.#files.findTrash();
     for (const found of logs) await this.#startLog(found);
     for (const found of trash) if (this.trash.get(found.uid) === null) this.#startTrash(found);
+    if (restoring.length > 0) await this.#files.syncRestoring();
     for (const found of restoring) await this.#resumeRestore(found);
     for (const { uid, descriptor } of trash) {
       // A crash came before the folder was moved: its descriptor is that of the restored log already.
