@@ -2,6 +2,7 @@
 // and what is still to be done. It decides nothing; what an operator may order goes through a node like any other change.
 import type { Catalog } from '../../src/catalog/catalog.ts';
 import type { Command } from '../../src/catalog/commands.ts';
+import { votingNodes } from '../../src/catalog/members.ts';
 import { copiesAsked, serversOf, votersOfCopies } from '../../src/catalog/placement.ts';
 import { CLUSTER_LOG } from '../../src/catalog/types.ts';
 import type { CatalogLog } from '../../src/catalog/types.ts';
@@ -94,8 +95,9 @@ export class Cluster {
     if (log.phase !== 'live') return `it is ${log.phase}, ${JSON.stringify([log.members, log.configured, catalog.nodes.get(log.members[0]?.nodeId ?? '')?.standing])}`;
     const leader = this.leader(log);
     if (leader === null && this.sleeps(log)) return '';
-    // Its only copy was on a disk that is gone.
-    if (log.members.every(({ nodeId }) => (catalog.nodes.get(nodeId)?.standing ?? 'removed') === 'removed')) return '';
+    // Its only copy was on a disk that is gone, perhaps while it was to move.
+    const holders = log.settings.replication === 1 && leader === null ? votingNodes(log) : log.members.map(({ nodeId }) => nodeId);
+    if (holders.every((nodeId) => (catalog.nodes.get(nodeId)?.standing ?? 'removed') === 'removed')) return '';
     if (leader === null) return 'nobody leads it';
     const { core } = leader.replica.group;
     if (!core.configCommitted) return 'its configuration is not committed';
