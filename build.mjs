@@ -99,7 +99,7 @@ function packTexts(files) {
 
 const NODE_IMPORT = /\bimport \{([^}]*)\} from 'node:([\w/]+)'/g;
 
-/** One module for each of Node's that the sources import by names. Without it every file requires its own: 7 KB more. */
+/** One module for each of Node's that the sources import by names. Without it every file requires its own: 4 KB more. */
 function sharedImports(files) {
   const names = new Map();
   for (const [, { text }] of files) {

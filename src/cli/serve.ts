@@ -110,7 +110,7 @@ export async function begin(values: OptionValues): Promise<Begun> {
 
 /**
  * The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.
- * Only for versions that were measured: another may not know this flag.
+ * Only up to the newest version that is tested: a later one may not know this flag.
  */
 function tuneEngine(): void {
   if (parseInt(process.versions.node) <= 26) setFlagsFromString('--heap-growing-percent=300');
