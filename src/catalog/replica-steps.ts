@@ -6,7 +6,7 @@ import type { GroupMember, LogSettings } from '../replica/settings.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command } from './commands.ts';
 import { KEEP_MS_UNKNOWN } from './log-rules.ts';
-import { isOnlyVoter, memberOn } from './members.ts';
+import { isChanging, isOnlyVoter, memberOn } from './members.ts';
 import type { CatalogLog, Id, Member } from './types.ts';
 
 /** A replica as this node has it. */
@@ -76,6 +76,14 @@ export function replicaSteps(catalog: Catalog, nodeId: Id, find: (uid: Id) => Lo
 function hasFiles(log: CatalogLog, local: LocalReplica | null, replicaId: number): boolean {
   if (local === null || local.replicaId !== replicaId) return false;
   return log.phase === 'deleted' || log.phase === 'gone' || local.state !== 'trash';
+}
+
+/**
+ * The files of a replica that was given up are not needed: all wished voters have caught up. Until then they may hold the
+ * last good copy of a record. Holds for good, so the catalog may be old.
+ */
+export function isSuperseded(log: CatalogLog | undefined, replicaId: number): boolean {
+  return log?.phase === 'live' && !isChanging(log) && replicaId < log.nextReplicaId && log.members.every((member) => member.replicaId !== replicaId);
 }
 
 /** While a log is being restored from a replica, that may be in neither place, and come back if it fails. */

@@ -114,7 +114,7 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   if (serversOf(catalog).length < copiesWished) {
     return [`${copiesWished} copies need ${copiesWished} servers, there are ${serversOf(catalog).length}`, 'another server gets a copy as soon as it joins'];
   }
-  return ['its voters are being changed', 'this takes seconds'];
+  return ['its voters are being changed', `if this takes more than seconds, read the messages of ${names(voters)}`];
 }
 
 /** What becomes of the replica on a silent node. */

@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
+import type { SimNode } from '../sim/node/sim-node.ts';
 import { replicaOn, Story } from '../sim/story.ts';
 import type { SimDisk } from '../support/sim-disk.ts';
 
@@ -19,6 +20,8 @@ interface Files {
   readonly segments: readonly string[];
 }
 
+type Loss = (files: Files) => void;
+
 /** Damages all that both copies of the journal say of the log. */
 function forgetVotes({ disk, uid }: Files): void {
   for (const path of JOURNAL_PATHS) {
@@ -29,40 +32,63 @@ function forgetVotes({ disk, uid }: Files): void {
 const isPassing = ({ status, message }: ProtocolError): void => assert.is(status, ErrorCode.OVERLOADED, message);
 const loseFolder = ({ disk, uid }: Files): void => disk.vanish(`logs/${uid}`);
 const loseJournal = ({ disk }: Files): void => JOURNAL_PATHS.forEach((path) => disk.vanish(path));
+const loseBit = ({ disk, segments: [path] }: Files): void => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'));
 
 /** What is lost, how, and whether the replica needs a new id. */
-const LOSSES: [string, ((files: Files) => void)[], boolean][] = [
+const LOSSES: [string, Loss[], boolean][] = [
   ['its folder and its votes', [loseFolder, forgetVotes], true],
   ['the whole journal', [loseJournal], true],
   ['its folder and the whole journal', [loseFolder, loseJournal], true],
   ['all its segments', [({ disk, segments }) => segments.forEach((path) => disk.vanish(path))], true],
   ['its last segment', [({ disk, segments }) => disk.vanish(segments.at(-1)!)], true],
   ['a segment in the middle', [({ disk, segments }) => disk.vanish(segments[1]!)], false],
-  ['a bit of its first record', [({ disk, segments: [path] }) => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'))], false],
+  ['a bit of its first record', [loseBit], false],
 ];
+
+async function written() {
+  const story = await new Story(3).start();
+  const uid = Buffer.from((await story.create(story.nodes[0]!, LOG)).logUid).toString('hex');
+  const leader = story.leaderOf(LOG)!;
+  for (const value of VALUES) await story.produce(leader, LOG, value);
+  await story.pass(1);
+  return { story, uid, node: story.nodes.find((one) => one !== leader)! };
+}
+
+async function restartAfter(story: Story, node: SimNode, uid: string, ...losses: Loss[]): Promise<void> {
+  const folder = `logs/${uid}/${node.disk.contents(`logs/${uid}/CURRENT`).toString().trim()}`;
+  const segments = (await story.finish(node.disk.list(folder))).filter((name) => name.endsWith('.seg')).map((name) => `${folder}/${name}`);
+  node.stop();
+  await story.until(() => node.process === null);
+  for (const lose of losses) lose({ disk: node.disk, uid, segments });
+  node.start();
+}
 
 for (const [what, losses, isRenewed] of LOSSES) {
   test(`a follower has lost ${what}`, async () => {
-    const story = await new Story(3).start();
-    const uid = Buffer.from((await story.create(story.nodes[0]!, LOG)).logUid).toString('hex');
-    const leader = story.leaderOf(LOG)!;
-    for (const value of VALUES) await story.produce(leader, LOG, value);
-    await story.pass(1);
-    const node = story.nodes.find((one) => one !== leader)!;
+    const { story, uid, node } = await written();
     const { replicaId } = replicaOn(node, LOG)!.descriptor;
-    const folder = `logs/${uid}/${node.disk.contents(`logs/${uid}/CURRENT`).toString().trim()}`;
-    const segments = (await story.finish(node.disk.list(folder))).filter((name) => name.endsWith('.seg')).map((name) => `${folder}/${name}`);
-    node.stop();
-    await story.until(() => node.process === null);
-    for (const lose of losses) lose({ disk: node.disk, uid, segments });
-    node.start();
+    await restartAfter(story, node, uid, ...losses);
     await story.read(node, LOG).catch(isPassing);
     await story.read(node, LOG).catch(isPassing);
     await story.pass(20);
     assert.is(story.cluster.unfinished(), '');
+    assert.equal(await story.finish(node.disk.list('trash')), []);
     assert.is(replicaOn(node, LOG)!.descriptor.replicaId !== replicaId, isRenewed);
     assert.ok((await story.read(node, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
   });
 }
+
+test('the files of a lost replica stay while the others cannot replace them, also when the next one loses its folder', async () => {
+  const { story, uid, node } = await written();
+  const first = replicaOn(node, LOG)!.descriptor.replicaId;
+  for (const other of story.nodes) if (other !== node) await restartAfter(story, other, uid, loseBit);
+  for (const loss of [loseJournal, loseFolder]) {
+    const { replicaId } = replicaOn(node, LOG)!.descriptor;
+    await restartAfter(story, node, uid, loss);
+    await story.pass(30);
+    assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
+    assert.is(node.node!.replicas.trash.get(uid)?.replicaId, first);
+  }
+});
 
 test.run();

@@ -7,7 +7,7 @@
 import type { Catalog } from '../../catalog/catalog.ts';
 import { isOut, leaderReports, leaderStep } from '../../catalog/leader-steps.ts';
 import type { GroupSight, LeaderStep } from '../../catalog/leader-steps.ts';
-import { needsConfirmation, replicaSteps } from '../../catalog/replica-steps.ts';
+import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/replica-steps.ts';
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
 import type { Command } from '../../catalog/commands.ts';
 import { memberOn } from '../../catalog/members.ts';
@@ -62,11 +62,12 @@ export class Keeper {
     if (this.#stopped || nowMs - this.#steppedMs < (this.#looks < CALM_LOOKS ? STEP_EVERY_MS : CALM_EVERY_MS)) return;
     this.#looks++;
     this.#steppedMs = nowMs;
-    const { own, context } = this.#options;
+    const { own, context, replicas: { trash } } = this.#options;
     const { catalog } = own;
     if (catalog.clusterId === '') return;
     if (context.journal.mayMissReplicas) this.begin('enter', nowMs, () => this.#enterWished());
     for (const step of replicaSteps(catalog, context.raft.nodeId, (uid) => this.#find(uid))) this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
+    for (const { uid, replicaId } of trash.list('')) if (isSuperseded(catalog.logs.get(uid), replicaId)) this.begin(uid, nowMs, () => trash.discard(uid));
     for (const log of catalog.logs.values()) this.#lead(log, nowMs);
   }
 
@@ -105,12 +106,12 @@ export class Keeper {
       return { replicaId, settings, state: slot.lacksFiles || isLost(slot.replica) ? 'lost' : 'here' };
     }
     const buried = replicas.trash.get(uid);
-    if (buried !== null) return { replicaId: buried.replicaId, settings: buried.settings, state: 'trash' };
     const log = own.catalog.logs.get(uid)!;
     const replicaId = memberOn(log, context.raft.nodeId)?.replicaId ?? 0;
     // Nothing is left to do for one of a deleted log.
     const isUsed = log.phase === 'live' || log.phase === 'deleting';
-    return isUsed && replicas.hasLost(uid, replicaId) ? { replicaId, settings: log.settings, state: 'lost' } : null;
+    if (isUsed && replicaId > (buried?.replicaId ?? 0) && replicas.hasLost(uid, replicaId)) return { replicaId, settings: log.settings, state: 'lost' };
+    return buried === null ? null : { replicaId: buried.replicaId, settings: buried.settings, state: 'trash' };
   }
 
   async #enterWished(): Promise<void> {
@@ -168,12 +169,11 @@ export class Keeper {
     }
   }
 
-  /** Removes a replica that left the wishes with that generation, if it is proved that it does not count; else false. */
+  /** Buries a replica that left the wishes with that generation, if it is proved that it does not count; else false. */
   async giveUp(log: CatalogLog, slot: LogSlot, generation: number): Promise<boolean> {
     const { replicas } = this.#options;
     if (!(await this.#isProvedOut(log, slot.descriptor.replicaId, generation))) return false;
     await replicas.retire(slot, { code: ErrorCode.NOT_LEADER, message: 'this node has no replica of the log any more' });
-    await replicas.trash.discard(slot.uid);
     return true;
   }
 
