@@ -207,7 +207,7 @@ function canEnd({ nodes }: Catalog, log: CatalogLog): boolean {
 function isExpired(catalog: Catalog, facts: PlanFacts, log: CatalogLog, knownSinceMs: number): boolean {
   const { keepMs, restoredAs } = log.deletion!;
   if (restoredAs !== null && catalog.logs.get(restoredAs)?.phase === 'founding') return false;
-  // A wrong clock may have dated the deletion in the future.
+  // This node may have no note of the deletion, or a wrong clock has dated it in the future.
   return Math.max(facts.deletedForMs(log), facts.nowMs - knownSinceMs) >= keepMs;
 }
 

@@ -125,7 +125,7 @@ const recoverCommand: Command = {
   summary: 'go on with a log most of whose copies are gone for good',
   options: { 'accept-loss': { type: 'boolean', help: 'do it; without this it only says which nodes are missing' }, ...CONNECTION_OPTIONS },
   details: `Takes its silent nodes out of the cluster, and makes a log under the same name of a copy that is left. What was acked and is only on
-those nodes is lost. The log has a new log_uid, by which clients notice. A log without any copy is deleted.
+those nodes is lost. The log has a new log_uid, by which clients notice. A log without a whole copy is deleted.
 When the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');

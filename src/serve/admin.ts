@@ -205,7 +205,7 @@ function abandonLog(service: NodeService, client: Client, id: number, payload: R
   const place = service.findLog(client, Op.ABANDON_LOG, id, request.log, request.logUid, 'admin');
   if (place === null) return;
   const { directory } = service.parts;
-  if (place.here !== null || directory.cluster!.holdersOf(place.log.uid).length > 0) {
+  if (directory.cluster?.hasLivingVoter(place.log.uid) ?? true) {
     return client.fail(id, Op.ABANDON_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'a living node has a copy of it' });
   }
   work(service, client, Op.ABANDON_LOG, id, () => directory.delete(place, true));

@@ -83,4 +83,30 @@ test('a log leaves the trash in time though its deletion is dated in the future'
   await story.until(() => !story.cluster.catalog!.logs.has(uid), 10);
 });
 
+test('a deleted log stays when all nodes start again with the same wrong date', async () => {
+  const story = await new Story(3).start();
+  const { uid, restoreUid } = await deleted(story);
+  kill(...story.nodes);
+  for (const { clock } of story.nodes) clock.jumpWall(40 * DAY_MS);
+  await story.start();
+  // Without a copy, the catalog's leader has only the date of the deletion.
+  await story.finish(story.leaderOf('$cluster')!.node!.replicas.trash.discard(uid));
+  await story.pass(5);
+  await story.create(story.nodes[0]!, 'orders', { restoreUid });
+  assert.equal(await story.read(story.nodes[0]!, 'orders'), ['0:a']);
+});
+
+test('a log whose only voter died while it was being copied can be given up', async () => {
+  const story = await new Story(4).start();
+  const uid = (await story.create(story.nodes[0]!, 'orders', { replication: 1 })).logUid.toString('hex');
+  const holder = story.leaderOf('orders')!;
+  const other = story.nodes.find((node) => node !== holder)!;
+  void partOf(holder).leave();
+  await story.until(() => story.cluster.catalog!.logs.get(uid)!.members.some(({ nodeId }) => nodeId !== holder.nodeId));
+  kill(holder);
+  await story.pass(20);
+  await story.call(other, Op.ABANDON_LOG, deleteLogRequest, { log: 'orders' }, { read: () => null });
+  assert.is(story.cluster.catalog!.logs.get(uid)!.phase, 'deleted');
+});
+
 test.run();

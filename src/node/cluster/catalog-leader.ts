@@ -87,10 +87,14 @@ export class CatalogLeader {
     return health;
   }
 
+  /**
+   * Needs two witnesses: the date of the deletion looks old when most nodes start with a wrong clock, and the note here may
+   * be that of an earlier replica.
+   */
   #deletedForMs({ uid, deletion }: CatalogLog): number {
     const { ages, clock } = this.#options.context;
     const atMs = ages.deletedAt(uid);
-    return atMs === undefined ? clock.passedMs() - clock.passedAt(deletion!.deletedMs) : clock.passedMs() - atMs;
+    return atMs === undefined ? 0 : clock.passedMs() - Math.max(atMs, clock.passedAt(deletion!.deletedMs));
   }
 
   #newId(): Id {

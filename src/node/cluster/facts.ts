@@ -91,6 +91,10 @@ export class ClusterFacts {
     return members.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== this.#context.raft.nodeId && this.#peers.isAlive(nodeId));
   }
 
+  hasLivingVoter(uid: Id): boolean {
+    return votingNodes(this.#own.catalog.logs.get(uid)).some((nodeId) => nodeId === this.#context.raft.nodeId || this.#peers.isAlive(nodeId));
+  }
+
   /** Resolves when the other nodes' replicas of a log have its settings, or have not said so in time. */
   async spreadSettings(uid: Id, timeoutMs: number): Promise<void> {
     await Promise.allSettled(this.holdersOf(uid).map((nodeId) => this.#peers.ask(nodeId, Topic.SETTINGS, Buffer.from(uid), timeoutMs)));
