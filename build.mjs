@@ -7,8 +7,9 @@ import { build } from 'esbuild';
 import { spawnSync } from 'node:child_process';
 import { buildConformance } from './conformance/build.mjs';
 import { packPage } from './src/page/build.mjs';
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import { runInNewContext } from 'node:vm';
 import { brotliCompressSync } from 'node:zlib';
 import { SyntaxKind } from 'typescript/unstable/ast';
 import { API } from 'typescript/unstable/sync';
@@ -165,16 +166,37 @@ function parseSources() {
   return { files, foreign: paths.filter((path) => /node_modules\/(@types\/node|zod|@noble)\/|\/lib\.[\w.]+\.d\.ts$/.test(path)) };
 }
 
+/**
+ * A bundle declares every constant with `var`, which V8 reads and checks at each use. Returns it without those that are numbers,
+ * and their values for esbuild to write in their place. Lines keep their numbers.
+ */
+function withoutNumbers(bundle) {
+  const define = {};
+  const contents = bundle.replace(/^var ([A-Z][A-Z\d_]+) = (.+);$/gm, (line, name, value) => {
+    const sum = value.replace(/\b[A-Z]\w+/g, (other) => `(${define[other]})`);
+    if (!/^[-+*<|() \de]+$/.test(sum)) return line;
+    define[name] = String(runInNewContext(sum));
+    return '';
+  });
+  return { contents, define };
+}
+
 const parsed = parseSources();
-mkdirSync('dist', { recursive: true });
-await build({
-  ...common,
-  mangleProps: ownMembers(parsed),
+const server = { ...common, outfile: 'dist/sidelog.cjs', format: 'cjs' };
+const { outputFiles: [bundle] } = await build({
+  ...server,
   plugins: [await shorterSources(parsed)],
   define: { ...common.define, __SIDELOG_PAGE__: JSON.stringify(await packPage()) },
   entryPoints: ['src/main.ts'],
-  outfile: 'dist/sidelog.cjs',
-  format: 'cjs',
+  sourcemap: 'inline',
+  write: false,
+});
+const { contents, define } = withoutNumbers(bundle.text);
+await build({
+  ...server,
+  stdin: { contents, resolveDir: 'dist', sourcefile: 'bundle.cjs' },
+  define,
+  mangleProps: ownMembers(parsed),
   minify: true,
   // Node prints the line of an uncaught error: it must not be the whole file.
   lineLimit: 1000,
