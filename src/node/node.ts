@@ -148,6 +148,7 @@ export class Node {
   #ballastAtMs: number;
   #tending: Promise<void> | null = null;
   #ticks = 0;
+  #awake: { readonly slots: readonly LogSlot[]; readonly among: readonly LogSlot[]; readonly wakeCount: number } | null = null;
   /** Open logs that it led when all were ticked last. */
   #leads = 0;
   #stopped = false;
@@ -275,9 +276,9 @@ export class Node {
   /** Bytes that wait for the disk in the logs that this node does not lead. */
   get followedBytes(): number {
     let bytes = 0;
-    for (const { replica, resting } of this.replicas.slots()) {
+    for (const { replica } of this.#awakeSlots()) {
       // A failed log writes nothing more.
-      if (resting?.asleep !== true && replica?.log.acceptsAppends === true && replica.group.office !== 'leading') bytes += replica.log.unwrittenBytes;
+      if (replica?.log.acceptsAppends === true && replica.group.office !== 'leading') bytes += replica.log.unwrittenBytes;
     }
     return bytes;
   }
@@ -292,7 +293,8 @@ export class Node {
     this.context.catchUpPace.tick(nowMs);
     this.context.raft.watch.tick(nowMs);
     const isForAll = ++this.#ticks % RESTING_TICKS === 0 || this.context.catchUpPace.sessionCount > 0;
-    for (const slot of this.replicas.slots()) if (isForAll || slot.resting?.asleep !== true) tickSlot(slot, nowMs);
+    for (const slot of isForAll ? this.replicas.slots() : this.#awakeSlots()) tickSlot(slot, nowMs);
+    if (isForAll) this.#awake = null;
     if (isForAll) this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
     this.cluster?.tick(nowMs);
     this.replicas.opener.wake();
@@ -308,6 +310,14 @@ export class Node {
     this.replicas.trash.tick();
     this.#expiry.tick(this.replicas.slots());
     this.#scrub.tick(this.replicas.slots());
+  }
+
+  /** All whose group does not sleep, and some that just fell asleep. Kept, so that a tick need not look at every log. */
+  #awakeSlots(): readonly LogSlot[] {
+    const among = this.replicas.slots();
+    const { wakeCount } = this.context.raft.watch;
+    if (this.#awake?.among !== among || this.#awake.wakeCount !== wakeCount) this.#awake = { slots: among.filter(({ resting }) => resting?.asleep !== true), among, wakeCount };
+    return this.#awake.slots;
   }
 
   /** While the node stops, a leader must still notice that it has lost its majority. */

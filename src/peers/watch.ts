@@ -45,6 +45,8 @@ interface Followed {
 }
 
 export class PeerWatch implements IdleWatch {
+  /** How often a group has woken up or was closed. */
+  wakeCount = 0;
   readonly #options: WatchOptions;
   readonly #groups = new Map<string, WatchedGroup>();
   readonly #led = new Map<NodeId, Led>();
@@ -93,6 +95,7 @@ export class PeerWatch implements IdleWatch {
   }
 
   awake(logUid: string): void {
+    this.wakeCount++;
     for (const { set } of this.#followed.values()) set.remove(logUid);
   }
 
