@@ -108,12 +108,16 @@ export async function begin(values: OptionValues): Promise<Begun> {
   return { sidecar, settings, logger };
 }
 
-/**
- * The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.
- * Only up to the newest version that is tested: a later one may not know this flag.
- */
+/** Only up to the newest version that is tested: a later one may not know these flags. Figures: docs/decisions.md. */
 function tuneEngine(): void {
-  if (parseInt(process.versions.node) <= 26) setFlagsFromString('--heap-growing-percent=300');
+  const major = parseInt(process.versions.node);
+  if (major > 26) return;
+  // The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.
+  setFlagsFromString('--heap-growing-percent=300');
+  // A batch is read through many small functions.
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2500');
+  // What runs once per sync would stay unoptimized for long.
+  setFlagsFromString(major === 20 ? '--interrupt-budget=30000' : '--invocation-count-for-turbofan=1000');
 }
 
 async function start(settings: Settings, logger: Logger): Promise<Sidecar> {

@@ -73,7 +73,7 @@ export function stampBatch(
 
 /** Writes header_crc for the header as it is. */
 export function stampHeaderCrc(buffer: Buffer, position: number): void {
-  writeU32(buffer, position + AT_HEADER_CRC, crc32(buffer, position + AT_INDEX, position + BATCH_HEADER_SIZE));
+  viewOf(buffer).setUint32(position + AT_HEADER_CRC, crc32(buffer, position + AT_INDEX, position + BATCH_HEADER_SIZE));
 }
 
 /** Writes body_crc (bytes 44..end) and then header_crc. */

@@ -306,14 +306,9 @@ export function setU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value);
 }
 
-/** Up to here a loop is faster than `Buffer.copy`, which makes an object on Node 20. */
-const LOOP_SIZE_MAX = 256;
-
-/** Copies source[start, end) to another buffer. */
+/** Copies source[start, end) to another buffer. Of a few hundred bytes, `Buffer.copy` takes twice as long on Node 20. */
 export function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): void {
-  if (end - start > LOOP_SIZE_MAX) return void source.copy(target, at, start, end);
-  const from = viewOf(source);
-  const to = viewOf(target);
-  for (; start + 4 <= end; start += 4, at += 4) to.setInt32(at, from.getInt32(start, true), true);
-  while (start < end) to.setUint8(at++, from.getUint8(start++));
+  assert(end <= source.length, 'what is copied lies inside its buffer');
+  const view = viewOf(source);
+  target.set(new Uint8Array(view.buffer, view.byteOffset + start, end - start), at);
 }

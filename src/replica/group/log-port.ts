@@ -210,15 +210,16 @@ export function inspectEntries(message: Append): readonly ConfigEntry[] | null {
     if (index > toIndex || batch.checkBatch(body, at, body.length) !== batch.BatchFault.OK) return null;
     while (run + 1 < runs.length && runs[run + 1]!.fromIndex <= index) run++;
     if (batch.batchIndex(body, at) !== index || batch.batchTerm(body, at) !== runs[run]?.term) return null;
-    if (offset >= 0 && batch.baseOffset(body, at) !== offset) return null;
-    if (batch.appendTime(body, at) < time) return null;
+    const baseOffset = batch.baseOffset(body, at);
+    const appendTime = batch.appendTime(body, at);
+    if ((offset >= 0 && baseOffset !== offset) || appendTime < time) return null;
     if (isConfigBatch(body, at, logUid)) {
       const entry = readConfigBatch(body, at);
       if (entry === null) return null;
       configs.push(entry);
     }
-    offset = batch.baseOffset(body, at) + batch.batchCount(body, at);
-    time = batch.appendTime(body, at);
+    offset = baseOffset + batch.batchCount(body, at);
+    time = appendTime;
     at += batch.batchSize(body, at);
     index++;
   }

@@ -2,7 +2,7 @@
 // everything else through one scratch writer that all connections share: it is empty between calls,
 // because every call is synchronous. This file keeps no state of requests and checks no ids.
 import { assert } from '../assert.ts';
-import { Writer, writeU16, writeU32, writeU64 } from '../bytes.ts';
+import { setU64, viewOf, Writer } from '../bytes.ts';
 import { goAway, writeErrorBody } from '../error-body.ts';
 import type { GoAway } from '../error-body.ts';
 import { errorName } from '../errors.ts';
@@ -29,26 +29,20 @@ export function writeProduceAck(
 ): void {
   const size = logUid === null ? ACK_SIZE : ACK_SIZE + LOG_UID_TLV_SIZE;
   const at = out.reserve(size);
-  const buffer = out.chunk;
-  writeU32(buffer, at, size - 4);
-  writeU32(buffer, at + 4, ACK_HEAD);
-  writeU32(buffer, at + 8, id);
-  writeU64(buffer, at + 12, baseOffset);
-  writeU64(buffer, at + 20, nextOffset);
-  writeU64(buffer, at + 28, appendTime);
-  writeU64(buffer, at + 36, term);
-  buffer[at + 44] = durability;
-  buffer[at + 45] = copies;
-  buffer[at + 46] = flags;
-  buffer[at + 47] = 0;
-  if (logUid === null) {
-    writeU16(buffer, at + 48, 0);
-    return;
-  }
+  const view = viewOf(out.chunk);
+  view.setUint32(at, size - 4);
+  view.setUint32(at + 4, ACK_HEAD);
+  view.setUint32(at + 8, id);
+  setU64(view, at + 12, baseOffset);
+  setU64(view, at + 20, nextOffset);
+  setU64(view, at + 28, appendTime);
+  setU64(view, at + 36, term);
+  view.setUint32(at + 44, (durability << 24) | (copies << 16) | (flags << 8));
+  view.setUint16(at + 48, size - ACK_SIZE);
+  if (logUid === null) return;
   assert(logUid.length === 16, 'a log uid has 16 bytes');
-  writeU16(buffer, at + 48, LOG_UID_TLV_SIZE);
-  writeU32(buffer, at + 50, 0x0002_0010);
-  buffer.set(logUid, at + 54);
+  view.setUint32(at + 50, 0x0002_0010);
+  out.chunk.set(logUid, at + 54);
 }
 
 /** OK answer; `write` null = an empty ext, `grease` a TLV type to add (0 = none). Returns the frame's length field. */
