@@ -1,6 +1,7 @@
 // Logs are founded, shrunk, deleted and brought back while some simulated nodes hear nothing of it.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { NOBODY } from '../../src/raft/types.ts';
 import { MARK_POSITIONS, SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
@@ -106,6 +107,35 @@ test('a founder whose damaged log ends before the others joined confirms no read
   story.network.heal();
   await story.until(() => replicaOn(founder, 'default')?.group.core.serving === 'ready' && story.cluster.unfinished() === '');
   assert.equal(await story.read(founder, 'default'), ['0:a']);
+});
+
+test('a catalog that damage has put back counts as confirmed by nobody, and brings no old limit back', async () => {
+  const story = await new Story(3).start();
+  const founder = story.nodes.find((node) => replicaOn(node, 'default')!.descriptor.voters === undefined)!;
+  const { own } = partOf(founder);
+  const { uid } = replicaOn(founder, 'default')!.descriptor;
+  await story.finish(own.ask({ ask: 'command', command: { kind: 'alterLog', uid, change: { replication: 3, retainBytes: 0, compressions: 1, retainMs: 86_400_000 } } }, Infinity));
+  own.replica!.group.transferLeadership(NOBODY);
+  await story.pass(2);
+  const path = `logs/${own.slot!.uid}/00000001/00000000000000000001.seg`;
+  // Without the entry that made the others voters, it takes all of its log for applied.
+  const [grown] = own.replica!.log.readCached(own.replica!.group.core.config.index, 1, Infinity)!.buffers;
+  kill(founder);
+  founder.disk.corrupt(path, founder.disk.contents(path).indexOf(grown!) + grown!.length - 1);
+  founder.start();
+  await story.until(() => founder.node !== null && replicaOn(founder, 'default') !== null);
+  const limits = new Set<number | undefined>();
+  const again = partOf(founder).own;
+  let isConfirmed = false;
+  void again.refresh(Infinity).then(() => {
+    limits.add(again.catalog.logs.get(uid)?.settings.retainMs);
+    isConfirmed = true;
+  });
+  await story.until(() => {
+    limits.add(founder.node!.replicas.get(uid)!.descriptor.settings.retainMs);
+    return isConfirmed && story.cluster.unfinished() === '';
+  });
+  assert.equal([...limits], [86_400_000]);
 });
 
 test('a log without fsync is on the disk of its new node before the old one gives it up', async () => {

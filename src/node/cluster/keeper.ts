@@ -11,6 +11,7 @@ import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/rep
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
 import type { Command } from '../../catalog/commands.ts';
 import { memberOn } from '../../catalog/members.ts';
+import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
@@ -125,6 +126,8 @@ export class Keeper {
 
   async #replicaStep(step: ReplicaStep): Promise<void> {
     const { own, context } = this.#options;
+    // A limit that was raised since would trim records. The next look finds the step again if it still holds.
+    if (step.kind === 'alter' && own.mayHaveGoneBack) return own.refresh(context.clock.monotonicMs() + ASK_MS);
     if (!needsConfirmation(step)) return this.#carryOut(step);
     if (context.journal.mayMissReplicas) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: 'it may have been here before' });
     await own.refresh(context.clock.monotonicMs() + ASK_MS);
@@ -169,11 +172,13 @@ export class Keeper {
     }
   }
 
-  /** Buries a replica that left the wishes with that generation, if it is proved that it does not count; else false. */
+  /** Ends a replica that left the wishes with that generation, if it is proved that it does not count; else false. */
   async giveUp(log: CatalogLog, slot: LogSlot, generation: number): Promise<boolean> {
-    const { replicas } = this.#options;
+    const { replicas, context } = this.#options;
     if (!(await this.#isProvedOut(log, slot.descriptor.replicaId, generation))) return false;
     await replicas.retire(slot, { code: ErrorCode.NOT_LEADER, message: 'this node has no replica of the log any more' });
+    // Records stay until a successor here has them (`isSuperseded`).
+    if (log.name === CLUSTER_LOG || memberOn(log, context.raft.nodeId) === null) await replicas.trash.discard(slot.uid);
     return true;
   }
 

@@ -58,6 +58,7 @@ export class OwnCatalog {
   readonly #context: NodeContext;
   readonly #peers: ClusterPeers;
   #known: Catalog = new Catalog();
+  #confirmed: Catalog | null = null;
   /** Versions of the catalogs before this one. */
   #versionsBefore = 0;
   /** When a leader was known last. */
@@ -98,6 +99,11 @@ export class OwnCatalog {
       this.#known = machine;
     }
     return this.#known;
+  }
+
+  /** It was opened anew and not confirmed since, so it may be older than one that this node has acted on. */
+  get mayHaveGoneBack(): boolean {
+    return this.#confirmed !== this.catalog;
   }
 
   /** Rises with every change of `catalog`. */
@@ -159,7 +165,9 @@ export class OwnCatalog {
    */
   async ask(request: CatalogRequest, deadlineMs: number): Promise<Extract<Outcome, { ok: true }>> {
     const { index, outcome } = await this.order(request, deadlineMs);
-    await this.until(() => (this.replica?.state.appliedIndex ?? 0) >= index, deadlineMs);
+    // A state that has skipped damaged entries has their index, but not what they said.
+    await this.until(() => this.replica?.condition.stateReads === 0 && this.replica.state.appliedIndex >= index, deadlineMs);
+    this.#confirmed = this.catalog;
     return outcome;
   }
 

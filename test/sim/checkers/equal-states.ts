@@ -2,6 +2,7 @@
 // end of the log. Compared now and then while the world lives, and at its end.
 import { createHash } from 'node:crypto';
 import { encodeSnapshot } from '../../../src/replica/snapshot.ts';
+import { ErrorCode } from '../../../src/wire/errors.ts';
 import { demand } from '../core/failure.ts';
 import type { Checker, EndSeen } from '../history/watch.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -26,6 +27,8 @@ export class EqualStates implements Checker {
   #compare(sim: SimNode): void {
     for (const { replica, uid, name } of sim.node?.replicas.slots() ?? []) {
       if (replica === null || replica.group.core.isAlone) continue;
+      // It knows that it has skipped damaged entries, and answers nothing from its state.
+      if (sim.rotted.size > 0 && replica.condition.stateReads === ErrorCode.LOG_STOPPED) continue;
       const { state } = replica;
       // It is being encoded already, and only one at a time can.
       if (state.producers.isCaptured) continue;

@@ -38,6 +38,8 @@ export class KeptPromises implements Checker {
       const forgotten = sim.node!.context.journal.get(Buffer.from(uid, 'hex'), descriptor.replicaId)?.state === 'lost' || replica.log.state === LogState.READ_ONLY;
       const alone = isSoleVoter(core.config.config, descriptor.replicaId);
       demand(!forgotten || alone, this.rule, () => `${sim.name} goes on as replica ${descriptor.replicaId} of ${uid}, and does not know what that promised`);
+      // Damage has hidden the other voters from a founder. It neither votes nor acks, as a lost one.
+      if (sim.rotted.size > 0 && replica.log.state === LogState.READ_ONLY && core.serving === 'stopped') continue;
       const acked = this.#acked.get(`${uid} ${descriptor.replicaId}`);
       if (acked === undefined || acked.term !== core.term) continue;
       demand(core.lastIndex >= acked.match, this.rule, () => `${sim.name} acked entry ${acked.match} of ${uid} in term ${acked.term}, and its log ends at ${core.lastIndex}`);
