@@ -1,6 +1,7 @@
 // What is slow is not dead: simulated nodes keep their leader and their records through stalls, delay and load.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { WINDOW_SIZE } from '../../src/peers/lane.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { partOf, replicaOn, Story } from '../sim/story.ts';
 
@@ -62,6 +63,30 @@ test('with 200 ms of delay and one disk 100 times slower, the leader stays and e
   await story.pass(2);
   for (const node of story.nodes) assert.equal(await story.read(node, 'default'), ['0:a', '1:b', '2:c', '3:d']);
   assert.is(termOf(story), term);
+});
+
+test('a follower of many logs whose disk is slow holds no more than its limit and one window, and nobody waits for it', async () => {
+  const memoryLimitBytes = 1 << 20;
+  const story = await new Story(3, { memoryLimitBytes }).start();
+  const [leader, slow] = story.nodes as [SimNode, SimNode];
+  for (let i = 0; i < 10; i++) {
+    await story.create(leader, `log-${i}`);
+    await story.transfer(`log-${i}`, leader);
+  }
+  await story.pass(3);
+  slow.pace.slowness = 20_000;
+  let mostBytes = 0;
+  for (let i = 0; i < 500; i++) {
+    await story.produce(leader, `log-${i % 10}`, 'x'.repeat(60_000));
+    mostBytes = Math.max(mostBytes, slow.node!.followedBytes);
+    assert.ok(mostBytes > 0, 'a log counts as soon as it wakes');
+  }
+  assert.ok(mostBytes > memoryLimitBytes && mostBytes < WINDOW_SIZE + 4 * memoryLimitBytes, `${mostBytes} bytes`);
+  const beganUs = story.scheduler.nowUs;
+  await story.produce(slow, 'log-0', 'passed on');
+  assert.ok(story.scheduler.nowUs - beganUs < 1_000_000);
+  slow.pace.slowness = 1;
+  await story.until(() => replicaOn(slow, 'log-0')!.committedEnd === 51);
 });
 
 test('with 200 ms of delay an idle log keeps its leader, while another one of that node wakes and sleeps', async () => {
