@@ -144,8 +144,11 @@ export function deleteLog(catalog: Catalog, { uid, force, keepMs }: Commands['de
   if (known?.deletion != null) return done(known);
   const log = inUse(catalog, uid);
   if (log === null) return notFound();
-  if (force) return done(end(catalog, log, { keepMs, figures: null, sealedBy: [] }, timeMs));
-  return done(log.phase === 'deleting' ? log : catalog.putLog({ ...log, phase: 'deleting' }));
+  if (!force) return done(log.phase === 'deleting' ? log : catalog.putLog({ ...log, phase: 'deleting' }));
+  // The log that it was restored from may have the only whole copies now.
+  const origin = [...catalog.logs.values()].find(({ deletion }) => deletion?.restoredAs === uid);
+  if (origin !== undefined) noteRestored(catalog, origin.uid, null);
+  return done(end(catalog, log, { keepMs, figures: null, sealedBy: [] }, timeMs));
 }
 
 export function sealed(catalog: Catalog, { uid, sealedBy, figures, keepMs }: Commands['sealed'], timeMs: number): Outcome {

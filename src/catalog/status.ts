@@ -109,7 +109,7 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   if (copies >= copiesWished) return ['', ''];
   const silent = log.members.find(({ nodeId }) => !isAlive(sight.health, nodeId));
   if (silent !== undefined) return [`${nameOf(catalog, silent.nodeId)} is silent for ${span(sight.silentMs(silent.nodeId))}`, replacement(catalog, sight, log, silent.nodeId)];
-  const slow = replicas.filter((one) => one.behind === null || one.behind > BEHIND_MAX);
+  const slow = replicas.filter((one) => one.behind === null || one.behind > (one.votes ? BEHIND_MAX : 0));
   if (slow.length > 0) return [`${names(slow)} lacks ${slow[0]!.behind ?? 'unknown'} entries`, 'it is catching up'];
   if (serversOf(catalog).length < copiesWished) {
     return [`${copiesWished} copies need ${copiesWished} servers, there are ${serversOf(catalog).length}`, 'another server gets a copy as soon as it joins'];

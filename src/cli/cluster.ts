@@ -48,6 +48,7 @@ export function describe({ catalogLeader, nodes, logs }: ClusterStatus): string 
   });
   const logRows = logs.map((log) => [log.name, log.leader || 'NONE', `${log.copies} of ${log.copiesWished}`, log.replicas.map(replicaText).join(', ')]);
   const problems = logs.filter(({ problem }) => problem !== '').map(({ name, problem, remedy }) => `${name}: ${problem}\n  ${remedy}\n`);
+  for (const { node, freeBytes } of nodes) if (freeBytes === 0) problems.push(`${node}: it has no room for records\n  free some on its disk\n`);
   const foot = catalogLeader === '' ? 'Nobody decides about nodes and logs now: a majority of the voters of $cluster is missing.\n' : '* decides about nodes and logs\n';
   return [
     formatTable([['NODE', 'ADDRESS', 'STATE', 'LEADS', 'FREE', 'VERSION'], ...nodeRows]), foot,
@@ -134,7 +135,7 @@ When the cluster itself has no majority, see sidelog recover.`,
     if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up`);
     if (catalogLeader === '') throw new CliError('the cluster itself has no majority: bring a node back, or see sidelog recover');
     const isLost = silent.length === voters.length;
-    const effect = isLost ? `no copy of log "${name}" is left, so it is deleted` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
+    const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
     if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${silent.join(' and ')} will never come back, add --accept-loss: ${effect}`);
     await withClient(values, async (client) => {
       if (isLost) return client.logs.abandon(name!).then(() => printJson({ log: name, deleted: true }));

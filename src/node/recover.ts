@@ -6,11 +6,12 @@
 // crash the node does not start before this was repeated.
 import { Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
+import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ownUid } from './cluster/cluster.ts';
-import { LogFiles, LOGS } from './files.ts';
+import { LogFiles, LOGS, TRASH } from './files.ts';
 import { IdentityError, keepIdentity, readIdentity } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { stateAt } from './offline.ts';
@@ -22,6 +23,8 @@ export interface Recovery {
   readonly kept: readonly string[];
   /** Names of the logs that only other nodes have. */
   readonly lost: readonly string[];
+  /** Replicas that were being replaced here, and may go further than their successors. They become deleted logs, for a week. */
+  readonly earlier: readonly LogDescriptor[];
   /** Does it. Rejects with DiskError; it can be repeated. */
   carryOut(): Promise<void>;
 }
@@ -44,7 +47,9 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const found = (await files.look()).filter(({ uid }) => uid !== catalogUid);
   const isOver = (uid: string): boolean => ['deleted', 'gone'].includes(catalog.logs.get(uid)?.phase ?? '');
   const here = new Set(found.flatMap(({ uid, descriptor }) => [uid, typeof descriptor === 'string' ? '' : descriptor.formerUid]));
+  const earlier = (await files.findTrash()).flatMap(({ uid, descriptor }) => (typeof descriptor !== 'string' && descriptor.uid === uid && uid !== catalogUid && catalog.logs.get(uid)?.phase === 'live' ? descriptor : []));
   return {
+    earlier,
     kept: found.flatMap(({ uid, descriptor }) => (isOver(uid) ? [] : typeof descriptor === 'string' ? uid : descriptor.name)).sort(),
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {
@@ -55,6 +60,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
         if (isOver(uid)) await files.writeDescriptor(folder, { ...descriptor, deletedMs: nowMs });
         else await takeOver(files, uid, descriptor, newId);
       }
+      for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });
       await forgetLogs(disk, [catalogUid]);
       const { isRecovering: _over, joined: _joined, ...kept } = identity;
       await keepIdentity(disk, { ...kept, ...foundedAlone(newId), recoveredAfterStart: identity.startCount });

@@ -97,7 +97,7 @@ function showProblems({ status, logs, nodes }: Sight): void {
   const problems = new Map<string, string[]>();
   const add = (who: string, what: string | false | null | undefined): unknown => what && problems.set(what, [...(problems.get(what) ?? []), who]);
   for (const what of [status.notReady, status.storageReason, status.clockSuspect && 'its clock has jumped']) add(status.node, what);
-  for (const { node, state } of nodes) add(node, state !== 'alive' && state);
+  for (const { node, state, freeBytes } of nodes) add(node, state !== 'alive' ? state : freeBytes === 0 && 'it has no room for records');
   for (const { log, reason } of status.stopped) add(log, reason);
   for (const { name, problem, remedy } of logs) add(name, problem && `${problem} → ${remedy}`);
   const lines = [...problems].map(([what, who]) => element('p', {}, element('b', {}, who.join(', ')), `: ${what}`));

@@ -2,6 +2,7 @@
 // to skip a record meanwhile.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { planRecovery } from '../../src/node/recover.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
@@ -89,6 +90,8 @@ test('the files of a lost replica stay while the others cannot replace them, als
     assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
     assert.is(node.node!.replicas.trash.get(uid)?.replicaId, first);
   }
+  const { earlier } = await story.finish(planRecovery({ disk: node.node!.context.disk, newId: () => '', nowMs: 1, yieldTurn: () => Promise.resolve() }));
+  assert.equal(earlier.map(({ name, replicaId }) => [name, replicaId]), [[LOG, first]]);
 });
 
 test.run();

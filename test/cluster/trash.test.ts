@@ -109,4 +109,17 @@ test('a log whose only voter died while it was being copied can be given up', as
   assert.is(story.cluster.catalog!.logs.get(uid)!.phase, 'deleted');
 });
 
+test('a log comes back a second time when the node that restored it died before it was copied', async () => {
+  const story = await new Story(3).start();
+  const { restoreUid } = await deleted(story);
+  await story.create(story.nodes[0]!, 'orders', { restoreUid });
+  const holder = story.leaderOf('orders')!;
+  const other = story.nodes.find((node) => node !== holder)!;
+  kill(holder);
+  await story.pass(20);
+  await story.call(other, Op.ABANDON_LOG, deleteLogRequest, { log: 'orders' }, { read: () => null });
+  await story.create(other, 'orders', { restoreUid });
+  assert.equal(await story.read(other, 'orders'), ['0:a']);
+});
+
 test.run();

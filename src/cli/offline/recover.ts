@@ -20,7 +20,7 @@ export const recoverCommand: Command = {
 ("sidelog verify" says how far each log goes), then start that node as ever, and the others with empty directories.
 What was acked and had not reached this node is lost. Each log gets a new log_uid, by which clients notice.`,
   run: ({ values }) => withDataDirectory(values, async (disk) => {
-    const { kept, lost, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
+    const { kept, lost, earlier, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
     const isDone = values['accept-loss'] === true;
     if (isDone) {
       const file = (values['audit-log'] as string | undefined) ?? (process.env[environmentName('auditLog')] || join(disk.root, 'audit.log'));
@@ -28,6 +28,9 @@ What was acked and had not reached this node is lost. Each log gets a new log_ui
       audit(file, { dataDir: disk.root, kept, lost });
       await carryOut();
       process.stderr.write(`sidelog: LOSS ACCEPTED, and noted in ${file}: what only the other nodes had is gone. Start them only with empty directories\n`);
+    }
+    for (const { name, uid } of earlier) {
+      process.stderr.write(`sidelog: log "${name}" was being copied here anew, and the copy from before may have more. Within a week: sidelog log undelete ${uid} --as NAME\n`);
     }
     printJson({ kept, lost, done: isDone });
     if (isDone) return Exit.ok;

@@ -145,7 +145,7 @@ export class Cluster {
     const { replicas, trashKeepMs } = this.#options;
     const facts = ({ uid, name, createdMs, settings, replicaId }: LogDescriptor) => ({ uid, name, createdMs, settings, replicaId });
     const living = replicas.slots().filter(({ name }) => name !== CLUSTER_LOG).map(({ descriptor }) => ({ ...facts(descriptor), deletion: null }));
-    const deleted = replicas.trash.list('').map((descriptor) => {
+    const deleted = replicas.trash.list('').filter(({ name }) => name !== CLUSTER_LOG).map((descriptor) => {
       const { deletedMs = 0, trashKeepMs: keepMs = trashKeepMs, figures = null } = descriptor;
       return { ...facts(descriptor), deletion: { deletedMs, keepMs, figures } };
     });

@@ -95,7 +95,7 @@ export async function clusterStatus(options: ReportOptions): Promise<ClusterStat
     }
   }
   const silences = told.find((one) => one.silences !== null)?.silences ?? {};
-  const health = new Map([[nodeId, { isAlive: true, freeBytes: context.space.freeBytes }]]);
+  const health = new Map([[nodeId, { isAlive: true, freeBytes: context.space.full ? 0 : context.space.freeBytes }]]);
   for (const peer of peers.list()) health.set(peer.nodeId, { isAlive: peer.alive, freeBytes: peer.freeBytes ?? 0 });
   const logs = statusOf(own.catalog, {
     health, reports, silentMs: (id) => silences[id]?.silentMs ?? 0, patienceMs: (id) => silences[id]?.patienceMs ?? Infinity,
