@@ -203,6 +203,8 @@ await build({
   sourcemap: 'linked',
   // The directive counts only as the first statement.
   banner: { js: `#!/usr/bin/env node\n"use strict";${PROLOGUE}` },
+  // Node reads the names of the exports from this dead statement, which minifying removes.
+  footer: { js: /^0 && \(module\.exports = [^;]+;/m.exec(contents)[0].replace(/\s/g, '') },
 });
 chmodSync('dist/sidelog.cjs', 0o755);
 
