@@ -106,7 +106,8 @@ async function openGroup(
   const { uid, replicaId } = descriptor;
   const logUid = Buffer.from(uid, 'hex');
   const identity = { clusterId, logUid: uid, nodeId, replicaId };
-  const start = { identity, incarnation: raft.nextIncarnation(), settings, randomBytes, journal, logUid, log, scan, stopped };
+  const votersInDoubt = lags(log, scan) && transport !== NO_PEERS;
+  const start = { identity, incarnation: raft.nextIncarnation(), settings, randomBytes, journal, logUid, log, scan, stopped, votersInDoubt };
   return RaftGroup.open({
     log,
     journal,
@@ -120,7 +121,7 @@ async function openGroup(
     state: scan.rebuild.state,
     garbled: scan.garbled,
     stateLags: lags(log, scan),
-    votersInDoubt: lags(log, scan) && transport !== NO_PEERS,
+    votersInDoubt,
     ledAnew,
     shortage: (error) => context.space.exhausted(error),
     catchUp,

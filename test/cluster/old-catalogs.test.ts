@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NOBODY } from '../../src/raft/types.ts';
 import { MARK_POSITIONS, SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
+import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { alterLogRequest, deleteLogRequest } from '../../src/wire/messages.ts';
@@ -105,6 +106,21 @@ test('a founder whose damaged log ends before the others joined confirms no read
   const { group } = replicaOn(founder, 'default')!;
   assert.equal([group.core.isSoleVoter, group.requestRead()], [true, 0]);
   story.network.heal();
+  await story.until(() => replicaOn(founder, 'default')?.group.core.serving === 'ready' && story.cluster.unfinished() === '');
+  assert.equal(await story.read(founder, 'default'), ['0:a']);
+});
+
+test('such a founder that has lost its votes too does not take itself for one that may forget them', async () => {
+  const story = await new Story(3).start();
+  const founder = story.nodes.find((node) => replicaOn(node, 'default')!.descriptor.voters === undefined)!;
+  const { uid } = replicaOn(founder, 'default')!.descriptor;
+  await story.produce(founder, 'default', 'a');
+  kill(founder);
+  for (const position of [...MARK_POSITIONS, SEGMENT_HEAD_SIZE]) founder.disk.corrupt(`logs/${uid}/00000001/00000000000000000001.seg`, position + 8, 1);
+  for (const path of JOURNAL_PATHS) founder.disk.vanish(path);
+  founder.start();
+  await story.until(() => replicaOn(founder, 'default') !== null);
+  assert.is(replicaOn(founder, 'default')!.group.core.serving, 'lost');
   await story.until(() => replicaOn(founder, 'default')?.group.core.serving === 'ready' && story.cluster.unfinished() === '');
   assert.equal(await story.read(founder, 'default'), ['0:a']);
 });

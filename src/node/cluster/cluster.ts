@@ -237,7 +237,7 @@ export class Cluster {
     const isOther = (node: PeerNode): boolean => node.nodeId !== nodeId;
     const index = replica?.state.appliedIndex ?? 0;
     // A damaged catalog may have skipped the entries that name the others.
-    if (replica?.group.core.serving !== 'stopped' && isCurrent(catalog, index, nodeId, this.#kept)) {
+    if (replica?.group.core.serving !== 'stopped' && replica?.condition.stateReads !== ErrorCode.LOG_STOPPED && isCurrent(catalog, index, nodeId, this.#kept)) {
       const known = [...catalog.nodes.values()].filter((node) => node.standing !== 'removed' && isOther(node));
       this.#keep(index, known);
     }

@@ -125,6 +125,8 @@ export interface RaftStart {
   readonly scan: RaftScan;
   /** Why the log takes no records; '' = it does. */
   readonly stopped: string;
+  /** It seems to be the only voter, but damaged entries may name others. */
+  readonly votersInDoubt: boolean;
 }
 
 /** What the core is told at its start. Rejects with DiskError or DamageError. */
@@ -148,10 +150,11 @@ export function isLost(journal: RaftStateJournal, logUid: Buffer, replicaId: Rep
   return stored === null ? journal.mayMissReplicas : stored.state === 'lost';
 }
 
-/** A sole voter is never lost: it goes on in a term above any in its log. */
-function servingOf({ log, scan, stopped }: RaftStart, lost: boolean): Serving {
+/** One that is surely the only voter is never lost: it goes on in a term above any in its log. */
+function servingOf({ log, scan, stopped, votersInDoubt }: RaftStart, lost: boolean): Serving {
   const forgetful = lost || log.state === LogState.READ_ONLY || scan.rebuild.state.appliedIndex > log.lastIndex;
   if (forgetful && !scan.alone) return 'lost';
+  if (lost && votersInDoubt) return 'lost';
   if (stopped !== '') return 'stopped';
   return scan.garbled || (!scan.alone && log.damage.length > 0) ? 'damaged' : 'ready';
 }
