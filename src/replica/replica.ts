@@ -314,17 +314,15 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     assert(this.overlay.lastIndex === this.group.lastIndex, 'a leader has seen its whole tail');
   }
 
-  apply(buffer: Buffer): void {
+  apply(buffer: Buffer, at: number): void {
     assert(this.group.office !== 'leading', 'a leader applies what it has noted');
     const { nextOffset, logStart, isSealed, stream: { closed } } = this.state;
     try {
-      for (let at = 0; at < buffer.length; at += batchSize(buffer, at)) {
-        this.state.apply(buffer, at);
-        this.#bytes.push(dataSize(buffer, at));
-      }
+      this.state.apply(buffer, at);
     } catch (error) {
       return this.#broken(error);
     }
+    this.#bytes.push(dataSize(buffer, at));
     this.#bytes.commit(this.state.appliedIndex);
     if (this.state.isSealed !== isSealed) this.group.sealChanged();
     this.#tellReaders(nextOffset, logStart, closed);

@@ -111,7 +111,9 @@ export class RaftFeed {
   }
 
   #applyAll(buffers: readonly Buffer[]): void {
-    for (const buffer of buffers) if (!this.ended) this.events!.apply(buffer);
+    for (const buffer of buffers) {
+      for (let at = 0; at < buffer.length && !this.ended; at += batchSize(buffer, at)) this.events!.apply(buffer, at);
+    }
   }
 
   async #readAndApply(from: Index, to: Index): Promise<void> {

@@ -17,8 +17,8 @@ import type { Seal } from './condition.ts';
 export interface GroupEvents {
   /** What the log says of its own end. After a change the replica calls `RaftGroup.sealChanged`. */
   readonly seal: Seal;
-  /** The entries that fill the buffer, stamped batches, are committed, and another replica leads. */
-  apply(buffer: Buffer): void;
+  /** The entry at buffer[at], a stamped batch, is committed, and another replica leads. */
+  apply(buffer: Buffer, at: number): void;
   /** This replica was elected. The uncommitted tail of its log follows. */
   elected(): void;
   /** One entry of the tail, in order: the stamped batch at buffer[at], whole. */
