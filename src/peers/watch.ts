@@ -51,11 +51,9 @@ export class PeerWatch implements IdleWatch {
   readonly #groups = new Map<string, WatchedGroup>();
   readonly #led = new Map<NodeId, Led>();
   readonly #followed = new Map<NodeId, Followed>();
+  #tickedMs = 0;
+  /** A late tick counts as two here: a pause of this process is no silence of the others (raft/tick.ts). */
   #nowMs = 0;
-  /**
-   * The same, but a late tick counts as two: after a pause of this process, messages may wait unread in the sockets.
-   */
-  #patientMs = 0;
 
   constructor(options: WatchOptions) {
     this.#options = options;
@@ -91,7 +89,7 @@ export class PeerWatch implements IdleWatch {
       followed = { set: new SleepSet(), heardMs: -Infinity };
       this.#followed.set(nodeId, followed);
     }
-    followed.set.add({ ...sleeper, sinceMs: this.#patientMs });
+    followed.set.add({ ...sleeper, sinceMs: this.#nowMs });
   }
 
   awake(logUid: string): void {
@@ -106,17 +104,16 @@ export class PeerWatch implements IdleWatch {
     for (const { set } of this.#led.values()) set.remove(logUid);
   }
 
-  tick(nowMs: number): void {
+  tick(monotonicMs: number): void {
     const { heartbeatMs, tickMs } = this.#options.settings;
-    const elapsedMs = this.#nowMs === 0 ? 0 : nowMs - this.#nowMs;
-    this.#nowMs = nowMs;
-    this.#patientMs += Math.min(elapsedMs, 2 * tickMs);
+    this.#nowMs += Math.min(monotonicMs - this.#tickedMs, 2 * tickMs);
+    this.#tickedMs = monotonicMs;
     for (const [nodeId, led] of this.#led) {
       if (led.set.count === 0) continue;
-      this.#wakeSilent(nodeId, led, nowMs);
-      if (led.set.count > 0 && nowMs - led.sentMs >= heartbeatMs) this.#speak(nodeId, led);
+      this.#wakeSilent(nodeId, led);
+      if (led.set.count > 0 && this.#nowMs - led.sentMs >= heartbeatMs) this.#speak(nodeId, led);
     }
-    for (const [nodeId, followed] of this.#followed) this.#wakeSilent(nodeId, followed, this.#patientMs);
+    for (const [nodeId, followed] of this.#followed) this.#wakeSilent(nodeId, followed);
   }
 
   /** A message of this kind from another node. */
@@ -128,7 +125,7 @@ export class PeerWatch implements IdleWatch {
     if (message.kind === WatchKind.Digest) {
       const followed = this.#followed.get(fromNode);
       const agrees = followed !== undefined && followed.set.equals(message.digest);
-      if (agrees) followed.heardMs = this.#patientMs;
+      if (agrees) followed.heardMs = this.#nowMs;
       this.#send(fromNode, { kind: WatchKind.DigestAck, agrees }, round);
     } else if (message.kind === WatchKind.Names) {
       this.#heardNames(fromNode, message.names, round);
@@ -152,7 +149,7 @@ export class PeerWatch implements IdleWatch {
     for (const name of names) {
       const sleeper = followed?.set.get(name.logUid);
       const isSame = sleeper !== undefined && sleeper.leader === name.leader && sleeper.follower === name.follower && sleeper.term === name.term;
-      if (isSame) sleeper.sinceMs = this.#patientMs;
+      if (isSame) sleeper.sinceMs = this.#nowMs;
       else unknown.push(name.logUid);
     }
     this.#send(fromNode, { kind: WatchKind.NamesAck, unknown }, round);
@@ -173,7 +170,8 @@ export class PeerWatch implements IdleWatch {
     }
   }
 
-  #wakeSilent(nodeId: NodeId, { set, heardMs }: { readonly set: SleepSet; readonly heardMs: number }, nowMs: number): void {
+  #wakeSilent(nodeId: NodeId, { set, heardMs }: { readonly set: SleepSet; readonly heardMs: number }): void {
+    const nowMs = this.#nowMs;
     const { electionMinMs } = this.#options.settings;
     if (set.count === 0 || nowMs - heardMs < electionMinMs) return;
     for (const { sinceMs, group } of set.all()) {

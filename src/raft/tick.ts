@@ -1,8 +1,8 @@
 // Everything that happens because time went by, or because the connection to a node broke or fell silent.
 //
-// The driver says how much real time has passed. All of it counts for a leader that must step down. For starting an
-// election a late tick counts as a normal one: after a pause of this process, heartbeats may wait unread, and every
-// stall of the event loop would otherwise cause an election.
+// The driver says how much real time has passed. A pause of this process is no silence of the others: their messages
+// may wait unread, or the whole host stood still. So a late tick counts as one for starting an election, and as two for
+// a leader that must step down. If there is a newer leader, its term ends this one.
 import { assert } from '../wire/assert.ts';
 import { campaign, canCampaign } from './election.ts';
 import { hasQuorum, markIdle, stir, wakeUp } from './liveness.ts';
@@ -25,6 +25,8 @@ export function tick(s: RaftState, elapsedMs: number): void {
 }
 
 function tickLeader(s: RaftState, elapsedMs: number): void {
+  const pausedMs = elapsedMs - 2 * s.settings.tickMs;
+  if (pausedMs > 0) for (const peer of s.peers) peer.heardAtMs += pausedMs;
   if (!hasQuorum(s)) {
     stepDown(s, false);
     return;

@@ -40,6 +40,19 @@ test('a stall of 1 s on a follower or 300 ms on the leader is no election, in a 
   assert.is(termOf(story), term);
 });
 
+for (const [kind, restSeconds] of [['busy', 0.06], ['idle', 2]] as const) {
+  test(`a host on which all nodes stand still for 2 s has no election afterwards: ${kind} log`, async () => {
+    const { story, leader, term } = await settled();
+    await story.produce(leader, 'default', 'x');
+    await story.pass(restSeconds);
+    for (const node of story.nodes) node.pause(false);
+    await story.pass(2);
+    for (const node of story.nodes) node.resume();
+    await story.pass(2);
+    assert.is(termOf(story), term);
+  });
+}
+
 test('a longer stall of the leader costs one change of leader and no record', async () => {
   const { story, leader, term } = await settled();
   await stall(story, leader, 3);

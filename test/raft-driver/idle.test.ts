@@ -120,30 +120,20 @@ test('a group that one side takes for asleep and the other does not is found by 
   await cluster.stop();
 });
 
-test('after a pause of this process the silence of a leader counts from when its messages could be read', () => {
-  const watch = new PeerWatch({ clusterId: '01'.repeat(16), nodeId: '02'.repeat(16), settings: raft, transport: { send: () => {} } });
-  const silent: number[] = [];
-  watch.tick(1000);
-  const group = { peerSilent: (_nodeId: string, elapsedMs: number) => void silent.push(elapsedMs) };
-  watch.asleepUnder('03'.repeat(16), { logUid: '04'.repeat(16), leader: 1, follower: 2, term: 1, group });
-  watch.tick(1050);
-  watch.tick(9000);
-  assert.equal(silent, []);
-  for (let ms = 9050; silent.length === 0; ms += 50) watch.tick(ms);
-  assert.ok(silent[0]! >= raft.electionMinMs && silent[0]! < raft.electionMinMs + 100, `${silent[0]}`);
-});
-
-test('a leader counts all of its own pause: it may have been replaced meanwhile', () => {
-  const watch = new PeerWatch({ clusterId: '01'.repeat(16), nodeId: '02'.repeat(16), settings: raft, transport: { send: () => {} } });
-  const silent: number[] = [];
-  watch.tick(1000);
-  const group = { peerSilent: (_nodeId: string, elapsedMs: number) => void silent.push(elapsedMs) };
-  watch.idleAt('03'.repeat(16), { logUid: '04'.repeat(16), leader: 1, follower: 2, term: 1, group });
-  watch.tick(1050);
-  assert.equal(silent, []);
-  watch.tick(9000);
-  assert.equal(silent, [8000]);
-});
+for (const [peer, fallAsleep] of [['leader', 'asleepUnder'], ['follower', 'idleAt']] as const) {
+  test(`after a pause of this process the silence of a ${peer} counts from when its messages could be read`, () => {
+    const watch = new PeerWatch({ clusterId: '01'.repeat(16), nodeId: '02'.repeat(16), settings: raft, transport: { send: () => {} } });
+    const silent: number[] = [];
+    watch.tick(1000);
+    const group = { peerSilent: (_nodeId: string, elapsedMs: number) => void silent.push(elapsedMs) };
+    watch[fallAsleep]('03'.repeat(16), { logUid: '04'.repeat(16), leader: 1, follower: 2, term: 1, group });
+    watch.tick(1050);
+    watch.tick(9000);
+    assert.equal(silent, []);
+    for (let ms = 9050; silent.length === 0; ms += 50) watch.tick(ms);
+    assert.ok(silent[0]! >= raft.electionMinMs && silent[0]! < raft.electionMinMs + 100, `${silent[0]}`);
+  });
+}
 
 test('digests of equal sets are equal in any order, and of different ones differ', () => {
   const group = { peerSilent: () => {} };

@@ -33,9 +33,11 @@ test('§6.2: learners do not count for that', () => {
   assert.is(lone.node.role, 'follower');
 });
 
-test('§6.2: after a pause, all of the real time counts for stepping down', () => {
+test('§6.2: a pause of the leader is no silence of its followers, and the silence after it counts', () => {
   const lone = new Lone().leadCommitted();
-  lone.tick(1000, 1000);
+  lone.tick(1000, 1000).tick(250);
+  assert.is(lone.node.role, 'leader');
+  lone.tick(50);
   assert.is(lone.node.role, 'follower');
   assert.equal(lone.sent(MessageKind.TimeoutNow), [], 'there may be another leader by now: no hand-over');
 });

@@ -157,8 +157,9 @@ export class Cluster implements World {
     const { link } = this;
     this.link = () => false;
     const node = replica.running();
-    if (node.role === 'leader') replica.input((n) => n.tick(this.settings.electionMinMs));
-    else if (node.leader !== 0) replica.input((n) => n.peerReset(n.leaderNode));
+    const { electionMinMs, tickMs } = this.settings;
+    if (node.role !== 'leader' && node.leader !== 0) replica.input((n) => n.peerReset(n.leaderNode));
+    for (let ms = 0; ms < electionMinMs && node.role === 'leader'; ms += tickMs) replica.input((n) => n.tick(tickMs));
     this.link = link;
   }
 
