@@ -243,7 +243,7 @@ export const positionCases = [
     }),
 
   position('ten-thousand', 'At least 10,000 positions are kept, listed in several frames; beyond the limit INVALID_ARGUMENT that names name.', 'POS-12 POS-11 LOG-33',
-    { slow: true, kills: ['srv:positions-max-1000', 'list:drop-last', 'more:lost'] }, async (t) => {
+    { exclusive: true, kills: ['srv:positions-max-1000', 'list:drop-last', 'more:lost'] }, async (t) => {
       const client = await t.ready();
       const least = client.hello.max_batch + 8_192;
       const small = await t.ready({ hello: { max_frame: least } });

@@ -284,7 +284,7 @@ export const idempotenceCases = [
     }),
 
   define('epoch-65535', 'A name whose epoch is 65,535 gets a new producer_id whose seq goes on.', 'IDEM-3 IDEM-27',
-    { slow: true, kills: ['srv:epoch-wraps', 'answer:INIT_PRODUCER.next_seq'] }, async (t) => {
+    { exclusive: true, kills: ['srv:epoch-wraps', 'answer:INIT_PRODUCER.next_seq'] }, async (t) => {
       const client = await t.ready();
       const log = await t.log(client);
       const first = await producerOf(client, log);
@@ -309,7 +309,7 @@ export const idempotenceCases = [
     }),
 
   define('ten-thousand', 'At least 10,000 producers per log are kept.', 'IDEM-21',
-    { slow: true, kills: ['srv:producers-max-1000'] }, async (t) => {
+    { exclusive: true, kills: ['srv:producers-max-1000'] }, async (t) => {
       const client = await t.ready();
       const log = await t.log(client);
       const first = await producerOf(client, log, 'p0');

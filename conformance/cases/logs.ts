@@ -315,7 +315,7 @@ export const logCases = [
     }),
 
   define('list-in-frames', "An answer to LIST_LOGS that exceeds the client's max_frame comes in several frames, cut between elements.", 'LOG-33 LOG-32 FRAME-17 FRAME-18 FRAME-19',
-    { slow: true, kills: ['list:drop-last', 'more:lost', 'srv:list-one-frame', 'list:reverse'] }, async (t) => {
+    { exclusive: true, kills: ['list:drop-last', 'more:lost', 'srv:list-one-frame', 'list:reverse'] }, async (t) => {
       const client = await t.ready();
       const least = client.hello.max_batch + 8_192;
       const small = await t.ready({ hello: { max_frame: least } });

@@ -13,7 +13,7 @@ export interface CaseOptions {
   readonly modes?: boolean;
   /** Takes seconds because it waits for a time limit: started first, beside the others. */
   readonly slow?: boolean;
-  /** Stops, damages or fills the server: runs alone, after all others. */
+  /** Stops, damages, fills or floods the server: runs alone, after all others, whose time limits it would break. */
   readonly exclusive?: boolean;
   /** Suite release that brought it. */
   readonly since?: string;
