@@ -98,6 +98,8 @@ export class PeerLink {
   open = false;
   /** Why this side has refused the other one, if it has. */
   verdict: Verdict = Verdict.OK;
+  /** Of the dialer: why the other side has refused this node, if it has. */
+  refusal: number = Verdict.OK;
   /** The socket is gone. */
   gone = false;
   /** Of the dialer: bytes that the other side has not taken yet. */
@@ -297,7 +299,8 @@ export class PeerLink {
   readonly #readWelcome = (): boolean => {
     const bytes = this.#take(WELCOME_SIZE);
     if (bytes === null) return false;
-    if (bytes[0] !== Verdict.OK) return this.#stop(explainVerdict(bytes[0]!));
+    this.refusal = bytes[0]!;
+    if (this.refusal !== Verdict.OK) return this.#stop(explainVerdict(this.refusal));
     const isProved = isSameProof(bytes.subarray(1), proofOf(this.options.secret, 'acceptor', this.#exchange!));
     if (!isProved) return this.#stop(explainVerdict(Verdict.WRONG_SECRET));
     this.peer = this.#exchange!.acceptor;

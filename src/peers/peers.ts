@@ -134,6 +134,8 @@ class Peer {
   heardMs = -Infinity;
   said: Beat | null = null;
   clockAheadMs: number | null = null;
+  /** Why it does not take this node for the one that it knows; '' = it has not said so; null = no attempt to reach it has ended. */
+  refusal: string | null = null;
   /** What the log said last. */
   saidAlive = false;
 
@@ -207,6 +209,18 @@ export class Peers implements Transport {
     return this.#peers.get(nodeId)?.start || undefined;
   }
 
+  /**
+   * Why this process may not be the one that counts for its node, for people; '' = no reason is known. So it is when more nodes
+   * refuse it than let it in, and for a moment after the start, until they could say so. Silence is no reason.
+   */
+  get doubt(): string {
+    const peers = [...this.#peers.values()];
+    const accepting = peers.filter(({ lanes }) => lanes[Plane.CONTROL].link !== null).length;
+    const refusing = peers.filter(({ refusal }) => refusal);
+    if (refusing.length > accepting) return `the other nodes refuse this one: ${refusing[0]!.refusal}`;
+    return accepting === 0 && this.#nowMs < HEARD_MS && peers.some(({ refusal }) => refusal === null) ? 'it has not reached the other nodes yet' : '';
+  }
+
   isAlive(nodeId: NodeId): boolean {
     return this.stateOf(nodeId) === NodeState.ALIVE;
   }
@@ -263,6 +277,7 @@ export class Peers implements Transport {
     const failed = (why: string): void => {
       if (lane.dialing !== attempt) return;
       lane.dialing = null;
+      peer.refusal ??= '';
       this.#pause(lane);
       if (!this.#closed) this.#complain(node.name, address, why);
     };
@@ -272,6 +287,7 @@ export class Peers implements Transport {
       opened: (link) => {
         if (lane.link !== null && !lane.isOld) return link.close('there is another connection');
         lane.dialing = null;
+        peer.refusal = '';
         lane.former = lane.link;
         lane.isOld = false;
         lane.link = link;
@@ -280,6 +296,7 @@ export class Peers implements Transport {
       },
       taken: () => lane.goOn(),
       ended: (link, why) => {
+        if (link.refusal === Verdict.UNKNOWN_NODE || link.refusal === Verdict.SECOND_PROCESS) peer.refusal = why;
         if (lane.former === link) lane.former = null;
         if (lane.link !== link) return failed(why);
         lane.lost();

@@ -93,4 +93,32 @@ test('a node that was restored from a backup is refused, because it has promised
   await endAll();
 });
 
+for (const [what, said] of [['an old copy of its directory', /copied data directory/], ['a directory whose place a newcomer has taken', /removed or replaced/]] as const) {
+  test(`a node with ${what} acks nothing, not even for a log that only it has`, async () => {
+    const cluster = await TestCluster.start(3);
+    await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 1 }));
+    const holder = await cluster.leaderOf(LOG);
+    await holder.ask((client) => client.produce(LOG, [{ value: 'the first history' }]));
+    // Its catalog has to have the log when it starts alone, so something comes after that.
+    await holder.ask((client) => client.logs.create('later'));
+    await holder.end();
+    const old = join(temporaryFolder(), 'data');
+    cpSync(holder.dataDir, old, { recursive: true });
+    if (what.includes('newcomer')) holder.wipe();
+    await holder.start();
+    const lastStart = (JSON.parse(readFileSync(join(holder.dataDir, 'node.json'), 'utf8')) as { starts: string[] }).starts.at(-1)!;
+    await until(() => cluster.nodes.every((node) => node === holder || readFileSync(join(node.dataDir, 'peers.json'), 'utf8').includes(lastStart)));
+    await holder.end();
+
+    holder.dataDir = old;
+    await holder.start();
+    const answer = await fetch(`http://${holder.address}/v1/stream/${LOG}`, { method: 'POST', body: 'a second history' });
+    const text = await answer.text();
+    assert.is(answer.status, 503);
+    assert.match(text, said, text);
+    assert.match(await (await fetch(`http://${holder.address}/status`)).text(), said);
+    await endAll();
+  });
+}
+
 test.run();

@@ -117,6 +117,7 @@ export class Cluster {
     const tooOld = faultOfBuild(this.#options.self(), catalog.activeVersion);
     if (tooOld !== null) throw new IdentityError(`${tooOld.options.message}: start it with a newer sidelog`);
     this.#setNodes();
+    this.directory.noteDoubt(this.#options.peers.doubt);
     if (joined === null && (catalog.clusterId === '' || catalog.isAdopting) && slot.replica.group.core.isSoleVoter) await this.#found(uid);
   }
 
@@ -162,7 +163,7 @@ export class Cluster {
     const standing = this.own.catalog.nodes.get(this.#options.context.raft.nodeId)?.standing;
     if (standing === 'leaving') return 'it was leaving its cluster: if the others do not list it any more, start it with an empty --data-dir';
     if (this.directory.isGrowing) return 'the other nodes of its new cluster have no copies yet';
-    return this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet';
+    return this.#options.peers.doubt || (this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet');
   }
 
   /** Resolves when `isReady`. */
@@ -182,6 +183,7 @@ export class Cluster {
   }
 
   tick(nowMs: number): void {
+    this.directory.noteDoubt(this.#options.peers.doubt);
     this.own.tick();
     this.#leader.tick(nowMs);
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());

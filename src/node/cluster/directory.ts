@@ -5,6 +5,7 @@
 // founding may still be begun anew.
 import type { Command, Outcome } from '../../catalog/commands.ts';
 import { sourcesOf } from '../../catalog/log-rules.ts';
+import { isOnlyVoter } from '../../catalog/members.ts';
 import { copiesAsked, serversOf } from '../../catalog/placement.ts';
 import { isSame } from '../../catalog/replica-steps.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
@@ -25,6 +26,8 @@ const CHANGE_MS = 25_000;
 const CONFIRM_MS = 5_000;
 /** ALTER_LOG waits this long for a replica. One that is slower gets the settings after the answer. */
 const SETTINGS_MS = 2_000;
+/** A doubt that only comes from the start is over by then. */
+const DOUBT_MS = 1_200;
 const JUST_HEARD = 'this node has only now heard of the log';
 
 export class ClusterDirectory implements Directory, ReplicaOwner {
@@ -34,8 +37,9 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   readonly #replicas: Replicas;
   readonly #own: OwnCatalog;
   readonly #trashKeepMs: number;
-  /** Of replicas that have begun or ended here. */
-  #replicaChanges = 0;
+  /** Of replicas that have begun or ended here, and of the doubt. */
+  #changes = 0;
+  #doubt = '';
   /** This node has founded a cluster of several, and the others do not vote yet. It acks nothing that only it would have. */
   isGrowing = false;
 
@@ -48,7 +52,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   get version(): number {
-    return this.#own.version + this.#replicaChanges;
+    return this.#own.version + this.#changes;
   }
 
   get size(): number {
@@ -57,7 +61,18 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   find(name: string): Place | null {
     const log = this.#own.catalog.named(name);
-    return log === null || !isServed(log) || this.#isWithheld(log) ? null : this.#place(log);
+    return log === null || !isServed(log) || this.#isWithheld(log) || this.#isInDoubt(log) ? null : this.#place(log);
+  }
+
+  /** Takes `Peers.doubt`. */
+  noteDoubt(doubt: string): void {
+    if (doubt !== this.#doubt) this.#changes++;
+    this.#doubt = doubt;
+  }
+
+  /** A log needs no other node where this one has the only vote. So a copied or replaced node would begin a second history of it. */
+  #isInDoubt(log: CatalogLog | null): boolean {
+    return this.#doubt !== '' && log !== null && isOnlyVoter(log, this.#context.raft.nodeId);
   }
 
   #isWithheld(log: CatalogLog | null): boolean {
@@ -89,7 +104,12 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   confirm(name: string, uid: string | null, refuse: (code: ErrorCode, options: ErrorOptions) => void): void {
-    const deadlineMs = this.#context.clock.monotonicMs() + CONFIRM_MS;
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.#isInDoubt(this.#own.catalog.named(name))) {
+      const answer = (): void => refuse(ErrorCode.NO_LEADER, { message: this.#doubt || JUST_HEARD });
+      return void this.#own.until(() => this.#doubt === '', nowMs + DOUBT_MS).then(answer, answer);
+    }
+    const deadlineMs = nowMs + CONFIRM_MS;
     const settled = (): Promise<void> => this.#own.until((catalog) => !this.#isWithheld(catalog.named(name)), deadlineMs);
     this.#own.refresh(deadlineMs).then(settled).then(
       () => {
@@ -126,11 +146,11 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   began(): void {
-    this.#replicaChanges++;
+    this.#changes++;
   }
 
   ended(slot: LogSlot): void {
-    this.#replicaChanges++;
+    this.#changes++;
     this.#context.logEvent('info', 'replica ended', { log: slot.name, uid: slot.uid });
   }
 

@@ -9,6 +9,7 @@ import type { NodeState } from '../../wire/ops.ts';
 
 /** The other nodes (peers/peers.ts). */
 export interface ClusterPeers extends Transport {
+  readonly doubt: string;
   setNodes(nodes: readonly PeerNode[]): void;
   isAlive(nodeId: Id): boolean;
   startOf(nodeId: Id): string | undefined;

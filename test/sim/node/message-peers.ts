@@ -22,6 +22,8 @@ interface Known {
 }
 
 export class MessagePeers implements ClusterPeers {
+  /** Single messages have no handshake in which a node could be refused. */
+  readonly doubt = '';
   readonly #world: PeerWorld;
   readonly #net: MessageNet<Buffer>;
   readonly #self: SimNode;

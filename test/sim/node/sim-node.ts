@@ -224,6 +224,9 @@ export class SimNode {
     });
     this.#others = others;
     return {
+      get doubt() {
+        return others.doubt;
+      },
       setNodes: (nodes) => others.setNodes(nodes),
       isAlive: (nodeId) => others.isAlive(nodeId),
       startOf: (nodeId) => others.startOf(nodeId),
