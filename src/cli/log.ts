@@ -7,7 +7,7 @@ import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
-import { checkName, offsetWithin, placeOperand } from './operands.ts';
+import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
 import { fetchPage } from './page.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
@@ -160,11 +160,12 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
   const ask = (query: unknown, method: string): Promise<BufferPage> =>
     fetchPage(connectOptions(values), `/v1/stream/${encodeURIComponent(log)}?${query}`, (page: BufferPage) => page.dropRead !== undefined, method);
   return async (client) => {
+    // First, because a node answers this only once it has caught up.
+    const positions = drops && values['yes'] !== true ? await client.positions.list(log) : [];
     const { logStart, committedEnd } = await client.logs.describe(log);
     const now = await ask('buffer', 'GET');
-    const positions = drops && !now.dropRead && values['yes'] !== true ? await client.positions.list(log) : [];
     const read = Math.min(committedEnd, ...positions.map(({ offset }) => offset)) - logStart;
-    if (positions.length > 0 && read > 0) await confirm(values, `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, for good`);
+    if (positions.length > 0 && read > 0 && !now.dropRead) await confirm(values, `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, for good`);
     printJson(change.size === 0 ? now : await ask(change, 'PATCH'));
   };
 }
@@ -177,7 +178,9 @@ function parseBudget(text: string): number {
 
 /** Says how many records a shorter retention would delete, by age exactly, by size about; null when none. */
 async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes }: LogAlteration): Promise<string | null> {
-  const now = await client.logs.describe(log);
+  if (!retainMs && !retainBytes) return null;
+  const now = await describeNow(client, log);
+  if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, for good`;
   const total = now.committedEnd - now.logStart;
   const byAge = isShorter(retainMs, now.retainMs) ? (await client.findOffset(log, Math.max(0, Date.now() - retainMs))).offset - now.logStart : 0;
   const bySize = isShorter(retainBytes, now.retainBytes) ? Math.ceil(total * Math.max(0, 1 - retainBytes / now.bytes)) : 0;

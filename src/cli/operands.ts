@@ -1,5 +1,5 @@
 // Operands that several commands take, checked before anything is connected.
-import type { Client, ReadFrom } from '../client/client.ts';
+import type { Client, LogDescription, ReadFrom } from '../client/client.ts';
 import { parseTime } from '../units.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, Exit, SERVER_IS_TO } from './command.ts';
@@ -44,9 +44,22 @@ export function placeOperand(text: string): Place {
   throw new CliError(`"${text}" is not an offset; expected a whole number, or end`, Exit.usage);
 }
 
+/**
+ * Describes a log once the node has caught up: what it has so far says nothing about what a command would delete.
+ * `isCurrent` is false when that cannot be known, for example without the right to consume.
+ */
+export async function describeNow(client: Client, log: string): Promise<LogDescription & { isCurrent: boolean }> {
+  const known = await client.logs.describe(log);
+  // A replica that is still empty names none.
+  if (known.replicas.length === 1 && known.leader !== '') return { ...known, isCurrent: true };
+  const end = await client.fetch(log, { from: 'next', linearizable: true }).then(({ committedEnd }) => committedEnd, () => Infinity);
+  const now = await client.logs.describe(log);
+  return { ...now, isCurrent: now.committedEnd >= end };
+}
+
 /** The offset that is meant, after the server was asked where the log ends. Throws CliError when it is beyond that. */
 export async function offsetWithin(client: Client, log: string, place: Place): Promise<number> {
-  const { committedEnd } = await client.logs.describe(log);
+  const { committedEnd } = await describeNow(client, log);
   if (place === 'end') return committedEnd;
   if (place <= committedEnd) return place;
   throw new CliError(`offset ${place} is beyond the end of log "${log}", which is ${committedEnd}; to mean all records, say end`);

@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
+import { TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, skipUnless } from '../support/sidecar.ts';
 import type { RunResult, Server } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
@@ -75,6 +76,26 @@ test('at a terminal it asks, and anything but yes changes nothing', async () => 
     assert.match(screen, '--retain-time 1ms deletes 1,000 of the 1,000 records of log "asked", for good. Go on? [y/N] ');
     assert.is((await client.logs.describe('asked')).retainMs, retainMs, screen);
   }
+});
+
+test('a node that is catching up does not take what it has so far for the whole log', async () => {
+  const cluster = await TestCluster.start(3, { args: () => ['--catch-up-rate', '1MiB'] });
+  await cluster.voters('default', 3);
+  const leader = await cluster.leaderOf('default');
+  const late = cluster.nodes.find((node) => node !== leader)!;
+  await late.end();
+  await leader.ask(async (writer) => {
+    for (let i = 0; i < 16; i++) await writer.produce('default', [{ value: Buffer.alloc(500_000) }]);
+    await writer.positions.put('default', 'reader', 16);
+  });
+  await late.start();
+  const [altered, dropped, put] = await Promise.all([
+    ['log', 'alter', 'default', '--retain-bytes', '4MiB'], ['log', 'buffer', 'default', '--drop-read'], ['position', 'put', 'default', 'other', 'end'],
+  ].map((words) => run([...words, '--to', late.address])));
+  assert.match(altered!.stderr, /deletes about 8 of the 16 records/);
+  assert.match(dropped!.stderr, /deletes the 16 records/);
+  assert.match(put!.stdout, '"offset":16');
+  await Promise.all(cluster.running.map((node) => node.end()));
 });
 
 test.run();
