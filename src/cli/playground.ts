@@ -35,6 +35,8 @@ export const playgroundCommand: Command = {
 async function run({ values }: CommandInput): Promise<ExitCode> {
   const interrupt = new Interrupt();
   const ended = new Promise<void>((resolve) => interrupt.whenRaised(resolve));
+  // Its terminal was closed.
+  process.on('SIGHUP', () => interrupt.raise());
   const playground = new Playground(parsedOption(values, 'port', parsePort) ?? PORT_DEFAULT);
   try {
     await Promise.race([playground.start(), ended]);

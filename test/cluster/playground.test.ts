@@ -23,7 +23,8 @@ test('three nodes go on without the one that is killed, and leave nothing behind
   await until(() => /n2 is dead.\nn[13] leads log default/.test(screen), 20_000);
   child.stdin!.write('2\n');
   await until(() => screen.includes('n2 is back.'), 20_000);
-  child.kill('SIGINT');
+  // As when its terminal is closed.
+  child.kill('SIGHUP');
   assert.is(await exitOf(child), 0);
   assert.equal(folders(), before);
 });
