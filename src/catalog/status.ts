@@ -31,6 +31,8 @@ export interface ReplicaStatus {
   readonly node: string;
   readonly votes: boolean;
   readonly isAlive: boolean;
+  /** Its node is no member any more, and cannot come back. Another one may have its name. */
+  readonly isRemoved: boolean;
   /** Committed entries that it lacks; null = unknown. */
   readonly behind: number | null;
 }
@@ -69,6 +71,7 @@ function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogSt
     .filter(({ replicaId }) => voters.includes(replicaId) || log.members.some((member) => member.replicaId === replicaId))
     .map(({ replicaId, nodeId }) => ({
       node: nameOf(catalog, nodeId), votes: voters.includes(replicaId), isAlive: isAlive(sight.health, nodeId), behind: report?.behind.get(replicaId) ?? null,
+      isRemoved: catalog.nodes.get(nodeId)?.standing === 'removed',
     }));
   const isWhole = (one: ReplicaStatus): boolean => one.votes && one.isAlive && one.behind !== null && one.behind <= BEHIND_MAX;
   const copies = replicas.filter(isWhole).length;
@@ -100,7 +103,8 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   if (log.phase === 'deleted') return ['it was deleted without its leader: where it ends is uncertain', 'until it expires it can be restored, perhaps without its last records'];
   if (log.phase === 'founding') return ['it is being founded', `${names(voters)} begin it; living servers are tried next`];
   if (gone.length * 2 >= voters.length) {
-    const remedy = `bring ${gone.length === 1 ? 'it' : 'one of them'} back; if that is impossible: sidelog ${log !== catalog.own && hasMajority(sight.health, catalog.own) ? `cluster recover ${log.name}` : 'recover'}`;
+    const wait = gone.every(({ isRemoved }) => isRemoved) ? 'a removed or replaced node cannot come back' : `bring ${gone.length === 1 ? 'it' : 'one of them'} back; if that is impossible`;
+    const remedy = `${wait}: sidelog ${log !== catalog.own && hasMajority(sight.health, catalog.own) ? `cluster recover ${log.name}` : 'recover'}`;
     return [`no majority: ${names(gone)} silent, ${voters.length - gone.length} of ${voters.length} voters left`, remedy];
   }
   if (!isLed) return ['no leader is known', `an election takes about a second; if this stays, read the messages of ${names(voters)}`];
@@ -110,7 +114,9 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   const silent = log.members.find(({ nodeId }) => !isAlive(sight.health, nodeId));
   if (silent !== undefined) return [`${nameOf(catalog, silent.nodeId)} is silent for ${span(sight.silentMs(silent.nodeId))}`, replacement(catalog, sight, log, silent.nodeId)];
   const slow = replicas.filter((one) => one.behind === null || one.behind > (one.votes ? BEHIND_MAX : 0));
-  if (slow.length > 0) return [`${names(slow)} lacks ${slow[0]!.behind ?? 'unknown'} entries`, 'it is catching up'];
+  const unheard = slow.filter(({ behind }) => behind === null);
+  if (unheard.length > 0) return [`its leader does not hear ${names(unheard)}`, `if this stays, read the messages of ${names(unheard)}`];
+  if (slow.length > 0) return [`${names(slow)} lacks ${slow[0]!.behind} entries`, 'it is catching up'];
   if (serversOf(catalog).length < copiesWished) {
     return [`${copiesWished} copies need ${copiesWished} servers, there are ${serversOf(catalog).length}`, 'another server gets a copy as soon as it joins'];
   }
@@ -127,8 +133,9 @@ function replacement(catalog: Catalog, sight: StatusSight, log: CatalogLog, node
   return `another server takes its place in ${span(Math.max(0, sight.patienceMs(nodeId) - sight.silentMs(nodeId)))}; ${anew}`;
 }
 
-function names(replicas: readonly ReplicaStatus[]): string {
-  return replicas.map(({ node }) => node).join(', ');
+/** Their nodes, for people. */
+export function names(replicas: readonly ReplicaStatus[]): string {
+  return replicas.map(({ node, isRemoved }) => (isRemoved ? `the former ${node}` : node)).join(', ');
 }
 
 /** Rounded down to the largest unit. */

@@ -1,6 +1,7 @@
 // `sidelog cluster …`, `members` and `keyring …`: what a person wants to know of a cluster at 3 a.m., and the few things that
 // it does not do by itself.
 import type { Client } from '../client/client.ts';
+import { names } from '../catalog/status.ts';
 import type { LogStatus } from '../catalog/status.ts';
 import type { MemberView } from '../gossiping.ts';
 import { KEYRING_PATH } from '../http/handler.ts';
@@ -57,9 +58,9 @@ export function describe({ catalogLeader, nodes, logs }: ClusterStatus): string 
   ].join('');
 }
 
-function replicaText({ node, votes, isAlive, behind }: LogStatus['replicas'][number]): string {
-  const state = !isAlive ? ' DEAD' : behind === null ? ' (?)' : behind > 0 ? ` (${behind})` : '';
-  return `${node}${votes ? '' : ' joining'}${state}`;
+function replicaText({ node, votes, isAlive, isRemoved, behind }: LogStatus['replicas'][number]): string {
+  const state = isRemoved ? ' REMOVED' : !isAlive ? ' DEAD' : behind === null ? ' (?)' : behind > 0 ? ` (${behind})` : '';
+  return `${node}${votes ? '' : ' no vote'}${state}`;
 }
 
 interface ClientCommand extends Omit<Command, 'run'> {
@@ -131,18 +132,20 @@ When the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
     const voters = logs.find((log) => log.name === name && !log.isDeleted)?.replicas.filter(({ votes }) => votes) ?? [];
-    const silent = voters.filter(({ isAlive }) => !isAlive).map(({ node }) => node);
+    const silent = voters.filter(({ isAlive }) => !isAlive);
+    // The name of one that is out already may be that of a new, healthy node.
+    const removed = silent.filter(({ isRemoved }) => !isRemoved).map(({ node }) => node);
     if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up`);
     if (catalogLeader === '') throw new CliError('the cluster itself has no majority: bring a node back, or see sidelog recover');
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${silent.join(' and ')} will never come back, add --accept-loss: ${effect}`);
+    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
     await withClient(values, async (client) => {
       if (isLost) return client.logs.abandon(name!).then(() => printJson({ log: name, deleted: true }));
       const { logUid } = await client.logs.describe(name!);
-      for (const node of silent) await client.removeNode(node, { force: true });
+      for (const node of removed) await client.removeNode(node, { force: true });
       await client.logs.delete(name!, { logUid });
-      printJson({ log: name, ...(await client.logs.restore(name!, logUid)), removed: silent });
+      printJson({ log: name, ...(await client.logs.restore(name!, logUid)), removed });
     });
     return Exit.ok;
   },

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Disk } from '../../src/index/disk.ts';
+import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { readIdentity } from '../../src/node/identity.ts';
 import { planRecovery } from '../../src/node/recover.ts';
 import { NodeDisk } from '../../src/segment/node-disk.ts';
@@ -86,8 +87,9 @@ test('one node goes on with what it has, and others join it', async () => {
   await Promise.all(cluster.running.map((node) => node.end()));
 });
 
-test('a log without a majority goes on with the copy that is left', async () => {
+async function goOnWithOneCopy(comeBackEmpty: boolean): Promise<void> {
   const cluster = await TestCluster.start(5);
+  await until(async () => (await (await fetch(`http://${cluster.nodes[0]!.address}/cluster`)).json() as ClusterStatus).logs[0]!.copies === 5, 30_000);
   await cluster.nodes[0]!.ask((client) => client.logs.create(LOG));
   await cluster.voters(LOG, 3);
   const leader = await cluster.leaderOf(LOG);
@@ -100,14 +102,24 @@ test('a log without a majority goes on with the copy that is left', async () => 
   await until(() => survivor.ask(async (client) => (await client.fetch(LOG, { from: 'earliest' })).records.length === VALUES.length));
   const recover = (...options: string[]): ReturnType<typeof run> => run(['cluster', 'recover', LOG, '--to', survivor.address, ...options]);
   assert.match((await recover('--accept-loss')).stderr, /has a majority of its copies/);
-  await Promise.all(holders.filter((node) => node !== survivor).map((node) => node.end('SIGKILL')));
+  const gone = holders.filter((node) => node !== survivor);
+  await Promise.all(gone.map((node) => node.end('SIGKILL')));
   await until(async () => /add --accept-loss/.test((await recover()).stderr), 20_000);
-  const { code, stderr } = await recover('--accept-loss');
+  for (const node of comeBackEmpty ? gone : []) {
+    node.wipe();
+    await node.start();
+  }
+  const { code, stdout, stderr } = await recover('--accept-loss');
   assert.is(code, 0, stderr);
+  assert.equal((JSON.parse(stdout) as { removed: string[] }).removed.sort(), comeBackEmpty ? [] : gone.map(({ name }) => name));
   const values = await survivor.ask(async (client) => (await client.fetch(LOG, { from: 'earliest' })).records.map(({ value }) => String(value)));
   assert.equal(values, VALUES);
   await Promise.all(cluster.running.map((node) => node.end()));
-});
+}
+
+test('a log without a majority goes on with the copy that is left', () => goOnWithOneCopy(false));
+
+test('the new nodes that have the names of the lost ones stay in the cluster then', () => goOnWithOneCopy(true));
 
 test('a log whose only copy is gone is given up, and then its node can be removed', async () => {
   const cluster = await TestCluster.start(3);

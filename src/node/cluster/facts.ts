@@ -137,8 +137,10 @@ export class ClusterFacts {
     const { group } = replica;
     const { nodeId } = this.#context.raft;
     const target = node === '' ? null : this.#own.catalog.nodeNamed(node);
-    const voter = group.core.config.config.voters.find((one) => one.nodeId === target?.nodeId);
-    if (node !== '' && voter === undefined) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message: 'no such voter' });
+    const { voters } = group.core.config.config;
+    const voter = voters.find((one) => one.nodeId === target?.nodeId);
+    const message = `no such voter, only ${voters.map((one) => this.#nameOf(one.nodeId)).join(', ')}`;
+    if (node !== '' && voter === undefined) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message });
     if (target?.nodeId === nodeId || (node === '' && group.core.isSoleVoter)) return this.#placed(replica, nodeId);
     const refusal = group.transferLeadership(voter?.replicaId ?? 0);
     if (refusal !== null) throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the lead cannot be handed over now: ${refusal}` });

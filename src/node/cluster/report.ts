@@ -108,7 +108,7 @@ export async function clusterStatus(options: ReportOptions): Promise<ClusterStat
     logs: logs.map((log) => ({ ...log, figures: byName.get(log.name) })),
     nodes: nodes.map(({ node, nodeId: id, address, state, zone, version }) => {
       const known = health.get(id.toString('hex'));
-      const figures = known?.isAlive === true ? { leads: leads(id.toString('hex')), freeBytes: known.freeBytes } : { leads: null, freeBytes: null };
+      const figures = known?.isAlive === true && answered.has(id.toString('hex')) ? { leads: leads(id.toString('hex')), freeBytes: known.freeBytes } : { leads: null, freeBytes: null };
       return { node, address, state: STATE_NAMES[state], role: own.catalog.nodes.get(id.toString('hex'))?.role ?? '', zone, version, ...figures };
     }),
   };
