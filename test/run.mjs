@@ -74,7 +74,8 @@ function run(path) {
   return new Promise((resolve) => {
     const child = spawn(process.execPath, ['--enable-source-maps', path], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, FORCE_COLOR: '0', NO_COLOR: '1' },
+      // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
+      env: { ...process.env, FORCE_COLOR: '0', NO_COLOR: '1', NODE_EXTRA_CA_CERTS: undefined },
     });
     let output = '';
     let timedOut = false;
