@@ -52,7 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'stale-completion-accepted', nodes: 3, what: 'a completion of an older generation counts for the entries that are there now' },
   { name: 'leader-cuts-its-log-and-stays', nodes: 3, what: 'a leader whose disk is full cuts its log and goes on in its term', needs: ['diskFull'] },
   { name: 'lease-answered-as-read', nodes: 5, what: 'a leader answers linearizable reads without asking the others', needs: ['freeze'] },
-  { name: 'catch-up-drops-an-acked-tail', nodes: 3, what: 'an installed snapshot takes away entries behind it that were acked', needs: ['rot'] },
+  { name: 'catch-up-drops-an-acked-tail', nodes: 5, what: 'an installed snapshot takes away entries behind it that were acked', needs: ['rot'] },
   { name: 'installed-without-sync', nodes: 5, what: 'an installed snapshot counts before it is synced', needs: ['move'] },
   { name: 'learner-counted', nodes: 5, what: 'the copy of a learner counts towards the majority', needs: ['move'] },
   { name: 'promoted-before-caught-up', nodes: 5, what: 'a learner votes before it has caught up', needs: ['move'] },
