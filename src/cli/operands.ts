@@ -50,8 +50,7 @@ export function placeOperand(text: string): Place {
  */
 export async function describeNow(client: Client, log: string): Promise<LogDescription & { isCurrent: boolean }> {
   const known = await client.logs.describe(log);
-  // A replica that is still empty names none.
-  if (known.replicas.length === 1 && known.leader !== '') return { ...known, isCurrent: true };
+  if (known.leader === client.server?.node) return { ...known, isCurrent: true };
   const end = await client.fetch(log, { from: 'next', linearizable: true }).then(({ committedEnd }) => committedEnd, () => Infinity);
   const now = await client.logs.describe(log);
   return { ...now, isCurrent: now.committedEnd >= end };

@@ -5,6 +5,7 @@
 // stays valid until the next flush. The rules of Raft are in the files that this one calls.
 import { assert } from '../wire/assert.ts';
 import { advanceCommit, report } from './commit.ts';
+import { memberOf } from './config.ts';
 import type { ConfigChange, ConfigEntry } from './config.ts';
 import { changeConfig, isCaughtUp } from './config-change.ts';
 import type { ChangeRefusal } from './config-change.ts';
@@ -284,6 +285,10 @@ export class RaftNode {
   /** The newest configuration that is committed; a later one may be gone with the leader that wrote it. */
   get committedConfig(): ConfigEntry {
     return this.#s.log.configs.notYetSuperseded(this.#s.commitIndex)[0] ?? this.config;
+  }
+  /** Whether that names this replica. A new one gets there only once it has all entries from before it was added. */
+  get isListed(): boolean {
+    return memberOf(this.committedConfig.config, this.#s.identity.replicaId) !== null;
   }
   get configCommitted(): boolean {
     return this.#s.log.configs.latest.index <= this.#s.commitIndex;

@@ -80,9 +80,9 @@ export class Forwarder {
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
     if (here === null || (here.failure !== '' && leader !== null)) return true;
-    // A follower's figures may lack what the client was acked.
+    // A follower's figures may lack what the client was acked, and those of a new one nearly everything.
     const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
-    if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.seen.end > (here.replica ?? here.figures!).committedEnd);
+    if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.replica?.group.core.isListed === false || here.seen.end > (here.replica ?? here.figures!).committedEnd);
     return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 

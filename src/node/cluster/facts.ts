@@ -121,7 +121,7 @@ export class ClusterFacts {
   rolesOf({ log, here }: Pick<Place, 'log' | 'here'>): LogRoles {
     const replica = here?.replica ?? null;
     const known = this.#own.catalog.logs.get(log.uid);
-    const roles = replica !== null ? configured(replica) : known === undefined ? [] : wished(known);
+    const roles = replica?.group.core.isListed === true ? configured(replica) : known === undefined ? [] : wished(known);
     return {
       leader: this.#nameOf(replica === null ? (here?.sleep?.leaderNode ?? '') : leaderOf(replica, this.#context.raft.nodeId)),
       replicas: roles.map(({ nodeId, role }) => ({ node: this.#nameOf(nodeId), role })),
