@@ -1,4 +1,4 @@
-// The verdicts that this repository promises, all at the same time, since a run mostly waits: our server
+// The verdicts that this repository promises, side by side, since a run mostly waits: our server
 // over plaintext with every hook (the test build, whose kill is a loss of power), the shipped file over
 // TLS, three nodes as a cluster, and the second implementation. `--selftest` also tries every mutant. Takes
 // a build (node build.mjs --all); the reports lie in build/conformance/. Ends with `N passed, N failed`.
@@ -6,9 +6,12 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 
 const OUT = 'build/conformance';
 const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal';
+/** A run begins with its busiest part, and has cases there whose limits the protocol sets. So the next one begins this much later. */
+const APART_MS = 20_000;
 const cleanups = [];
 const children = new Set();
 let isBrokenOff = false;
@@ -96,12 +99,12 @@ const began = Date.now();
 let counts = [];
 try {
   counts = await Promise.all([
-    verdict('our server, plaintext, with power loss', 'plaintext', ALL, () => ownServer('--test-build')),
-    verdict('our server, the shipped file, TLS', 'tls', ALL.replace('L3', 'L2'), () => ownServer(), '--transport', 'tls'),
-    verdict('three of our servers', 'cluster', null, () => ownServer('--test-build', '--cluster'), '--profile', 'cluster'),
-    verdict('the second implementation', 'second', 'core, streaming, peer-refusal', secondServer),
-    ...(process.argv.includes('--selftest') ? [mutants()] : []),
-  ]);
+    () => verdict('our server, plaintext, with power loss', 'plaintext', ALL, () => ownServer('--test-build')),
+    () => verdict('our server, the shipped file, TLS', 'tls', ALL.replace('L3', 'L2'), () => ownServer(), '--transport', 'tls'),
+    () => verdict('the second implementation', 'second', 'core, streaming, peer-refusal', secondServer),
+    () => verdict('three of our servers', 'cluster', null, () => ownServer('--test-build', '--cluster'), '--profile', 'cluster'),
+    ...(process.argv.includes('--selftest') ? [mutants] : []),
+  ].map((begin, i) => delay(i * APART_MS).then(begin)));
 } finally {
   if (isBrokenOff) await new Promise(() => undefined);
   for (const end of cleanups) end();

@@ -60,11 +60,11 @@ export const idleCases = [
 
   define('own-ids', "The server's PING ids are apart from the client's open requests.", 'FRAME-20 FRAME-24',
     { slow: true, kills: ['no-server-ping'] }, async (t) => {
-      const client = await idleClient(t);
       const log = await t.log(await t.ready({ label: 'helper' }));
+      const began = performance.now();
+      const client = await idleClient(t);
       const waits: number[] = [];
       for (let id = client.skipIds(41) - 40; waits.length < 40; id++) waits.push(client.request('FETCH', { log, from: 2, min_bytes: 1, max_bytes: 100, max_wait_ms: 600_000 }, { id }));
-      const began = performance.now();
       await client.barrier();
       const ping = await serverPing(t, client, began);
       client.conn.write(buildFrame({ op: 3, flags: FLAG_RESPONSE, id: ping.id, payload: ping.payload }), true);

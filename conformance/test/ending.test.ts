@@ -103,7 +103,9 @@ async function verdicts(): Promise<void> {
 
 test('a selftest, a run with hooks and the verdicts, broken off, leave no server and no folder', async () => {
   if (!hasProc) return;
-  await Promise.all([selftest('SIGINT'), selftest('closed stdout'), run('SIGTERM'), run('closed stdout'), verdicts()]);
+  // All have to end before their folder goes, also when one fails.
+  const results = await Promise.allSettled([selftest('SIGINT'), selftest('closed stdout'), run('SIGTERM'), run('closed stdout'), verdicts()]);
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
 });
 
 test.run();
