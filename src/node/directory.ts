@@ -130,7 +130,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
 
   async undelete(name: string, uid: string): Promise<LocalPlace> {
     const deleted = this.#replicas.trash.get(uid);
-    if (deleted === null) throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+    if (deleted === null) {
+      const reason = this.#replicas.whyUnread(uid);
+      throw reason === '' ? new ProtocolError(ErrorCode.LOG_NOT_FOUND) : new ProtocolError(ErrorCode.LOG_STOPPED, { message: `${reason}; check the disk and restart sidelog` });
+    }
     return this.#reserve(name, () => this.#replicas.restore(uid, this.#newDescriptor(name, deleted.settings)));
   }
 

@@ -58,6 +58,8 @@ export class Replicas {
   readonly #context: NodeContext;
   readonly #trashKeepMs: number;
   readonly #folders = new Map<string, Folder>();
+  /** Why folders of the trash could not be read at the start, by log_uid. */
+  readonly #unreadTrash = new Map<string, string>();
   /** The living ones; null after a change. Each tick goes through them. */
   #slots: LogSlot[] | null = null;
   #owner!: ReplicaOwner;
@@ -84,6 +86,12 @@ export class Replicas {
   /** Whether this node had a replica whose folder is missing. */
   hasLost(uid: string, replicaId: number): boolean {
     return (this.#folders.get(uid)?.state ?? 'missing') === 'missing' && this.#context.journal.get(Buffer.from(uid, 'hex'), replicaId) !== null;
+  }
+
+  /** Why this start could not read a folder of that log, which the next one may; '' = there is no such folder. */
+  whyUnread(uid: string): string {
+    const folder = this.#folders.get(uid);
+    return folder?.state === 'unreadable' ? folder.reason : (this.#unreadTrash.get(uid) ?? '');
   }
 
   /** Folders that are not served, and why. */
@@ -160,8 +168,10 @@ export class Replicas {
   }
 
   #startTrash({ folder, uid, descriptor }: FoundLog): void {
-    if (typeof descriptor === 'string') this.#context.logEvent('error', 'trash left alone', { folder, reason: descriptor });
-    else if (descriptor.uid === uid && descriptor.deletedMs !== undefined) this.trash.add(descriptor);
+    if (typeof descriptor === 'string') {
+      this.#unreadTrash.set(uid, descriptor);
+      this.#context.logEvent('error', 'trash left alone', { folder, reason: descriptor });
+    } else if (descriptor.uid === uid && descriptor.deletedMs !== undefined) this.trash.add(descriptor);
   }
 
   /**

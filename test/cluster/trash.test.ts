@@ -38,6 +38,24 @@ test('a log is not found any more when only a copy without its end is left', asy
   assert.equal(partOf(first).directory.listDeleted(''), []);
 });
 
+test('the only copy of a deleted log is not given up because one start could not read it', async () => {
+  const story = await new Story(3).start();
+  const first = story.nodes[0]!;
+  const { logUid: restoreUid } = await story.create(first, 'orders', { replication: 1 });
+  await story.produce(first, 'orders', 'a');
+  const holder = story.leaderOf('orders')!;
+  await story.call(first, Op.DELETE_LOG, deleteLogRequest, { log: 'orders' }, { read: () => null });
+  await story.pass(5);
+  kill(holder);
+  holder.disk.failNext('read', 'EIO', /^trash\/.*log.json/);
+  await story.start();
+  await story.pass(5);
+  kill(holder);
+  await story.start();
+  await story.create(first, 'orders', { restoreUid });
+  assert.equal(await story.read(first, 'orders'), ['0:a']);
+});
+
 test('a name is free again when the node that was restoring its log is gone for good', async () => {
   const story = await new Story(3).start();
   const { uid, restoreUid } = await deleted(story);

@@ -559,6 +559,19 @@ test('a log that is deleted while a request opens its files is not found', async
   }
 });
 
+test('while a folder in the trash cannot be read nobody is told that its log is gone', async () => {
+  const first = await ready();
+  await first.client.createLog('x');
+  const restoreUid = (await first.client.describe('x')).value.logUid;
+  await first.client.deleteLog('x');
+  await first.world.stop();
+  const disk = first.world.disk.crash({ mode: 'process' });
+  disk.failNext('read', 'EIO', /^trash\/.*log.json/);
+  const world = await World.start({ disk, clock: first.world.clock, createDefault: false });
+  assert.is((await (await world.connect()).createLog('x', { restoreUid })).code, 'LOG_STOPPED');
+  assert.is((await (await (await world.restart()).connect()).createLog('x', { restoreUid })).code, 'OK');
+});
+
 test('while a log folder cannot be read nobody is told that a log does not exist', async () => {
   const first = await ready();
   await first.client.createLog('x');

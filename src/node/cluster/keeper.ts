@@ -10,6 +10,7 @@ import type { GroupSight, LeaderStep } from '../../catalog/leader-steps.ts';
 import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/replica-steps.ts';
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
 import type { Command } from '../../catalog/commands.ts';
+import { sourcesOf } from '../../catalog/log-rules.ts';
 import { memberOn } from '../../catalog/members.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
@@ -112,7 +113,10 @@ export class Keeper {
     // Nothing is left to do for one of a deleted log.
     const isUsed = log.phase === 'live' || log.phase === 'deleting';
     if (isUsed && replicaId > (buried?.replicaId ?? 0) && replicas.hasLost(uid, replicaId)) return { replicaId, settings: log.settings, state: 'lost' };
-    return buried === null ? null : { replicaId: buried.replicaId, settings: buried.settings, state: 'trash' };
+    if (buried !== null) return { replicaId: buried.replicaId, settings: buried.settings, state: 'trash' };
+    // Files that were reported gone count no more. Other copies are better than one that cannot be read, but it may be the last.
+    const isLastHope = replicas.whyUnread(uid) !== '' && sourcesOf(log).map((one) => one.replicaId).join() === `${replicaId}`;
+    return isLastHope ? { replicaId, settings: log.settings, state: 'trash' } : null;
   }
 
   async #enterWished(): Promise<void> {
