@@ -1,5 +1,5 @@
 // Commands that could destroy records by a slip: each refuses or asks, and what was there is there afterwards.
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -99,15 +99,16 @@ test('a node that is catching up does not take what it has so far for the whole 
   assert.match(put!.stdout, '"offset":16');
 
   // A new copy has the entry that names it only when it has all before it.
+  const { logUid } = await leader.ask((writer) => writer.logs.create('grown', { replication: 1 }));
   await leader.ask(async (writer) => {
-    await writer.logs.create('grown', { replication: 1 });
     for (let i = 0; i < 16; i++) await writer.produce('grown', [{ value: Buffer.alloc(500_000) }]);
     await writer.logs.alter('grown', { replication: 3 });
   });
   const holder = await cluster.leaderOf('grown');
   const learner = cluster.nodes.find((node) => node !== holder && node !== leader)!;
-  await until(() => readdirSync(join(learner.dataDir, 'logs')).length === 3);
-  await until(() => learner.ask(async (reader) => (await reader.logs.describe('grown')).leader !== ''));
+  const folder = join(learner.dataDir, 'logs', logUid);
+  // With a first record it knows its leader.
+  await until(() => existsSync(folder) && readdirSync(folder, { recursive: true, encoding: 'utf8' }).some((path) => path.endsWith('.seg') && statSync(join(folder, path)).size > 500_000));
   const { committedEnd, replicas } = await learner.ask((reader) => reader.logs.describe('grown'));
   assert.equal([committedEnd, replicas.length > 1], [16, true]);
   assert.match((await run(['log', 'alter', 'grown', '--retain-bytes', '4MiB', '--to', learner.address])).stderr, /of the 16 records/);
