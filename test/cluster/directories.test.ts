@@ -112,11 +112,11 @@ for (const [what, said] of [['an old copy of its directory', /copied data direct
 
     holder.dataDir = old;
     await holder.start();
+    await until(async () => said.test(await (await fetch(`http://${holder.address}/status`)).text()));
     const answer = await fetch(`http://${holder.address}/v1/stream/${LOG}`, { method: 'POST', body: 'a second history' });
     const text = await answer.text();
     assert.is(answer.status, 503);
     assert.match(text, said, text);
-    assert.match(await (await fetch(`http://${holder.address}/status`)).text(), said);
     await endAll();
   });
 }

@@ -174,7 +174,10 @@ test('of two processes of one node, and of a copied directory, only one counts',
   // A copy of n2's directory, started while n2 runs, at the address of n3.
   const copy = net.start(3, { nodeId: idOf(2), introduction: { name: 'n2', starts: [idOf(2), idOf(5)] } });
   copy.peers.setNodes(others(2));
+  assert.match(copy.peers.doubt, /not reached the other nodes yet/);
   net.run(2_000);
+  assert.match(copy.peers.doubt, /copied data directory/);
+  assert.is(second.peers.doubt, '');
   assert.equal(copy.peers.list().map(({ alive }) => alive), [false, false]);
   assert.ok(copy.said.some(({ fields }) => /copied data directory/.test(String(fields['reason']))));
   assert.ok(first.peers.isAlive(idOf(2)) && second.peers.isAlive(idOf(1)));
@@ -182,6 +185,7 @@ test('of two processes of one node, and of a copied directory, only one counts',
   net.kill(2);
   net.run(3_000);
   assert.ok(first.peers.isAlive(idOf(2)));
+  assert.is(copy.peers.doubt, '');
   net.kill(3);
   const stale = net.start(3, { nodeId: idOf(2), introduction: { name: 'n2', starts: [idOf(2), idOf(6), idOf(7)] } });
   stale.peers.setNodes(others(2));
