@@ -49,8 +49,8 @@ export class OffsetIndex {
   /** Blocks whose seal was checked, or which this process wrote. */
   readonly #trusted: boolean[] = [];
   #lastPosition = -1;
-  #lastOffset: number;
-  #lastMs: number;
+  #lastOffset = 0;
+  #lastMs = 0;
   #growing: Promise<void> | null = null;
   /** Entries [from, to) that are guesses, in order. */
   readonly #guesses: { from: number; to: number }[] = [];
@@ -98,7 +98,7 @@ export class OffsetIndex {
 
   /** Null when there is room for `entryCount` more entries, else a promise of it. Throws DiskError. */
   ensureRoom(entryCount: number): Promise<void> | null {
-    if (this.count + entryCount <= this.#file.blockCount * ENTRIES_PER_BLOCK && this.#growing === null) return null;
+    if (this.count + entryCount <= this.#file.blockCount * ENTRIES_PER_BLOCK) return null;
     const before = this.#growing;
     const growing = (async () => {
       if (before !== null) await before.catch(() => {});

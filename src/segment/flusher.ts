@@ -318,11 +318,13 @@ export class WriteGroup {
     this.batchCount += slab.count - slab.writtenCount;
   }
 
-  /** Writes the index entries of a part. The index must have room. */
-  indexPart({ slab, fromCount, toCount }: GroupPart, index: OffsetIndex): void {
-    for (let k = fromCount; k < toCount; k++) {
-      const at = slab.starts[k]!;
-      index.append(slab.filePosition + at, baseOffset(slab.buffer, at), appendTime(slab.buffer, at));
+  /** Writes its index entries. The index must have room. */
+  writeIndex(index: OffsetIndex): void {
+    for (const { slab: { buffer, starts, filePosition }, fromCount, toCount } of this.parts) {
+      for (let k = fromCount; k < toCount; k++) {
+        const at = starts[k]!;
+        index.append(filePosition + at, baseOffset(buffer, at), appendTime(buffer, at));
+      }
     }
   }
 

@@ -15,7 +15,7 @@ import { MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from './head.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
 
-/** Index entries to make room for in advance, beyond those of the last group. */
+/** Index entries to make room for in advance, beyond those of two groups like the last. */
 const ENTRIES_AHEAD = 2048;
 
 export class SegmentWriter {
@@ -70,7 +70,10 @@ export class SegmentWriter {
     if (prepared !== null) await discardUnnamed(this.#parts.options.disk, prepared);
   }
 
-  /** Writes the group's bytes and, while the disk is busy with them, its index entries. */
+  /**
+   * Writes the group's bytes, its index entries and the zeros behind it, all at once: on a busy node each wait for the
+   * thread pool costs a whole turn.
+   */
   async #writeParts(segment: Segment, group: WriteGroup): Promise<void> {
     const file = segment.file!;
     if (segment.index === null) {
@@ -78,25 +81,26 @@ export class SegmentWriter {
       segment.indexBuilt = true;
     }
     const index = segment.index;
-    const room = index.ensureRoom(group.batchCount);
-    if (room !== null) await room;
     const { durability, segmentBytes } = this.#parts.options;
-    for (const part of group.parts) {
-      const { slab, from, to } = part;
-      const size = to - from;
-      const position = slab.filePosition + from;
-      // With a sync after each group the kernel has few dirty pages, so it does not block a small write.
-      const now = durability.mode === 'fsync' && size <= WRITE_NOW_SIZE_MAX;
-      if (now) file.writeNow(slab.buffer, from, size, position);
-      const write = now ? null : file.write(slab.buffer, from, size, position);
-      group.indexPart(part, index);
-      if (write !== null) await write;
+    const isSynced = durability.mode === 'fsync';
+    const writes: Promise<void>[] = [];
+    try {
+      for (const { slab, from, to } of group.parts) {
+        // With a sync after each group the kernel has few dirty pages, so it does not block a small write.
+        if (isSynced && to - from <= WRITE_NOW_SIZE_MAX) file.writeNow(slab.buffer, from, to - from, slab.filePosition + from);
+        else writes.push(file.write(slab.buffer, from, to - from, slab.filePosition + from));
+      }
+      this.#entries += group.batchCount;
+      // Zeros for the next groups, if more seem to come.
+      if (this.#entries > 1 && isSynced && group.end.position > segment.zeroedTo) writes.push(zeroAhead(segment, group.end.position, group.bytes, segmentBytes));
+      const room = index.ensureRoom(group.batchCount);
+      if (room === null) group.writeIndex(index);
+      else writes.push(room.then(() => group.writeIndex(index)));
+    } finally {
+      if (writes.length > 0) await allOrThrow(writes);
     }
-    this.#entries += group.batchCount;
-    // Zeros for the next groups, if more seem to come.
-    if (this.#entries > 1 && durability.mode === 'fsync' && group.end.position > segment.zeroedTo) await zeroAhead(segment, group.end.position, group.bytes, segmentBytes);
     // In advance, so that the next group finds room.
-    index.ensureRoom(group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
+    index.ensureRoom(2 * group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
   }
 
   #createIndex(segment: Segment): Promise<OffsetIndex> {
@@ -137,7 +141,7 @@ export class SegmentWriter {
       await writeHead(unnamed, segment, logUid);
       await this.#writeParts(segment, group);
       // The segment before must be complete on disk before this one gets its name, because recovery relies on it.
-      await bothOrThrow(this.#settle(this.newest, commitIndex), this.#sync(unnamed.file));
+      await allOrThrow([this.#settle(this.newest, commitIndex), this.#sync(unnamed.file)]);
     } catch (error) {
       await this.#undoFirst(segment, unnamed);
       throw error;
@@ -199,9 +203,9 @@ export class SegmentWriter {
   }
 }
 
-/** Waits for both, then throws the first error, so that no work is in progress after a failure. */
-async function bothOrThrow(a: Promise<void>, b: Promise<void>): Promise<void> {
-  const results = await Promise.allSettled([a, b]);
+/** Waits for all, then throws the first error, so that no work is in progress after a failure. */
+async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
+  const results = await Promise.allSettled(work);
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
@@ -214,7 +218,7 @@ async function bothOrThrow(a: Promise<void>, b: Promise<void>): Promise<void> {
 // a name, and when the log is closed.
 
 /** Larger groups are limited by the disk's bandwidth, and zeros would only cost time. */
-const GROUP_SIZE_MAX = 256 * 1024;
+const GROUP_SIZE_MAX = 96 * 1024;
 /** Least and most bytes of zeros at once. A small log gets few. */
 const AHEAD_SIZE_MIN = 16 * 1024;
 const AHEAD_SIZE_MAX = 256 * 1024;
@@ -222,7 +226,7 @@ const AHEAD_SIZE_MAX = 256 * 1024;
 const zeros = Buffer.alloc(AHEAD_SIZE_MAX);
 
 /**
- * Writes zeros, unsynced, behind a group of `groupBytes` that was just written up to `end`, in a file that will have
+ * Writes zeros, unsynced, behind a group of `groupBytes` that ends at `end`, in a file that will have
  * `segmentBytes`. Rejects with DiskError. ENOSPC here counts as a full disk, because the reserve is far larger.
  */
 async function zeroAhead(segment: Segment, end: number, groupBytes: number, segmentBytes: number): Promise<void> {
