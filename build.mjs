@@ -76,7 +76,9 @@ function withoutSentences(file, numberOf) {
     if (node.text.length < PACKED_LENGTH_MIN + (isPart ? 6 : 0) || !node.text.includes(' ') || node.parent.name === node) return;
     const start = node.getStart(file);
     const was = file.text.slice(start, node.end);
-    const read = `$texts[${numberOf(node.text)}${was.replace(/[^\n]/g, '')}]`;
+    const number = `${numberOf(node.text)}${was.replace(/[^\n]/g, '')}`;
+    // An assertion that holds must not pay for its text: it gets the number, and looks it up when it fails.
+    const read = node.parent.kind === SyntaxKind.CallExpression && node.parent.expression.text === 'assert' ? number : `$texts[${number}]`;
     text += file.text.slice(done, start) + (isPart ? `${was[0]}\${${read}}${node.kind === SyntaxKind.TemplateTail ? '`' : '${'}` : read);
     done = node.end;
   };
@@ -92,6 +94,10 @@ function packTexts(files) {
   const numbers = new Map();
   const numberOf = (text) => numbers.get(text) ?? numbers.set(text, numbers.size).size - 1;
   const sources = new Map(files.map(([path, file]) => [path, withoutSentences(file, numberOf)]));
+  const assertPath = resolve('src/wire/assert.ts');
+  const [before, after] = sources.get(assertPath).split('InvariantError(message)');
+  if (after === undefined) throw new Error(`${assertPath} has changed: the build must make it look up its text`);
+  sources.set(assertPath, `import $texts from 'sidelog:texts';${before}InvariantError($texts[message] ?? message)${after}`);
   const packed = brotliCompressSync(JSON.stringify([...numbers.keys()])).toString('base64');
   const table = `import { brotliDecompressSync } from 'node:zlib';
     export default JSON.parse(brotliDecompressSync(Buffer.from('${packed}', 'base64')));`;

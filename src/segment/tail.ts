@@ -35,7 +35,8 @@ export class Tail {
   lastIndex: number;
   lastTerm: number;
   nextOffset: number;
-  lastAppendTime: number;
+  /** Begins as a number: in a field that was undefined once, V8 allocates for every time that is stored. */
+  lastAppendTime = 0;
   /** Appended and not yet covered by a finished write. */
   unwrittenBytes = 0;
   /** Truncations so far. A read from disk that ran during one may have wrong bytes. */

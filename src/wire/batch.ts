@@ -40,16 +40,16 @@ export const batchIndex = (b: Buffer, at: number): number => getU64(viewOf(b), a
 export const batchTerm = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_TERM);
 export const baseOffset = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_BASE_OFFSET);
 export const appendTime = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_APPEND_TIME);
-export const bodyCrc = (b: Buffer, at: number): number => readU32(b, at + AT_BODY_CRC);
-export const bodyLen = (b: Buffer, at: number): number => readU32(b, at + AT_BODY_LEN);
-export const batchCount = (b: Buffer, at: number): number => readU32(b, at + AT_COUNT);
+export const bodyCrc = (b: Buffer, at: number): number => viewOf(b).getUint32(at + AT_BODY_CRC);
+export const bodyLen = (b: Buffer, at: number): number => viewOf(b).getUint32(at + AT_BODY_LEN);
+export const batchCount = (b: Buffer, at: number): number => viewOf(b).getUint32(at + AT_COUNT);
 export const attributes = (b: Buffer, at: number): number => readU16(b, at + AT_ATTRIBUTES);
 export const producerEpoch = (b: Buffer, at: number): number => readU16(b, at + AT_PRODUCER_EPOCH);
 /** 0 = none. */
 export const producerId = (b: Buffer, at: number): number => getU64(viewOf(b), at + AT_PRODUCER_ID);
 export const producerSeq = (b: Buffer, at: number): number => readU64(b, at + AT_SEQ);
 /** Bytes of the whole batch, header included. */
-export const batchSize = (b: Buffer, at: number): number => BATCH_HEADER_SIZE + readU32(b, at + AT_BODY_LEN);
+export const batchSize = (b: Buffer, at: number): number => BATCH_HEADER_SIZE + bodyLen(b, at);
 export const isControl = (b: Buffer, at: number): boolean => (b[at + AT_ATTRIBUTES + 1]! & ATTRIBUTE_CONTROL) !== 0;
 export const batchCompression = (b: Buffer, at: number): number =>
   b[at + AT_ATTRIBUTES + 1]! & ATTRIBUTE_COMPRESSION_MASK;
@@ -106,12 +106,13 @@ export function faultName(fault: BatchFault): string {
 /** Checks the 72 header bytes: magic, header_crc, u64 ranges. The body need not be there. */
 export function checkHeader(buffer: Buffer, position: number, end: number): BatchFault {
   if (end - position < BATCH_HEADER_SIZE) return BatchFault.SHORT;
-  if (readU32(buffer, position) !== BATCH_MAGIC) return BatchFault.MAGIC;
+  const view = viewOf(buffer);
+  if (view.getUint32(position) !== BATCH_MAGIC) return BatchFault.MAGIC;
   const crc = crc32(buffer, position + AT_INDEX, position + BATCH_HEADER_SIZE);
-  if (crc !== readU32(buffer, position + AT_HEADER_CRC)) return BatchFault.HEADER_CRC;
-  for (let at = position + AT_INDEX; at < position + AT_BODY_CRC; at += 8) {
-    if (!isU64(buffer, at)) return BatchFault.FIELDS;
-  }
+  if (crc !== view.getUint32(position + AT_HEADER_CRC)) return BatchFault.HEADER_CRC;
+  const high = view.getInt32(position + AT_INDEX) | view.getInt32(position + AT_TERM) | view.getInt32(position + AT_BASE_OFFSET) | view.getInt32(position + AT_APPEND_TIME);
+  // One of the four is above 2^53 − 1.
+  if (high >>> 21 !== 0) return BatchFault.FIELDS;
   // Without a producer, seq is ignored here as it was when the batch was accepted: an acked batch must never count as damaged.
   if (!isU64(buffer, position + AT_PRODUCER_ID)) return BatchFault.FIELDS;
   if (!isU64(buffer, position + AT_SEQ) && producerId(buffer, position) !== 0) return BatchFault.FIELDS;

@@ -107,9 +107,14 @@ test('checkHeader tells what is wrong', () => {
   const wrongMagic = Buffer.from(b);
   wrongMagic[3] = 0x32;
   assert.is(batch.checkHeader(wrongMagic, 0, b.length), batch.BatchFault.MAGIC);
-  const wrongIndex = Buffer.from(b);
-  batch.stampBatch(wrongIndex, 0, NONE, 1, 1, 1);
-  assert.is(batch.checkHeader(wrongIndex, 0, b.length), batch.BatchFault.FIELDS);
+  for (const [value, fault] of [[NONE, batch.BatchFault.FIELDS], [2 ** 53, batch.BatchFault.FIELDS], [2 ** 53 - 1, batch.BatchFault.OK]] as const) {
+    for (let field = 0; field < 4; field++) {
+      const stamped = Buffer.from(b);
+      const of = (one: number): number => (one === field ? value : 1);
+      batch.stampBatch(stamped, 0, of(0), of(1), of(2), of(3));
+      assert.is(batch.checkHeader(stamped, 0, b.length), fault, `field ${field}: ${value}`);
+    }
+  }
   assert.is(batch.faultName(batch.BatchFault.BODY_CRC), 'bad body checksum');
 });
 
