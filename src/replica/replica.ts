@@ -314,16 +314,18 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     assert(this.overlay.lastIndex === this.group.lastIndex, 'a leader has seen its whole tail');
   }
 
-  apply(buffer: Buffer, at: number): void {
+  apply(buffer: Buffer, start: number, end: number): void {
     assert(this.group.office !== 'leading', 'a leader applies what it has noted');
     const { nextOffset, logStart, isSealed, stream: { closed } } = this.state;
     try {
-      this.state.apply(buffer, at);
+      for (let at = start; at < end; at += batchSize(buffer, at)) {
+        this.state.apply(buffer, at);
+        this.#bytes.push(dataSize(buffer, at));
+        this.#bytes.commit(this.state.appliedIndex);
+      }
     } catch (error) {
       return this.#broken(error);
     }
-    this.#bytes.push(dataSize(buffer, at));
-    this.#bytes.commit(this.state.appliedIndex);
     if (this.state.isSealed !== isSealed) this.group.sealChanged();
     this.#tellReaders(nextOffset, logStart, closed);
   }

@@ -271,6 +271,17 @@ test('a linearizable read that is not to wait for records does wait for the lead
   await cluster.stop();
 });
 
+test('a subscriber at a follower gets what was committed together in one frame', async () => {
+  const { cluster, leader, follower } = await Cluster.led();
+  await cluster.advance(200);
+  const [writer, reader] = [await leader.connect(), await follower.connect()];
+  const subscription = reader.sendSubscribe(LOG, { value: 0 });
+  await cluster.advance(200);
+  for (let i = 0; i < 20; i++) writer.sendProduce(LOG, records(`${i}`));
+  await cluster.until('all records', () => valuesOf(reader.delivered(subscription).bytes).length === 20);
+  assert.is(reader.delivered(subscription).frames, 1);
+});
+
 test('a follower says that an offset lies beyond the end only when it does on the leader', async () => {
   const { cluster, leader, follower } = await Cluster.led();
   await cluster.advance(200);

@@ -2,7 +2,7 @@
 // reads (`RaftReads`). Neither decides what is committed or who leads (group.ts).
 import type { Index } from '../../raft/types.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
-import { batchSize } from '../../wire/batch.ts';
+import { batchSize, isControl } from '../../wire/batch.ts';
 import type { ReplicaState } from '../state.ts';
 import type { RaftLogPort } from './log-port.ts';
 import type { GroupEvents } from './ports.ts';
@@ -112,7 +112,13 @@ export class RaftFeed {
 
   #applyAll(buffers: readonly Buffer[]): void {
     for (const buffer of buffers) {
-      for (let at = 0; at < buffer.length && !this.ended; at += batchSize(buffer, at)) this.events!.apply(buffer, at);
+      for (let start = 0; start < buffer.length && !this.ended; ) {
+        // Data goes in runs, so that readers get it together.
+        let end = start + batchSize(buffer, start);
+        if (!isControl(buffer, start)) while (end < buffer.length && !isControl(buffer, end)) end += batchSize(buffer, end);
+        this.events!.apply(buffer, start, end);
+        start = end;
+      }
     }
   }
 

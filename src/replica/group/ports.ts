@@ -17,8 +17,8 @@ import type { Seal } from './condition.ts';
 export interface GroupEvents {
   /** What the log says of its own end. After a change the replica calls `RaftGroup.sealChanged`. */
   readonly seal: Seal;
-  /** The entry at buffer[at], a stamped batch, is committed, and another replica leads. */
-  apply(buffer: Buffer, at: number): void;
+  /** The stamped batches in buffer[start, end) are committed, and another replica leads. A control batch comes alone. */
+  apply(buffer: Buffer, start: number, end: number): void;
   /** This replica was elected. The uncommitted tail of its log follows. */
   elected(): void;
   /** One entry of the tail, in order: the stamped batch at buffer[at], whole. */
