@@ -27,8 +27,8 @@ const SILENT_MS = 3_000;
 /** A refused side has this time to read the reason. */
 const LAST_WORDS_MS = 1_000;
 /** Taken bytes are reported when there are this many, or after this time. */
-const TAKEN_STEP = 64 * 1024;
-const TAKEN_EVERY_MS = 500;
+const TAKEN_STEP = 1024 * 1024;
+const TAKEN_EVERY_MS = 1_000;
 /** From here on a buffer is sent as it is; smaller ones are copied together. */
 const FOREIGN_SIZE_MIN = 16 * 1024;
 
@@ -120,6 +120,8 @@ export class PeerLink {
   /** The last sign of life; before the proof is done, when the connection began; after the end, when that was. */
   #sinceMs: number;
   #signalled = false;
+  /** Of the dialer: the bytes of the beats since its last other frame. */
+  #beatBytes = 0;
   /** Of the acceptor: taken, and not told yet. */
   #takenBytes = 0;
   #toldMs = -Infinity;
@@ -147,9 +149,9 @@ export class PeerLink {
     return this.options.self.clusterId === NOBODY || this.peer?.clusterId === NOBODY;
   }
 
-  /** Of the dialer: what it has sent was taken, and what it has asked was answered. */
+  /** Of the dialer: what it has sent was taken, and what it has asked was answered. Beats do not count: one may always be under way. */
   get isDone(): boolean {
-    return this.pendingBytes === 0 && this.#calls.none;
+    return this.pendingBytes <= this.#beatBytes && this.#calls.none;
   }
 
   // What the dialer sends; only while `open`
@@ -171,7 +173,9 @@ export class PeerLink {
 
   #sendFrame(type: FrameType, bytes: Buffer, numbers: readonly number[] = []): void {
     if (this.pendingBytes === 0) this.#sinceMs = this.#nowMs;
-    this.pendingBytes += this.#frame(type, bytes, numbers);
+    const size = this.#frame(type, bytes, numbers);
+    this.pendingBytes += size;
+    this.#beatBytes = type === FrameType.BEAT ? this.#beatBytes + size : 0;
   }
 
   // What the acceptor does
@@ -360,7 +364,9 @@ export class PeerLink {
     if (frame[0] === FrameType.MESSAGE && !this.isStranger) this.#events.message(this, bytes);
     else if (frame[0] === FrameType.BEAT && !this.isStranger) this.#events.beat(this, bytes);
     else if (frame[0] === FrameType.QUESTION && bytes.length >= 8) void this.#answer(readU32(bytes, 0), readU32(bytes, 4), bytes.subarray(8));
-    if (this.#takenBytes >= TAKEN_STEP && !this.#held) this.#tellTaken();
+    // An empty beat is answered at once: a connection that is being replaced waits for that.
+    const isAsked = frame[0] === FrameType.BEAT && bytes.length === 0;
+    if ((isAsked || this.#takenBytes >= TAKEN_STEP) && !this.#held) this.#tellTaken();
     return true;
   };
 

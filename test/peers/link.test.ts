@@ -170,9 +170,21 @@ test('bytes count as under way until the other side has taken them, and it takes
   }
   assert.is(dialer.notes.end, null);
   acceptor.link.hold(false);
-  acceptor.link.tick(10_000);
+  acceptor.link.tick(11_000);
   exchange(dialer, acceptor);
   assert.is(dialer.link.pendingBytes, 0);
+});
+
+test('a connection is done once its messages were taken, though a beat is always under way', () => {
+  const [dialer, acceptor] = openPair();
+  dialer.link.send(Buffer.alloc(100));
+  dialer.link.beat(Buffer.alloc(0));
+  assert.not.ok(dialer.link.isDone);
+  exchange(dialer, acceptor);
+  dialer.link.beat(Buffer.alloc(0));
+  assert.ok(dialer.link.isDone);
+  dialer.link.send(Buffer.alloc(1));
+  assert.not.ok(dialer.link.isDone);
 });
 
 test('a question is answered, refused, late or lost, and never without an end', async () => {

@@ -242,7 +242,7 @@ test('with another certificate each node connects anew, one plane after the othe
     open.push(net.openCount);
   }
   assert.is(net.count, before + 4, 'two planes to each of two nodes');
-  assert.is(Math.max(...open), before + 2, 'one plane at a time');
+  assert.ok(Math.max(...open) <= before + 2, 'one plane at a time');
   assert.is(open.at(-1), before);
   assert.is(second.received.length, sent);
   assert.equal([...first.resets, ...second.resets], []);
