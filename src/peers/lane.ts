@@ -58,3 +58,11 @@ export class Lane {
     for (const resolve of this.#turns.splice(0)) resolve(null);
   }
 }
+
+/**
+ * Whether a heartbeat interval has begun between two ticks. Beats, digests and their answers all go by this, so that they
+ * share a packet: most of what an idle node spends is the cost of waking up.
+ */
+export function isBeatBetween(lastMs: number, nowMs: number, heartbeatMs: number): boolean {
+  return Math.floor(nowMs / heartbeatMs) > Math.floor(lastMs / heartbeatMs);
+}

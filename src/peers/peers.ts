@@ -14,7 +14,7 @@ import { Reader, Writer } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { NodeState } from '../wire/ops.ts';
 import { CallError } from './calls.ts';
-import { Lane, WINDOW_SIZE } from './lane.ts';
+import { isBeatBetween, Lane, WINDOW_SIZE } from './lane.ts';
 import { PeerLink } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
 import { Verdict } from './proof.ts';
@@ -39,7 +39,7 @@ const UNPROVED_MAX = 64;
 /** Over plane B a beat says only that the connection stands: it may wait there, and would tell an old time. */
 const NO_BEAT = Buffer.alloc(0);
 /** So plane B gets only one of this many. */
-const BEATS_PER_EMPTY = 5;
+const BEATS_PER_EMPTY = 10;
 /** A late tick counts as at most this, because messages may wait unread in the sockets. */
 const TICK_MS_MAX = 100;
 
@@ -163,7 +163,6 @@ export class Peers implements Transport {
   /** Does not count stalls of this process. */
   #nowMs = 0;
   #lastTickMs = -1;
-  #beatMs = -Infinity;
   #beats = 0;
   #tickBytes = 0;
   #closed = false;
@@ -397,10 +396,11 @@ export class Peers implements Transport {
   /** To be called about every 50 ms with a monotonic time, after what waits in the sockets was read. */
   tick(nowMs: number): void {
     if (this.#lastTickMs >= 0) this.#nowMs += Math.min(nowMs - this.#lastTickMs, TICK_MS_MAX);
+    const isBeat = isBeatBetween(this.#lastTickMs, nowMs, this.#options.heartbeatMs);
     this.#lastTickMs = nowMs;
     this.#tickBytes = 0;
     this.#hold(this.#ports.overfull());
-    if (this.#nowMs - this.#beatMs >= this.#options.heartbeatMs) this.#beatAll();
+    if (isBeat) this.#beatAll();
     for (const peer of this.#peers.values()) {
       for (const plane of Object.values(Plane)) {
         const { link, dialing, nextMs, isOld } = peer.lanes[plane];
@@ -416,7 +416,6 @@ export class Peers implements Transport {
   }
 
   #beatAll(): void {
-    this.#beatMs = this.#nowMs;
     const beat = this.#makeBeat();
     this.#beats++;
     for (const { lanes } of this.#peers.values()) {

@@ -18,6 +18,7 @@ import { bytesOfId, idOfBytes } from '../raft/types.ts';
 import type { Envelope, NodeId, ReplicaId, Term } from '../raft/types.ts';
 import type { IdleGroup, IdleWatch, WatchedGroup } from '../replica/group/ports.ts';
 import type { Reader } from '../wire/bytes.ts';
+import { isBeatBetween } from './lane.ts';
 
 export interface WatchOptions {
   readonly clusterId: string;
@@ -31,7 +32,6 @@ interface Led {
   readonly set: SleepSet;
   round: number;
   answeredRound: number;
-  sentMs: number;
   /** When the peer last agreed. */
   heardMs: number;
   /** The peer did not agree, so the next frame names the groups. */
@@ -42,6 +42,8 @@ interface Led {
 interface Followed {
   readonly set: SleepSet;
   heardMs: number;
+  /** The round that this node agrees with and has not answered yet; 0 = none. */
+  owedRound: number;
 }
 
 export class PeerWatch implements IdleWatch {
@@ -72,7 +74,7 @@ export class PeerWatch implements IdleWatch {
   idleAt(nodeId: NodeId, sleeper: IdleGroup): void {
     let led = this.#led.get(nodeId);
     if (led === undefined) {
-      led = { set: new SleepSet(), round: 0, answeredRound: 0, sentMs: -Infinity, heardMs: -Infinity, differs: false };
+      led = { set: new SleepSet(), round: 0, answeredRound: 0, heardMs: -Infinity, differs: false };
       this.#led.set(nodeId, led);
     }
     led.set.add({ ...sleeper, sinceMs: this.#nowMs });
@@ -86,7 +88,7 @@ export class PeerWatch implements IdleWatch {
   asleepUnder(nodeId: NodeId, sleeper: IdleGroup): void {
     let followed = this.#followed.get(nodeId);
     if (followed === undefined) {
-      followed = { set: new SleepSet(), heardMs: -Infinity };
+      followed = { set: new SleepSet(), heardMs: -Infinity, owedRound: 0 };
       this.#followed.set(nodeId, followed);
     }
     followed.set.add({ ...sleeper, sinceMs: this.#nowMs });
@@ -107,13 +109,19 @@ export class PeerWatch implements IdleWatch {
   tick(monotonicMs: number): void {
     const { heartbeatMs, tickMs } = this.#options.settings;
     this.#nowMs += Math.min(monotonicMs - this.#tickedMs, 2 * tickMs);
+    const isBeat = isBeatBetween(this.#tickedMs, monotonicMs, heartbeatMs);
     this.#tickedMs = monotonicMs;
     for (const [nodeId, led] of this.#led) {
       if (led.set.count === 0) continue;
       this.#wakeSilent(nodeId, led);
-      if (led.set.count > 0 && this.#nowMs - led.sentMs >= heartbeatMs) this.#speak(nodeId, led);
+      if (led.set.count > 0 && isBeat) this.#speak(nodeId, led);
     }
-    for (const [nodeId, followed] of this.#followed) this.#wakeSilent(nodeId, followed);
+    for (const [nodeId, followed] of this.#followed) {
+      this.#wakeSilent(nodeId, followed);
+      if (!isBeat || followed.owedRound === 0) continue;
+      this.#send(nodeId, { kind: WatchKind.DigestAck, agrees: true }, followed.owedRound);
+      followed.owedRound = 0;
+    }
   }
 
   /** A message of this kind from another node. */
@@ -122,20 +130,22 @@ export class PeerWatch implements IdleWatch {
     const { clusterId, nodeId } = this.#options;
     if (message === null || message.clusterId !== clusterId || message.toNode !== nodeId) return;
     const { fromNode, round } = message;
-    if (message.kind === WatchKind.Digest) {
-      const followed = this.#followed.get(fromNode);
-      const agrees = followed !== undefined && followed.set.equals(message.digest);
-      if (agrees) followed.heardMs = this.#nowMs;
-      this.#send(fromNode, { kind: WatchKind.DigestAck, agrees }, round);
-    } else if (message.kind === WatchKind.Names) {
-      this.#heardNames(fromNode, message.names, round);
-    } else {
-      this.#answered(message);
-    }
+    if (message.kind === WatchKind.Digest) this.#heardDigest(fromNode, message.digest, round);
+    else if (message.kind === WatchKind.Names) this.#heardNames(fromNode, message.names, round);
+    else this.#answered(message);
+  }
+
+  /** While the two agree round after round, the answer waits for this node's next beat and shares its packet. */
+  #heardDigest(fromNode: NodeId, digest: Digest, round: number): void {
+    const followed = this.#followed.get(fromNode);
+    const agrees = followed !== undefined && followed.set.equals(digest);
+    const mayWait = agrees && this.#nowMs - followed.heardMs < 2 * this.#options.settings.heartbeatMs;
+    if (agrees) followed.heardMs = this.#nowMs;
+    if (followed !== undefined) followed.owedRound = mayWait ? round : 0;
+    if (!mayWait) this.#send(fromNode, { kind: WatchKind.DigestAck, agrees }, round);
   }
 
   #speak(nodeId: NodeId, led: Led): void {
-    led.sentMs = this.#nowMs;
     led.round++;
     if (!led.differs) return this.#send(nodeId, { kind: WatchKind.Digest, digest: led.set.digest }, led.round);
     led.differs = false;

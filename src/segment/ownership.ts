@@ -15,8 +15,9 @@ export interface Ownership {
   confirm(): Promise<void> | null;
 }
 
-/** Time between two looks. */
+/** Time between two looks, if the disk was changed in between. Otherwise only one of so many is taken. */
 const LOOK_MS = 200;
+const IDLE_LOOKS = 5;
 
 export class LockWatch implements Ownership {
   lost = '';
@@ -26,6 +27,7 @@ export class LockWatch implements Ownership {
   #making: Promise<void> | null = null;
   #asking = false;
   #closed = false;
+  #looksToSkip = 0;
 
   /** `onLost` is called once, with the reason. */
   constructor(lock: DirectoryLock, onLost: (reason: string) => void) {
@@ -37,7 +39,8 @@ export class LockWatch implements Ownership {
 
   /** Asks in the thread pool first, so that a file system that hangs does not block the process. */
   async #askAndLook(): Promise<void> {
-    if (this.#asking) return;
+    if (this.#asking || this.#looksToSkip-- > 0) return;
+    this.#looksToSkip = IDLE_LOOKS - 1;
     this.#asking = true;
     await this.#lock.whenAnswering();
     this.#asking = false;
@@ -69,6 +72,7 @@ export class LockWatch implements Ownership {
   }
 
   confirm(): Promise<void> | null {
+    this.#looksToSkip = 0;
     // With flock no other process can have the directory, whatever happened to the socket.
     return this.#lock.usesFlock ? null : this.look();
   }

@@ -75,6 +75,15 @@ test('while both count the same groups nobody is told anything', () => {
   assert.equal(rig.silent, []);
 });
 
+test('the first digest is answered at once, later ones when the follower speaks anyway', () => {
+  const rig = new Rig();
+  rig.both(1);
+  const said: string[] = [];
+  rig.passes = (message) => said.push(`${rig.ms} ${message[5] === WatchKind.Digest ? 'digest' : 'answer'} ${decodeWatch(message)!.round}`) > 0;
+  rig.run(250);
+  assert.equal(said, ['1100 digest 1', '1100 answer 1', '1200 digest 2', '1300 digest 3', '1300 answer 2']);
+});
+
 test('a group that the follower does not count as asleep is named, and wakes at the leader; the others sleep on', () => {
   const rig = new Rig();
   for (let n = 1; n <= 20; n++) rig.both(n);
