@@ -82,6 +82,7 @@ class MeteredFile implements DiskFile {
   }
 
   writeNow(source: Buffer, offset: number, length: number, position: number): void {
+    this.#counters.diskBytesWritten += length;
     this.#file.writeNow(source, offset, length, position);
   }
 

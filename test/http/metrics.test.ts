@@ -50,6 +50,17 @@ test('what a consumer ends by itself is no error, a refusal is one', async () =>
   assert.match(await scrape(), /^sidelog_errors_total\{code="LOG_NOT_FOUND"\} \d+$/m);
 });
 
+test('small records count as written to the disk', async () => {
+  const written = async (): Promise<number> => Number(/^sidelog_disk_written_bytes_total (\d+)$/m.exec(await scrape())![1]);
+  const client = await connect({ address: server.address });
+  // The first records make room ahead, which counts too.
+  for (let i = 0; i < 3; i++) await client.produce('le', { value: 'x' });
+  const before = await written();
+  await client.produce('le', { value: 'x'.repeat(1000) });
+  await client.close();
+  assert.ok((await written()) - before > 1000);
+});
+
 test('readers say how far they are behind: in metrics, status and the list, as a table at a terminal', async () => {
   const to = ['--to', server.address];
   const text = await scrape();
