@@ -85,6 +85,8 @@ const COMMANDS: readonly LogCommand[] = [
         const effect = values['yes'] === true ? null : await effectOfRetention(client, log, changes);
         if (effect !== null) await confirm(values, effect);
         await client.logs.alter(log, changes);
+        // This node may have been given a copy just now, which is still empty.
+        if (changes.replication !== undefined) await describeNow(client, log);
         printJson(await client.logs.describe(log));
       };
     },
@@ -257,7 +259,8 @@ function wantsJson(values: OptionValues): boolean {
 
 function tableOf(logs: readonly LogDescription[], timeColumn: string): string {
   const rows = logs.map(({ log, logStart, committedEnd, bytes, durability, created, logUid }) => [
-    log, String(committedEnd - logStart), String(logStart), formatSize(bytes), durability, shown('created', created), logUid,
+    // Even an empty log has bytes: none means that no node with a copy has answered.
+    log, ...(bytes === 0 ? ['?', '?', '?'] : [String(committedEnd - logStart), String(logStart), formatSize(bytes)]), durability, shown('created', created), logUid,
   ]);
   return formatTable([['LOG', 'RECORDS', 'FROM', 'SIZE', 'DURABILITY', timeColumn, 'LOG_UID'], ...rows]);
 }

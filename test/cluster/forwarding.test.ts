@@ -7,7 +7,8 @@ import { buildBatch } from '../../src/wire/batch.ts';
 import { CLASS_OUTCOME_UNKNOWN } from '../../src/wire/errors.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
-import { endAll, serve, until } from '../support/sidecar.ts';
+import { endAll, run, serve, skipUnless, until } from '../support/sidecar.ts';
+import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cluster/forwarding');
 test.after.each(endAll);
@@ -133,6 +134,22 @@ test('a node without replicas lists, describes and subscribes like any other, wh
   } finally {
     await client.close();
   }
+});
+
+test('the command line does not call a log empty because its records are on another node', async () => {
+  const cluster = await TestCluster.start(3);
+  for (const log of ['grown', 'away']) {
+    await cluster.nodes[0]!.ask(async (client) => {
+      await client.logs.create(log, { replication: 1 });
+      await client.produce(log, { value: 'one' });
+    });
+  }
+  const [grown, away] = [await cluster.leaderOf('grown'), await cluster.leaderOf('away')];
+  const to = ['--to', cluster.nodes.find((node) => node !== grown && node !== away)!.address];
+  assert.match((await run(['log', 'alter', 'grown', '--replication', '3', ...to])).stdout, '"committedEnd":1,');
+  if (!skipUnless(hasTerminal, 'tables at a terminal: there is no script(1)')) return;
+  await away.end('SIGKILL');
+  assert.match((await onTerminal(['log', 'list', 'away', ...to])).screen, /^away +\? +\? +\? +fsync/m);
 });
 
 test('an app loses nothing while the leaders behind its own sidecar are killed, stopped and replaced', async () => {
