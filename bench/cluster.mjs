@@ -93,7 +93,7 @@ class Cluster {
 
   async status() {
     for (const address of this.addresses) {
-      const answer = await fetch(`http://${address}/cluster`).then((response) => response.json(), () => null);
+      const answer = await fetch(`http://${address}/cluster`).then((response) => response.json()).catch(() => null);
       if (answer?.logs !== undefined) return answer;
     }
     throw new Error('no node answers');
@@ -232,14 +232,18 @@ async function wipedCase() {
   await admin.logs.delete('large');
 }
 
+/** Minute by minute: in the first ones V8 still compiles what runs only a few times a second. */
 async function idleCase() {
   for (let i = 0; i < 20; i++) await Promise.all(Array.from({ length: 10 }, (_, k) => admin.logs.create(`idle-${i}-${k}`)));
   await cluster.settled();
-  const seconds = values.quick ? 5 : 20;
-  await delay(seconds * 1000);
-  const before = cluster.cpuSeconds;
-  await delay(seconds * 1000);
-  console.log(`idle      200 logs: ${cluster.cpuSeconds.map((used, i) => (((used - before[i]) / seconds) * 100).toFixed(1)).join(', ')} % of a core`);
+  const seconds = values.quick ? 5 : 60;
+  await delay(10_000);
+  for (let round = 1; round <= rounds; round++) {
+    const before = cluster.cpuSeconds;
+    await delay(seconds * 1000);
+    const shares = cluster.cpuSeconds.map((used, i) => (((used - before[i]) / seconds) * 100).toFixed(1));
+    console.log(`idle      200 logs, until second ${round * seconds}: ${shares.join(', ')} % of a core`);
+  }
 }
 
 /** Kills the leader while records come in through another node. */
