@@ -28,7 +28,7 @@ const SILENT_MS = 3_000;
 const LAST_WORDS_MS = 1_000;
 /** Taken bytes are reported when there are this many, or after this time. */
 const TAKEN_STEP = 1024 * 1024;
-const TAKEN_EVERY_MS = 1_000;
+const TAKEN_EVERY_MS = 500;
 /** From here on a buffer is sent as it is; smaller ones are copied together. */
 const FOREIGN_SIZE_MIN = 16 * 1024;
 

@@ -38,8 +38,8 @@ const SAY_EVERY_MS = 60_000;
 const UNPROVED_MAX = 64;
 /** Over plane B a beat says only that the connection stands: it may wait there, and would tell an old time. */
 const NO_BEAT = Buffer.alloc(0);
-/** So plane B gets only one of this many. */
-const BEATS_PER_EMPTY = 10;
+/** So plane B gets only one of this many. With more, a node whose ticks are late, but not enough for an election, would count as silent there. */
+const BEATS_PER_EMPTY = 5;
 /** A late tick counts as at most this, because messages may wait unread in the sockets. */
 const TICK_MS_MAX = 100;
 

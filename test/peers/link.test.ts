@@ -170,7 +170,7 @@ test('bytes count as under way until the other side has taken them, and it takes
   }
   assert.is(dialer.notes.end, null);
   acceptor.link.hold(false);
-  acceptor.link.tick(11_000);
+  acceptor.link.tick(10_500);
   exchange(dialer, acceptor);
   assert.is(dialer.link.pendingBytes, 0);
 });

@@ -248,6 +248,18 @@ test('with another certificate each node connects anew, one plane after the othe
   assert.equal([...first.resets, ...second.resets], []);
 });
 
+test('a node whose ticks are late, but not enough for an election, keeps its connections', () => {
+  const [net, first, second] = cluster();
+  const before = net.count;
+  for (let i = 0; i < 400; i++) {
+    net.nowMs += TICK_MS;
+    for (const { peers } of net.members.values()) if (peers !== first.peers || i % 9 === 0) peers.tick(net.nowMs);
+    net.carry();
+  }
+  assert.is(net.count, before);
+  assert.equal(second.resets, []);
+});
+
 test('a node that was renamed is known by the secret, and not by a certificate', () => {
   for (const needsCertificate of [false, true]) {
     const net = new Net();
