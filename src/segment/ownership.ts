@@ -15,7 +15,7 @@ export interface Ownership {
   confirm(): Promise<void> | null;
 }
 
-/** Time between two looks, if the disk was changed in between. Otherwise only one of so many is taken. */
+/** Time between two looks. While nothing is written only one of so many is taken, and the next write waits for one. */
 const LOOK_MS = 200;
 const IDLE_LOOKS = 5;
 
@@ -28,6 +28,8 @@ export class LockWatch implements Ownership {
   #asking = false;
   #closed = false;
   #looksToSkip = 0;
+  /** A look was skipped since the last one. */
+  #isStale = false;
 
   /** `onLost` is called once, with the reason. */
   constructor(lock: DirectoryLock, onLost: (reason: string) => void) {
@@ -39,8 +41,13 @@ export class LockWatch implements Ownership {
 
   /** Asks in the thread pool first, so that a file system that hangs does not block the process. */
   async #askAndLook(): Promise<void> {
-    if (this.#asking || this.#looksToSkip-- > 0) return;
-    this.#looksToSkip = IDLE_LOOKS - 1;
+    if (this.#asking) return;
+    if (this.#looksToSkip-- > 0) {
+      this.#isStale = true;
+      return;
+    }
+    // Without flock a starter counts on several looks while it waits (lock.ts).
+    this.#looksToSkip = this.#lock.usesFlock ? IDLE_LOOKS - 1 : 0;
     this.#asking = true;
     await this.#lock.whenAnswering();
     this.#asking = false;
@@ -50,6 +57,7 @@ export class LockWatch implements Ownership {
   /** Looks at the lock. Null when it is in its place, else a promise for its repair, which never rejects. */
   look(): Promise<void> | null {
     const lock = this.#lock;
+    this.#isStale = false;
     if (this.lost !== '' || this.#making !== null) return this.#making;
     try {
       if (!lock.isDirectoryThere) {
@@ -74,7 +82,7 @@ export class LockWatch implements Ownership {
   confirm(): Promise<void> | null {
     this.#looksToSkip = 0;
     // With flock no other process can have the directory, whatever happened to the socket.
-    return this.#lock.usesFlock ? null : this.look();
+    return this.#lock.usesFlock && !this.#isStale ? null : this.look();
   }
 
   /** Stops looking; resolves when no repair is in progress. */

@@ -3,7 +3,7 @@
 //
 // Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so. When it
 // has rejected, `inDoubt` tells whether a later start may still find the group.
-import { WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
+import { DiskError, isShortage, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
@@ -96,9 +96,10 @@ export class SegmentWriter {
       const room = index.ensureRoom(group.batchCount);
       if (room === null) group.writeIndex(index);
       else writes.push(room.then(() => group.writeIndex(index)));
-    } finally {
-      if (writes.length > 0) await allOrThrow(writes);
+    } catch (error) {
+      writes.push(Promise.reject(error));
     }
+    if (writes.length > 0) await allOrThrow(writes);
     // In advance, so that the next group finds room.
     index.ensureRoom(2 * group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
   }
@@ -203,10 +204,11 @@ export class SegmentWriter {
   }
 }
 
-/** Waits for all, then throws the first error, so that no work is in progress after a failure. */
+/** Waits for all before it throws, so that no work is in progress after a failure. A shortage, which passes, hides no other error. */
 async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
   const results = await Promise.allSettled(work);
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
+  if (errors.length > 0) throw errors.find((error) => !(error instanceof DiskError && isShortage(error))) ?? errors[0];
 }
 
 // Zeros are written ahead of a segment's end, so that the sync of a small group only has to write data: a sync that

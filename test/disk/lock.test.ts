@@ -156,6 +156,21 @@ function parent(): void {
     await holder.release();
   });
 
+  test('the first write after a quiet time does not count on an old look', async ({ directory }) => {
+    if (kinds.length === 1) return;
+    mkdirSync(join(directory, 'data'));
+    const holder = await lockDirectory(join(directory, 'data'));
+    const watch = new LockWatch(holder, () => {});
+    // Between two looks of an idle watch, and after one that it has skipped.
+    await sleep(500);
+    renameSync(join(directory, 'data'), join(directory, 'moved'));
+    await sleep(300);
+    await watch.confirm();
+    assert.match(watch.lost, /removed, renamed or replaced/);
+    await watch.close();
+    await holder.release();
+  });
+
   test('who has lost the directory writes nothing more, and no sync succeeds that ended after that', async ({ directory }) => {
     const losses: [string, RegExp, () => Promise<DirectoryLock | null>][] = [
       ['another took it', /in use by process/, async () => {

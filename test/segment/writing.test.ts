@@ -9,7 +9,7 @@ const test = suite('segment/writing');
 const OPTIONS = { segmentBytes: 16 << 20 };
 
 /** A log with one durable entry, and then a group in several slabs whose writes end when the test says so. */
-async function heldGroup(code: string | null = null) {
+async function heldGroup(...codes: string[]) {
   const held: Array<() => void> = [];
   let isHolding = false;
   const disk = new SimDisk({ schedule: (end, { call, length }) => (isHolding && call === 'write' && length > 100_000 ? held.push(end) : queueMicrotask(end)) });
@@ -19,7 +19,7 @@ async function heldGroup(code: string | null = null) {
   model.append(log, batchOf('first'));
   await log.whenIdle();
   isHolding = true;
-  if (code !== null) disk.failNext('write', code);
+  for (const code of codes) disk.failNext('write', code);
   for (let i = 0; i < 8; i++) model.append(log, batchOf(`large ${i}`, 1, 200_000));
   log.flush();
   await turn();
@@ -49,6 +49,13 @@ test('when one write finds the disk full, the file is cut only after the others 
   await log.close();
   model.truncate(2);
   await expectHolds(await openLog(disk.after({ mode: 'process' }), OPTIONS), model);
+});
+
+test('a full disk hides no worse error of the same group', async () => {
+  const { events, held } = await heldGroup('ENOSPC', 'EIO');
+  for (const end of held) end();
+  await turn();
+  assert.equal(events.failures, ['EIO']);
 });
 
 test('what a killed process wrote behind a gap is cut off, and is no damage', async () => {
