@@ -181,7 +181,7 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
     rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   }
   if (rebuild.fault === '') return given;
-  given.push(`${directory}: ${rebuild.fault}: what they said of producers, positions, fence and trims is forgotten`);
+  given.push(`${directory}: ${rebuild.fault}: what they and all later entries said of producers, positions, fence and trims is forgotten`);
   await new SnapshotStore(disk, directory, yieldTurn).write(rebuild.state);
   return given;
 }

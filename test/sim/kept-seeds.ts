@@ -63,4 +63,5 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 641123, nodes: 3, found: 'two of three nodes started with the same wrong date, and a log left the trash at once' },
   { seed: 661331, nodes: 3, found: 'a damaged catalog brought old settings of logs back' },
   { seed: 730522, nodes: 1, found: 'a deleted log that one start could not read was said not to exist' },
+  { seed: 782450, nodes: 1, found: 'the checker wanted a log that damage had stopped to know of a trim behind the damage' },
 ];
