@@ -220,7 +220,7 @@ async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
 // a name, and when the log is closed.
 
 /** Larger groups are limited by the disk's bandwidth, and zeros would only cost time. */
-const GROUP_SIZE_MAX = 96 * 1024;
+const GROUP_SIZE_MAX = 256 * 1024;
 /** Least and most bytes of zeros at once. A small log gets few. */
 const AHEAD_SIZE_MIN = 16 * 1024;
 const AHEAD_SIZE_MAX = 256 * 1024;
