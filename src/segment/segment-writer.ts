@@ -3,7 +3,7 @@
 //
 // Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so. When it
 // has rejected, `inDoubt` tells whether a later start may still find the group.
-import { DiskError, isShortage, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
+import { isShortage, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
@@ -208,7 +208,7 @@ export class SegmentWriter {
 async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
   const results = await Promise.allSettled(work);
   const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
-  if (errors.length > 0) throw errors.find((error) => !(error instanceof DiskError && isShortage(error))) ?? errors[0];
+  if (errors.length > 0) throw errors.find((error) => !isShortage(error)) ?? errors[0];
 }
 
 // Zeros are written ahead of a segment's end, so that the sync of a small group only has to write data: a sync that

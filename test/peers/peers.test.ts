@@ -46,6 +46,8 @@ class Member {
 class Net {
   nowMs = 0;
   nonces = 0;
+  /** The most connections that have stood at once. */
+  openCountMax = 0;
   readonly members = new Map<string, Member>();
   readonly #wires: [Host, Host][] = [];
 
@@ -80,6 +82,7 @@ class Net {
       ends[1].link = member.peers.accept(preface[4]!, ends[1], channelTo(ends[0].link.options.introduction.name));
       ends[1].link.receive(preface.subarray(8));
       this.#wires.push(ends);
+      this.openCountMax = Math.max(this.openCountMax, this.openCount);
     });
   }
 
@@ -235,15 +238,13 @@ test('with another certificate each node connects anew, one plane after the othe
   const [net, first, second] = cluster();
   const [before, sent] = [net.count, 30];
   first.peers.renew();
-  const open: number[] = [];
   for (let i = 0; i < sent; i++) {
     first.peers.send(idOf(2), message(MessageKind.Append, 1000));
     net.run(TICK_MS);
-    open.push(net.openCount);
   }
   assert.is(net.count, before + 4, 'two planes to each of two nodes');
-  assert.ok(Math.max(...open) <= before + 2, 'one plane at a time');
-  assert.is(open.at(-1), before);
+  assert.is(net.openCountMax, before + 2, 'one plane at a time');
+  assert.is(net.openCount, before);
   assert.is(second.received.length, sent);
   assert.equal([...first.resets, ...second.resets], []);
 });
