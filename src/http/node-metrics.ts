@@ -93,7 +93,7 @@ function addPeers(text: MetricsText, { peers }: SidecarFacts): void {
   if (peers === null) return;
   text.metric('sidelog_peer_alive', 'gauge', '1 while another node of the cluster is heard, by peer.');
   for (const { node, alive } of peers.list()) text.sample('sidelog_peer_alive', alive ? 1 : 0, { peer: node });
-  text.single('sidelog_peer_connections_failed_total', 'counter', 'Connections between nodes that came to nothing, or were refused.', peers.failedCount);
+  text.single('sidelog_peer_connections_failed_total', 'counter', 'Connections between nodes that came to nothing, were refused or fell silent.', peers.failedCount);
   text.single('sidelog_peer_messages_dropped_total', 'counter', 'Messages to other nodes that could not be sent.', peers.droppedCount);
 }
 

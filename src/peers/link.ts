@@ -24,6 +24,7 @@ import type { Exchange, Introduction, Side } from './proof.ts';
 const PROOF_MS = 5_000;
 /** A connection that was silent for this time is closed. TCP itself needs minutes for that after a long partition. */
 const SILENT_MS = 3_000;
+export const SILENT = 'the other node is silent';
 /** A refused side has this time to read the reason. */
 const LAST_WORDS_MS = 1_000;
 /** Taken bytes are reported when there are this many, or after this time. */
@@ -244,7 +245,7 @@ export class PeerLink {
     } else if (!this.open) {
       if (silentMs >= PROOF_MS) this.close('the other side did not prove in time that it is a node');
     } else if (silentMs >= SILENT_MS && (this.options.role === 'acceptor' || this.pendingBytes > 0)) {
-      this.close('the other node is silent');
+      this.close(SILENT);
     } else {
       this.#calls.tick(nowMs);
       if (this.#takenBytes >= (nowMs - this.#toldMs < TAKEN_EVERY_MS ? TAKEN_STEP : 1)) this.#tellTaken();

@@ -15,7 +15,7 @@ import { ProtocolError } from '../wire/errors.ts';
 import { NodeState } from '../wire/ops.ts';
 import { CallError } from './calls.ts';
 import { isBeatBetween, Lane, WINDOW_SIZE } from './lane.ts';
-import { PeerLink } from './link.ts';
+import { PeerLink, SILENT } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
 import { Verdict } from './proof.ts';
 import type { Introduction } from './proof.ts';
@@ -150,7 +150,7 @@ class Peer {
 }
 
 export class Peers implements Transport {
-  /** Connections that came to nothing, or were refused. */
+  /** Connections that came to nothing, were refused or fell silent. */
   failedCount = 0;
   /** Messages that were not sent: there was no connection, or far too much under way. */
   droppedCount = 0;
@@ -298,6 +298,8 @@ export class Peers implements Transport {
         if (link.refusal === Verdict.UNKNOWN_NODE || link.refusal === Verdict.SECOND_PROCESS) peer.refusal = why;
         if (lane.former === link) lane.former = null;
         if (lane.link !== link) return failed(why);
+        // Of any other end the next attempt says more.
+        if (why === SILENT) this.#complain(node.name, address, why);
         lane.lost();
         if (this.#nowMs - openedMs >= HEARD_MS) lane.attempts = 0;
         this.#pause(lane);

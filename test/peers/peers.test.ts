@@ -172,6 +172,14 @@ test('the end of a process is told at once, and its next one is found by itself'
   assert.equal(trouble.map(({ fields }) => fields), [{ peer: 'n3', address: 'n3:1', reason: 'connect ECONNREFUSED', times: 1 }], 'said once a minute');
 });
 
+test('a connection that is closed for its silence is in the log', () => {
+  const [net, first] = cluster();
+  // Nothing arrives any more.
+  for (let ms = 0; ms < 4_000; ms += TICK_MS) first.peers.tick(net.nowMs + ms);
+  const trouble = first.said.filter(({ event }) => event === 'no connection between nodes');
+  assert.equal(trouble.map(({ fields }) => `${fields['peer']}: ${fields['reason']}`).sort(), ['n2: the other node is silent', 'n3: the other node is silent']);
+});
+
 test('of two processes of one node, and of a copied directory, only one counts', () => {
   const [net, first, second] = cluster();
   // A copy of n2's directory, started while n2 runs, at the address of n3.
