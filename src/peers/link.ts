@@ -414,7 +414,8 @@ export class PeerLink {
     if (size === 0) return EMPTY;
     if (this.#inputBytes < size) return null;
     if (this.#input[0]!.length - this.#at < size) {
-      this.#input = [Buffer.concat(this.#input).subarray(this.#at)];
+      // Without what was read of the first piece, which is often a whole large frame.
+      this.#input = [Buffer.concat(this.#input.with(0, this.#input[0]!.subarray(this.#at)))];
       this.#at = 0;
     }
     const first = this.#input[0]!;

@@ -261,7 +261,8 @@ export class CatchUpSource {
     }
     if (at < this.#ports.log.firstIndex) return null;
     const buffers = await this.#ports.loadSome(at, PART_SIZE, session.index);
-    return buffers === null ? null : Buffer.concat(buffers);
+    // From disk it is one buffer, which need not be copied.
+    return buffers === null ? null : buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers);
   }
 }
 
