@@ -139,6 +139,17 @@ test('a log whose only copy is gone is given up, and then its node can be remove
   await endAll();
 });
 
+test('--force does not take a living node out without a question', async () => {
+  const [first, second] = (await TestCluster.start(3)).nodes as [ClusterNode, ClusterNode];
+  const remove = (...flags: string[]): ReturnType<typeof run> => run(['cluster', 'remove', second.name, '--force', ...flags, '--to', first.address]);
+  const asked = await remove();
+  assert.match(asked.stderr, /n2 is alive.*for good.*add --yes/);
+  assert.is(asked.code, 1);
+  assert.is((await first.ask((client) => client.describeCluster())).nodes.length, 3);
+  await until(async () => (await remove('--yes')).code === 0, 20_000);
+  await endAll();
+});
+
 test('a node that is in no cluster has nothing to recover', async () => {
   const cluster = await TestCluster.prepare(1, { expect: 1 });
   const { stderr, code } = await run(['recover', '--data-dir', cluster.nodes[0]!.dataDir, '--accept-loss']);
