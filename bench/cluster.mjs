@@ -34,6 +34,8 @@ const values = readOptions({
 const { connect } = createRequire(import.meta.url)(product);
 const rounds = values.quick ? 1 : 5;
 const runMs = values.quick ? 1000 : 2000;
+/** Before the rounds that count, for all sides alike: under a new load V8 compiles for some seconds, on the same cores. */
+const warmRounds = values.quick ? 0 : 4;
 const PACE_MS = 2;
 
 class Cluster {
@@ -135,7 +137,7 @@ async function produceCase(name, shape) {
   const leader = await bare('produce', processes.folder('f0'), ...followers.map(({ port }) => String(port)));
   const rivals = values.nats === undefined || shape.count > 1 ? [] : await startJetStream(name);
   const samples = { sidelog: [], bare: [], nats: [] };
-  for (let round = 0; round < rounds; round++) {
+  for (let round = -warmRounds; round < rounds; round++) {
     const port = cluster.port(await cluster.settled());
     const load = { ...shape, warmMs: 300, runMs, log: 'default' };
     if (rivals.length > 0) {
@@ -150,10 +152,16 @@ async function produceCase(name, shape) {
   await processes.stop(leader, ...followers, ...rivals);
   await admin.logs.trim('default', (await admin.logs.describe('default')).committedEnd);
   const by = name === 'P1' ? 'p50ms' : 'rps';
-  const ratio = median(samples.sidelog.map((sample, i) => ({ ratio: sample[by] / samples.bare[i][by] })), 'ratio');
+  const cold = samples.sidelog.slice(0, 1);
+  for (const side of Object.values(samples)) side.splice(0, warmRounds);
+  const ratio = (side) => {
+    const ratios = samples.sidelog.map((sample, i) => ({ ratio: sample[by] / side[i][by] })).sort((a, b) => a.ratio - b.ratio);
+    return `${by} ratio ${median(ratios, 'ratio').toFixed(2)} (${ratios[0].ratio.toFixed(2)} to ${ratios.at(-1).ratio.toFixed(2)})`;
+  };
   const show = (side) => `${median(side, 'rps').toLocaleString('en')}/s p50 ${median(side, 'p50ms')} ms`;
-  console.log(`${name.padEnd(9)} sidelog ${show(samples.sidelog)} | bare ${show(samples.bare)} | ${by} ratio ${ratio.toFixed(2)}`);
-  if (rivals.length > 0) console.log(`          JetStream without fsync ${show(samples.nats)}`);
+  console.log(`${name.padEnd(9)} sidelog ${show(samples.sidelog)} | bare ${show(samples.bare)} | ${ratio(samples.bare)}`);
+  console.log(`          in its first round ${show(cold)}`);
+  if (rivals.length > 0) console.log(`          JetStream without fsync ${show(samples.nats)} | ${ratio(samples.nats)}`);
 }
 
 async function startJetStream(name) {
