@@ -288,9 +288,10 @@ export class Node {
     const { clock, space, ages } = this.context;
     clock.observe();
     const nowMs = clock.monotonicMs();
+    // Also while it stops: its last commits may need entries that wait for the pace.
+    this.context.catchUpPace.tick(nowMs);
     if (this.#stopped) return this.#tickGroups(nowMs);
     this.onTick(nowMs);
-    this.context.catchUpPace.tick(nowMs);
     this.context.raft.watch.tick(nowMs);
     const isForAll = ++this.#ticks % RESTING_TICKS === 0 || this.context.catchUpPace.sessionCount > 0;
     for (const slot of isForAll ? this.replicas.slots() : this.#awakeSlots()) tickSlot(slot, nowMs);
