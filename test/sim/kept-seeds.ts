@@ -64,4 +64,6 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 661331, nodes: 3, found: 'a damaged catalog brought old settings of logs back' },
   { seed: 730522, nodes: 1, found: 'a deleted log that one start could not read was said not to exist' },
   { seed: 782450, nodes: 1, found: 'the checker wanted a log that damage had stopped to know of a trim behind the damage' },
+  { seed: 800126, nodes: 3, found: 'a leader that was stopped while its new voters caught up never ended: their entries waited for the pace' },
+  { seed: 800491, nodes: 3, found: 'the checker took the commit index that a full disk had cut for a commit' },
 ];

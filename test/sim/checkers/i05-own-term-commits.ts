@@ -1,5 +1,6 @@
 // I5: an entry of an older term is committed only through one of the current term. So what a leader has
 // committed since its election ends with an entry of its own term.
+import { MessageKind } from '../../../src/raft/types.ts';
 import { demand } from '../core/failure.ts';
 import type { Checker } from '../history/watch.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -24,7 +25,8 @@ export class OwnTermCommits implements Checker {
     const began = this.#began.get(uid);
     if (began !== undefined && term < began.term) return;
     const core = coreOf(from, uid);
-    if (core === null) return;
+    // The last words of a leader whose disk is full: with its tail it has cut its commit index, to an entry of any term.
+    if (core === null || (kindOf(frame) === MessageKind.TimeoutNow && core.role !== 'leader')) return;
     const { commitIndex } = core;
     if (began === undefined || term > began.term) this.#began.set(uid, { term, commitIndex });
     else if (commitIndex > began.commitIndex) this.#check(from, uid, commitIndex, term);
