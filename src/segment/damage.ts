@@ -43,6 +43,11 @@ export class DamageError extends Error implements DamageRange {
   }
 }
 
+/** The first of `ranges` that holds the entry `index`. */
+export function rangeWith(ranges: readonly DamageRange[], index: number): DamageRange | undefined {
+  return ranges.find((range) => range.firstIndex <= index && index <= range.lastIndex);
+}
+
 /** One line with everything an operator needs to find the place. */
 export function describeDamage(range: DamageRange): string {
   const noEntry = range.lastIndex >= 0 && range.lastIndex < range.firstIndex;

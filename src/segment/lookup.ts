@@ -11,7 +11,7 @@ import { findRuns, TermTable } from '../index/terms.ts';
 import { assert } from '../wire/assert.ts';
 import { appendTime, baseOffset, batchCount, BatchFault, batchIndex, batchTerm, checkHeader, faultName } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
-import { DamageError } from './damage.ts';
+import { DamageError, rangeWith } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import type { HandleCache } from './handles.ts';
 import { endBefore, LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
@@ -77,7 +77,7 @@ export class Lookup {
     return found < this.#tail.firstIndex ? found : this.#tail.findTime(ms, firstIndex);
   }
 
-  /** Term of the entry `index`; 0 for index 0. Throws ColdError. */
+  /** Term of the entry `index`; 0 for index 0. Throws ColdError, and DamageError when damage hides this very entry's term. */
   termAt(index: number): number {
     const { terms, lastIndex, lastTerm } = this.#tail;
     assert(index <= lastIndex, 'no such entry yet');
@@ -94,8 +94,10 @@ export class Lookup {
     const termAfter = next !== null ? next.termBefore : terms.firstIndex <= lastIndex ? terms.at(terms.firstIndex) : lastTerm;
     // Terms never go down, so with equal terms at both ends all in between are the same.
     if (segment.termBefore === termAfter) return termAfter;
-    if (segment.terms !== null) return segment.terms.at(index);
-    throw new ColdError(() => this.#loadTerms(segment));
+    if (segment.terms === null) throw new ColdError(() => this.#loadTerms(segment));
+    const hidden = rangeWith(segment.terms.hidden, index);
+    if (hidden !== undefined) throw new DamageError(hidden);
+    return segment.terms.table.at(index);
   }
 
   /**
@@ -126,7 +128,7 @@ export class Lookup {
    */
   endBefore(fromIndex: number): LogEnd {
     const segment = this.#list.withIndex(fromIndex);
-    const damage = segment.damage.find((range) => range.firstIndex <= fromIndex && fromIndex <= range.lastIndex);
+    const damage = rangeWith(segment.damage, fromIndex);
     if (damage !== undefined && this.#tail.slabWith(fromIndex) === null) throw new DamageError(damage);
     if (fromIndex === segment.firstIndex) return endBefore(segment);
     const previous = fromIndex - 1;
@@ -180,11 +182,10 @@ export class Lookup {
     try {
       for (let wait = this.#handles.open(segment); wait !== null; wait = this.#handles.open(segment)) await wait;
       const { cutCount } = this.#tail;
-      const headers = new HeaderReader(segment);
       const last = Math.min(segment.end.index, this.#tail.firstIndex - 1);
-      // After a cut the answer is of no use, so nothing more is read.
-      const runs = await findRuns(segment.firstIndex, last, (index) => (this.#tail.cutCount === cutCount ? headers.termOf(index) : Promise.resolve(0)));
-      if (this.#tail.cutCount === cutCount) segment.terms = new TermTable(runs);
+      const headers = new HeaderReader(segment, last, () => this.#tail.cutCount === cutCount);
+      const runs = await findRuns(segment.firstIndex, last, (index) => headers.termFrom(index));
+      if (this.#tail.cutCount === cutCount) segment.terms = { table: new TermTable(runs), hidden: headers.damage };
     } catch (error) {
       if (!(error instanceof IndexDamageError)) throw error;
       await this.rebuild(segment);
@@ -211,33 +212,54 @@ function storedBytes(segment: Segment, from: number, to: number): number {
 
 /** Reads single headers of a pinned segment. It keeps the files that were open at its start, whatever the cache does. */
 class HeaderReader {
+  /** The damaged stretches that were met. */
+  readonly damage: DamageRange[] = [];
   readonly #segment: Segment;
+  readonly #last: number;
+  readonly #isUncut: () => boolean;
   readonly #file: DiskFile;
   readonly #offsets: OffsetIndex;
+  readonly #indexBuilt: boolean;
   readonly #header = Buffer.alloc(BATCH_HEADER_SIZE);
 
-  constructor(segment: Segment) {
+  /** Reads no header above `last`, and none after a cut: other bytes may be there then, which are not damage. */
+  constructor(segment: Segment, last: number, isUncut: () => boolean) {
     this.#segment = segment;
+    this.#last = last;
+    this.#isUncut = isUncut;
     this.#file = segment.file!;
     this.#offsets = segment.index!;
+    this.#indexBuilt = segment.indexBuilt;
   }
 
-  /** Rejects with DamageError when the header is damaged. */
-  async termOf(index: number): Promise<number> {
+  /**
+   * The term of the first whole header from `from` on; Infinity when there is none. So the answers never go down, and a
+   * search for the runs finds those of all whole entries. Rejects with DiskError and IndexDamageError.
+   */
+  async termFrom(from: number): Promise<number> {
     const header = this.#header;
-    const position = this.#offsets.positionAt(index - this.#segment.firstIndex);
-    const size = await this.#file.read(header, 0, BATCH_HEADER_SIZE, position);
-    const fault = checkHeader(header, 0, size);
-    if (fault === BatchFault.OK && batchIndex(header, 0) === index) return batchTerm(header, 0);
-    const range = damageAt(this.#segment, this.#offsets, index, fault === BatchFault.OK ? 'another batch' : faultName(fault));
-    this.#segment.noteDamage(range);
-    throw new DamageError(range);
+    for (let index = from; index <= this.#last && this.#isUncut(); ) {
+      let range = rangeWith(this.damage, index);
+      if (range === undefined) {
+        const size = await this.#file.read(header, 0, BATCH_HEADER_SIZE, this.#offsets.positionAt(index - this.#segment.firstIndex));
+        if (!this.#isUncut()) break;
+        const fault = checkHeader(header, 0, size);
+        if (fault === BatchFault.OK && batchIndex(header, 0) === index) return batchTerm(header, 0);
+        // The index may be wrong, not the segment. And building it finds the end of a long stretch in a few reads.
+        if (!this.#indexBuilt) throw new IndexDamageError(this.#segment.indexPath, 0);
+        range = damageAt(this.#segment, this.#offsets, index, fault === BatchFault.OK ? 'another batch' : faultName(fault));
+        this.#segment.noteDamage(range);
+        this.damage.push(range);
+      }
+      index = range.lastIndex + 1;
+    }
+    return Infinity;
   }
 }
 
 /** The damage of the batch `index`. Its records are known from the offsets of its neighbours. */
 export function damageAt(segment: Segment, offsets: OffsetIndex, index: number, reason: string): DamageRange {
-  const known = segment.damage.find((range) => range.firstIndex <= index && index <= range.lastIndex);
+  const known = rangeWith(segment.damage, index);
   if (known !== undefined) return known;
   const i = index - segment.firstIndex;
   const next = i + 1 < offsets.count ? offsets.offsetAt(i + 1) : segment.end.nextOffset;

@@ -47,8 +47,8 @@ export class Segment {
   indexDamaged = false;
   /** The open index was made by this process from the batches, not read from disk. */
   indexBuilt = false;
-  /** Terms of its entries; set only for a sealed segment with several terms, at the first question. */
-  terms: TermTable | null = null;
+  /** Terms of its entries; set only for a sealed segment with several terms, at the first question. Those in `hidden` are guesses. */
+  terms: { readonly table: TermTable; readonly hidden: readonly DamageRange[] } | null = null;
   /** Damage found so far. */
   damage: DamageRange[] = [];
   #pins = 0;

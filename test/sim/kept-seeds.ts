@@ -66,4 +66,5 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 782450, nodes: 1, found: 'the checker wanted a log that damage had stopped to know of a trim behind the damage' },
   { seed: 800126, nodes: 3, found: 'a leader that was stopped while its new voters caught up never ended: their entries waited for the pace' },
   { seed: 800491, nodes: 3, found: 'the checker took the commit index that a full disk had cut for a commit' },
+  { seed: 820431, nodes: 3, found: 'two damaged headers made the terms of a log go down, and it could never be opened again' },
 ];

@@ -9,7 +9,7 @@
 import { DiskError, readWholeFile, replaceFile } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import type { Index } from '../../raft/types.ts';
-import { DamageError } from '../../segment/damage.ts';
+import { DamageError, rangeWith } from '../../segment/damage.ts';
 import type { DamageRange } from '../../segment/damage.ts';
 import { SegmentedLog } from '../../segment/log.ts';
 import type { LogOptions } from '../../segment/log-options.ts';
@@ -153,7 +153,7 @@ export class Staging implements Replacement {
     // The snapshot of a new leader may end before the first entry of the old log.
     if (snapshotIndex < old.firstIndex - 1) throw new DamageError(this.#endsBefore(old));
     // If the entry at the snapshot's index is damaged, it is unknown whether the old log goes on from the snapshot.
-    const doubt = old.damage.find(({ firstIndex, lastIndex }) => firstIndex <= snapshotIndex && snapshotIndex <= lastIndex);
+    const doubt = rangeWith(old.damage, snapshotIndex);
     if (doubt !== undefined) throw new DamageError(doubt);
     if ((await old.ask(() => old.termAt(snapshotIndex))) !== snapshotTerm) return;
     const log = this.#log!;

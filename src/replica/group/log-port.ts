@@ -232,8 +232,8 @@ export function readTermRuns(log: SegmentedLog, toIndex: Index): Promise<TermRun
 }
 
 /**
- * If the header of an entry is damaged, the term of the first entry after the damage. That is safe: a damaged entry
- * here lies below a snapshot, so it is committed, and Raft never compares terms of committed entries.
+ * If the header of an entry is damaged, the next term that the log knows. That is safe: a damaged entry here lies
+ * below a snapshot, so it is committed, and Raft never compares terms of committed entries.
  */
 async function termOf(log: SegmentedLog, index: Index): Promise<Term> {
   for (let at = index; ; ) {
@@ -241,8 +241,8 @@ async function termOf(log: SegmentedLog, index: Index): Promise<Term> {
       return await log.ask(() => log.termAt(at));
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
-      at = Math.min(Math.max(error.lastIndex, at) + 1, log.lastIndex);
-      if (at === log.lastIndex) return log.lastTerm;
+      // The log may know a term for the last entry of a stretch. To skip that one would make the answers go down there.
+      at = Math.min(Math.max(error.lastIndex, at + 1), log.lastIndex);
     }
   }
 }

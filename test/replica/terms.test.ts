@@ -1,0 +1,70 @@
+// The terms of a log with damaged headers: a whole entry keeps its own, and the guesses for the others never go down.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TermTable } from '../../src/index/terms.ts';
+import { readTermRuns } from '../../src/replica/group/log-port.ts';
+import { DamageError, rangeWith } from '../../src/segment/damage.ts';
+import { SEGMENT_HEAD_SIZE, segmentName } from '../../src/segment/head.ts';
+import { SegmentedLog } from '../../src/segment/log.ts';
+import { batchOf, createLog, DIRECTORY, optionsOn } from '../segment/support.ts';
+import { SimDisk } from '../support/sim-disk.ts';
+
+const test = suite('replica/terms');
+
+const BATCH = batchOf('a', 1, 500);
+const PER_SEGMENT = 5;
+const OPTIONS = { segmentBytes: SEGMENT_HEAD_SIZE + PER_SEGMENT * BATCH.length + 100, cacheBytes: 0 };
+const LAYOUTS = [
+  [1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 4, 4],
+  [1, 1, 2, 3, 3, 3, 4, 4, 5, 6, 7, 8],
+];
+
+/** Each log of `terms` in which the headers of one or two entries are damaged, opened with a snapshot at `snapshotIndex`. */
+async function* damagedLogs(terms: readonly number[], snapshotIndex: number): AsyncIterable<[SegmentedLog, number[]]> {
+  const whole = new SimDisk();
+  const written = await createLog(whole, OPTIONS);
+  for (const term of terms) {
+    written.append(BATCH, 0, BATCH.length, term, 1000);
+    await written.whenIdle();
+  }
+  await written.close();
+  for (let first = 1; first < terms.length; first++) {
+    for (let second = first; second < terms.length; second++) {
+      const disk = whole.crash({ keep: 'none' });
+      const damaged = [...new Set([first, second])];
+      for (const index of damaged) {
+        const place = (index - 1) % PER_SEGMENT;
+        disk.corrupt(`${DIRECTORY}/${segmentName(index - place)}`, SEGMENT_HEAD_SIZE + place * BATCH.length + 1);
+      }
+      yield [await SegmentedLog.open(optionsOn(disk, OPTIONS), () => {}, snapshotIndex), damaged];
+    }
+  }
+}
+
+test('a damaged stretch hides no terms but its own', async () => {
+  for (const terms of LAYOUTS) {
+    for await (const [log, damaged] of damagedLogs(terms, terms.length)) {
+      for (let index = 1; index <= 2 * PER_SEGMENT; index++) {
+        const term = await log.ask(() => log.termAt(index)).catch((error: unknown) => error);
+        if (term instanceof DamageError) assert.ok(rangeWith([term], index) && index >= damaged[0]! && index <= damaged.at(-1)!, `${index}: ${term}`);
+        else assert.is(term, terms[index - 1], `entry ${index} with ${damaged} damaged`);
+      }
+    }
+  }
+});
+
+test('the runs of a damaged log ascend, and are right for every whole entry', async () => {
+  for (const terms of LAYOUTS) {
+    for (const snapshotIndex of [0, 7, terms.length]) {
+      for await (const [log, damaged] of damagedLogs(terms, snapshotIndex)) {
+        const runs = await readTermRuns(log, log.lastIndex);
+        const said = `${JSON.stringify(runs)} with ${damaged} damaged, snapshot at ${snapshotIndex}`;
+        assert.ok(runs.every((run, i) => run.term > (runs[i - 1]?.term ?? 0)), said);
+        const table = new TermTable(runs);
+        assert.ok(terms.every((term, i) => damaged.includes(i + 1) || rangeWith(log.damage, i + 1) || table.at(i + 1) === term), said);
+      }
+    }
+  }
+});
+
+test.run();
