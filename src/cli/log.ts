@@ -1,5 +1,5 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
-// lines for scripts; on a terminal `list` and `describe` print a table. `alter` and `buffer` ask before they delete records.
+// lines for scripts; on a terminal `list` and `describe` print a table. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize, parseDuration, parseSize } from '../units.ts';
@@ -19,7 +19,7 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
   replication: { type: 'string', hint: '1|3|5', help: 'copies on different nodes of a cluster; without it as many as there are nodes, up to 3' },
 };
 
-const YES_OPTION = { type: 'boolean', help: 'delete records without a question' } as const;
+const YES_OPTION = { type: 'boolean', help: 'delete without a question' } as const;
 
 const CREATE_OPTIONS: OptionSpecs = {
   durability: { type: 'string', hint: 'MODE', help: 'fsync (default), interval:TIME (for example interval:50ms) or memory' },
@@ -74,7 +74,7 @@ const COMMANDS: readonly LogCommand[] = [
     name: 'log alter', operands: 'LOG', arity: [1, 1],
     summary: 'change how long records are kept, the compressions, or the number of copies',
     options: { ...ALTERABLE_OPTIONS, yes: YES_OPTION },
-    details: 'Asks before it deletes records that there are already; where nobody can answer, it wants --yes.',
+    details: 'Asks before it deletes records that there are already, or copies; where nobody can answer, it wants --yes.',
     prepare({ values, operands }) {
       const [log] = operands as [string];
       const changes = alteration(values);
@@ -82,8 +82,10 @@ const COMMANDS: readonly LogCommand[] = [
         throw new CliError(`nothing to change: give ${Object.keys(ALTERABLE_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
       }
       return async (client) => {
-        const effect = values['yes'] === true ? null : await effectOfRetention(client, log, changes);
-        if (effect !== null) await confirm(values, effect);
+        for (const effectOf of values['yes'] === true ? [] : [effectOfRetention, effectOfReplication]) {
+          const effect = await effectOf(client, log, changes);
+          if (effect !== null) await confirm(values, effect);
+        }
         await client.logs.alter(log, changes);
         // This node may have been given a copy just now, which is still empty.
         if (changes.replication !== undefined) await describeNow(client, log);
@@ -191,6 +193,14 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
   const count = `${bySize > byAge ? 'about ' : ''}${gone.toLocaleString('en')} of the ${total.toLocaleString('en')} records`;
   const limit = bySize > byAge ? `--retain-bytes ${exactSize(retainBytes!)}` : `--retain-time ${exactDuration(retainMs!)}`;
   return `${limit} deletes ${count} of log "${log}", for good`;
+}
+
+/** Says how many copies would go; null when none. */
+async function effectOfReplication(client: Client, log: string, { replication }: LogAlteration): Promise<string | null> {
+  if (!replication) return null;
+  const now = await client.logs.describe(log);
+  const copies = Math.max(now.replication, now.replicas.length);
+  return copies > replication ? `--replication ${replication} deletes ${copies - replication} of the ${copies} copies of log "${log}"` : null;
 }
 
 /** 0 keeps everything. */
