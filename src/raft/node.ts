@@ -286,9 +286,11 @@ export class RaftNode {
   get committedConfig(): ConfigEntry {
     return this.#s.log.configs.notYetSuperseded(this.#s.commitIndex)[0] ?? this.config;
   }
-  /** Whether that names this replica. A new one gets there only once it has all entries from before it was added. */
+  /** Whether that names this replica. A new one gets there only once it has applied all entries from before it was added. */
   get isListed(): boolean {
-    return memberOf(this.committedConfig.config, this.#s.identity.replicaId) !== null;
+    const { index, config } = this.committedConfig;
+    // No entry stands before that of the founders.
+    return index <= Math.max(1, this.#s.appliedIndex) && memberOf(config, this.#s.identity.replicaId) !== null;
   }
   get configCommitted(): boolean {
     return this.#s.log.configs.latest.index <= this.#s.commitIndex;

@@ -48,6 +48,13 @@ function isRefusal(status: number): boolean {
   return status === ErrorCode.NOT_LEADER || status === ErrorCode.NO_LEADER || status === ErrorCode.SHUTTING_DOWN || status === ErrorCode.OVERLOADED;
 }
 
+/** A follower's figures may lack what a client was acked here, and those of a new copy nearly everything, also before it knows a leader. */
+function lacksRecords({ replica, figures, seen, sleep, descriptor, failure }: NonNullable<Place['here']>): boolean {
+  if (replica !== null) return isElsewhere(replica.condition.writes) && (seen.end > replica.committedEnd || !replica.group.core.isListed);
+  if (figures !== null) return sleep !== null && seen.end > figures.committedEnd;
+  return descriptor.voters?.length === 0 && failure === '';
+}
+
 const view = new ProduceView();
 
 export class Forwarder {
@@ -80,9 +87,10 @@ export class Forwarder {
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
     if (here === null || (here.failure !== '' && leader !== null)) return true;
-    // A follower's figures may lack what the client was acked, and those of a new one nearly everything.
-    const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
-    if (FIGURES_OPS.has(op)) return follows && (isForwarded || here.replica?.group.core.isListed === false || here.seen.end > (here.replica ?? here.figures!).committedEnd);
+    if (FIGURES_OPS.has(op)) {
+      const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
+      return (follows && isForwarded) || ((follows || this.#cluster !== null) && lacksRecords(here));
+    }
     return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 

@@ -155,6 +155,29 @@ test('the command line does not call a log empty because its records are on anot
   assert.match((await onTerminal(['log', 'list', 'away', ...to])).screen, /^away +\? +\? +\? +fsync/m);
 });
 
+test('a node that is getting its copy of a log never calls the log empty', async () => {
+  const cluster = await TestCluster.start(3);
+  const clients = await Promise.all(cluster.nodes.map(({ address }) => connect(address)));
+  const ends = new Set<number>();
+  for (const log of ['a', 'b', 'c']) {
+    await clients[0]!.logs.create(log, { replication: 1 });
+    await clients[0]!.produce(log, { value: 'one' });
+    let isGrown = false;
+    const asking = clients.map(async (client) => {
+      while (!isGrown) {
+        const [described, listed, found] = await Promise.all([client.logs.describe(log), client.logs.list({ prefix: log }), client.findOffset(log, 2 * Date.now())]);
+        ends.add(described.committedEnd).add(listed[0]!.committedEnd).add(found.offset);
+      }
+    });
+    await clients[0]!.logs.alter(log, { replication: 3 });
+    await cluster.voters(log, 3);
+    isGrown = true;
+    await Promise.all(asking);
+  }
+  await Promise.all(clients.map((client) => client.close()));
+  assert.equal([...ends], [1]);
+});
+
 test('an app loses nothing while the leaders behind its own sidecar are killed, stopped and replaced', async () => {
   const { cluster } = await startWithLog();
   const [own, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
