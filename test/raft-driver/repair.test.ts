@@ -61,6 +61,12 @@ async function spoilAndStart(member: Member, segment: number, positions: readonl
   await member.start(true);
 }
 
+test('damage that a start finds is mended as soon as the leader is known', async () => {
+  const { cluster, follower } = await filled();
+  await spoilAndStart(follower, 0, [HEAD + 2 * RECORD + 10]);
+  await cluster.until('the repair', () => follower.world!.node.counters.repairs === 1, 700);
+});
+
 test('damaged headers in an old segment are put back from the leader, in their place', async () => {
   const { cluster, leader, follower } = await filled();
   const before = segmentBytes(follower);

@@ -54,6 +54,8 @@ export class Repairer {
   #asked: Other | null = null;
   #at = 0;
   #lookAtMs = 0;
+  /** The last look found damage and no leader, as the first one after a start does. The next is taken as soon as there is one. */
+  #awaitsLeader = false;
   #busy = false;
   #attempts = 0;
 
@@ -66,12 +68,14 @@ export class Repairer {
 
   tick(nowMs: number): void {
     this.#pull.tick(nowMs);
-    if (nowMs < this.#lookAtMs || this.#busy) return;
+    const isDue = nowMs >= this.#lookAtMs || (this.#awaitsLeader && this.#ports.leader() !== null);
+    if (!isDue || this.#busy) return;
     this.#lookAtMs = nowMs + LOOK_EVERY_MS;
     const damage = this.#ports.log.damage;
     this.damaged = this.wantsAll || damage.length > 0;
-    if (!this.damaged) return;
     const leader = this.#ports.leader();
+    this.#awaitsLeader = this.damaged && leader === null;
+    if (!this.damaged) return;
     if (leader === null) return this.#handOver(damage);
     const ranges = damage.filter((range) => this.#ports.log.canRepair(range));
     if (this.wantsAll || ranges.length === 0 || this.#attempts >= ATTEMPTS_MAX) return this.#askForAll(leader);
