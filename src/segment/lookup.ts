@@ -77,7 +77,10 @@ export class Lookup {
     return found < this.#tail.firstIndex ? found : this.#tail.findTime(ms, firstIndex);
   }
 
-  /** Term of the entry `index`; 0 for index 0. Throws ColdError, and DamageError when damage hides this very entry's term. */
+  /**
+   * Term of the entry `index`; 0 for index 0. Throws ColdError, and DamageError when damage hides this very entry's
+   * term. Within damage that the opening has met, the answer is a guess instead, which never makes the terms go down.
+   */
   termAt(index: number): number {
     const { terms, lastIndex, lastTerm } = this.#tail;
     assert(index <= lastIndex, 'no such entry yet');
@@ -94,6 +97,7 @@ export class Lookup {
     const termAfter = next !== null ? next.termBefore : terms.firstIndex <= lastIndex ? terms.at(terms.firstIndex) : lastTerm;
     // Terms never go down, so with equal terms at both ends all in between are the same.
     if (segment.termBefore === termAfter) return termAfter;
+    if (next !== null && index > segment.end.index) throw new DamageError(gapBetween(segment, next));
     if (segment.terms === null) throw new ColdError(() => this.#loadTerms(segment));
     const hidden = rangeWith(segment.terms.hidden, index);
     if (hidden !== undefined) throw new DamageError(hidden);
@@ -124,12 +128,15 @@ export class Lookup {
 
   /**
    * The log's state before the existing entry `fromIndex`: the new end of a truncation. Throws ColdError, and DamageError
-   * when that entry is damaged: its term and position may be guesses, and a wrong guess would remove acked entries.
+   * when that entry or the one before is damaged: term and position may be guesses, and a wrong guess would remove acked entries.
    */
   endBefore(fromIndex: number): LogEnd {
     const segment = this.#list.withIndex(fromIndex);
-    const damage = rangeWith(segment.damage, fromIndex);
-    if (damage !== undefined && this.#tail.slabWith(fromIndex) === null) throw new DamageError(damage);
+    for (const index of [fromIndex, fromIndex - 1]) {
+      if (this.#tail.slabWith(index) !== null) continue;
+      const damage = index > segment.end.index ? gapBetween(segment, this.#list.after(segment)!) : rangeWith(segment.damage, index);
+      if (damage !== undefined) throw new DamageError(damage);
+    }
     if (fromIndex === segment.firstIndex) return endBefore(segment);
     const previous = fromIndex - 1;
     const slab = this.#tail.slabWith(previous);
@@ -255,6 +262,19 @@ class HeaderReader {
     }
     return Infinity;
   }
+}
+
+/** The entries of the files that are missing between two segments. */
+export function gapBetween({ path, end }: Segment, next: Segment): DamageRange {
+  return {
+    file: path,
+    position: end.position,
+    firstIndex: end.index + 1,
+    lastIndex: next.firstIndex - 1,
+    firstOffset: end.nextOffset,
+    lastOffset: next.firstOffset - 1,
+    reason: 'the segment file behind this one is missing',
+  };
 }
 
 /** The damage of the batch `index`. Its records are known from the offsets of its neighbours. */

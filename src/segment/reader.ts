@@ -11,7 +11,7 @@ import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import type { HandleCache } from './handles.ts';
 import type { SegmentList } from './list.ts';
-import { damageAt } from './lookup.ts';
+import { damageAt, gapBetween } from './lookup.ts';
 import type { Lookup } from './lookup.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
@@ -137,15 +137,7 @@ export class Reader {
   #behind(segment: Segment, index: number): StoredRange | null {
     const next = this.#list.after(segment);
     if (segment.state !== SegmentState.SEALED || next === null) return index > this.#tail.lastIndex ? nothing(index) : null;
-    throw this.#damage(segment, {
-      file: segment.path,
-      position: segment.end.position,
-      firstIndex: segment.end.index + 1,
-      lastIndex: next.firstIndex - 1,
-      firstOffset: segment.end.nextOffset,
-      lastOffset: next.firstOffset - 1,
-      reason: 'the segment file behind this one is missing',
-    });
+    throw this.#damage(segment, gapBetween(segment, next));
   }
 
   #damage(segment: Segment, range: DamageRange): DamageError {

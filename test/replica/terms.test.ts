@@ -6,7 +6,7 @@ import { readTermRuns } from '../../src/replica/group/log-port.ts';
 import { DamageError, rangeWith } from '../../src/segment/damage.ts';
 import { SEGMENT_HEAD_SIZE, segmentName } from '../../src/segment/head.ts';
 import { SegmentedLog } from '../../src/segment/log.ts';
-import { batchOf, createLog, DIRECTORY, optionsOn } from '../segment/support.ts';
+import { batchOf, createLog, DIRECTORY, openLog, optionsOn } from '../segment/support.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 
 const test = suite('replica/terms');
@@ -19,23 +19,30 @@ const LAYOUTS = [
   [1, 1, 2, 3, 3, 3, 4, 4, 5, 6, 7, 8],
 ];
 
+async function written(terms: readonly number[]): Promise<SimDisk> {
+  const disk = new SimDisk();
+  const log = await createLog(disk, OPTIONS);
+  for (const term of terms) {
+    log.append(BATCH, 0, BATCH.length, term, 1000);
+    await log.whenIdle();
+  }
+  await log.close();
+  return disk;
+}
+
+function spoil(disk: SimDisk, index: number): void {
+  const place = (index - 1) % PER_SEGMENT;
+  disk.corrupt(`${DIRECTORY}/${segmentName(index - place)}`, SEGMENT_HEAD_SIZE + place * BATCH.length + 1);
+}
+
 /** Each log of `terms` in which the headers of one or two entries are damaged, opened with a snapshot at `snapshotIndex`. */
 async function* damagedLogs(terms: readonly number[], snapshotIndex: number): AsyncIterable<[SegmentedLog, number[]]> {
-  const whole = new SimDisk();
-  const written = await createLog(whole, OPTIONS);
-  for (const term of terms) {
-    written.append(BATCH, 0, BATCH.length, term, 1000);
-    await written.whenIdle();
-  }
-  await written.close();
+  const whole = await written(terms);
   for (let first = 1; first < terms.length; first++) {
     for (let second = first; second < terms.length; second++) {
       const disk = whole.crash({ keep: 'none' });
       const damaged = [...new Set([first, second])];
-      for (const index of damaged) {
-        const place = (index - 1) % PER_SEGMENT;
-        disk.corrupt(`${DIRECTORY}/${segmentName(index - place)}`, SEGMENT_HEAD_SIZE + place * BATCH.length + 1);
-      }
+      for (const index of damaged) spoil(disk, index);
       yield [await SegmentedLog.open(optionsOn(disk, OPTIONS), () => {}, snapshotIndex), damaged];
     }
   }
@@ -63,6 +70,26 @@ test('the runs of a damaged log ascend, and are right for every whole entry', as
         const table = new TermTable(runs);
         assert.ok(terms.every((term, i) => damaged.includes(i + 1) || rangeWith(log.damage, i + 1) || table.at(i + 1) === term), said);
       }
+    }
+  }
+});
+
+test('the terms do not go down where a segment is missing behind a damaged header', async () => {
+  const disk = await written([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1]);
+  spoil(disk, PER_SEGMENT);
+  await disk.unlink(`${DIRECTORY}/${segmentName(PER_SEGMENT + 1)}`);
+  const log = await openLog(disk, OPTIONS);
+  assert.equal(await readTermRuns(log, log.lastIndex), [{ fromIndex: 1, term: 1 }]);
+  assert.instance(await log.ask(() => log.termAt(PER_SEGMENT + 2)).catch((error: unknown) => error), DamageError);
+  assert.instance(await log.truncateSuffix(PER_SEGMENT + 3).catch((error: unknown) => error), DamageError);
+});
+
+test('a truncation never leaves a guess as the last term', async () => {
+  for (const terms of LAYOUTS) {
+    for await (const [log, damaged] of damagedLogs(terms, 0)) {
+      const error = await log.truncateSuffix(damaged.at(-1)! + 1).catch((error: unknown) => error);
+      if (error === undefined) assert.is(log.lastTerm, terms[log.lastIndex - 1], `${damaged} damaged`);
+      else assert.instance(error, DamageError);
     }
   }
 });
