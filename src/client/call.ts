@@ -127,9 +127,9 @@ export function uidFor(context: ClientContext, log: string, given: string | unde
   return given === undefined ? context.pins.get(log) : parseUid(given);
 }
 
-/** The requests that close() does not wait for. */
+/** The requests that change nothing. */
 const READS: ReadonlySet<Op> = new Set([
-  Op.PING, Op.FETCH, Op.FIND_OFFSET, Op.GET_POSITION, Op.LIST_POSITIONS, Op.LIST_LOGS, Op.DESCRIBE_LOG, Op.DESCRIBE_CLUSTER, Op.INIT_PRODUCER,
+  Op.PING, Op.FETCH, Op.FIND_OFFSET, Op.GET_POSITION, Op.LIST_POSITIONS, Op.LIST_LOGS, Op.DESCRIBE_LOG, Op.DESCRIBE_CLUSTER,
 ]);
 
 export interface CallSpec<T> {
@@ -191,7 +191,9 @@ class Call<T> implements AnswerSink, LinkListener {
   }
 
   settled(): Promise<ProtocolError | null> {
-    return READS.has(this.#spec.op) ? Promise.resolve(null) : new Promise((resolve) => (this.#onDone = resolve));
+    const { op } = this.#spec;
+    // close() waits for what stores something.
+    return READS.has(op) || op === Op.INIT_PRODUCER ? Promise.resolve(null) : new Promise((resolve) => (this.#onDone = resolve));
   }
 
   answer(_tag: number, frame: FrameReader, more: boolean): void {
@@ -247,7 +249,7 @@ class Call<T> implements AnswerSink, LinkListener {
     if (machine === null && lastError !== null && lastError.status > 0 && !this.#wasLost) return this.#fail(lastError);
     const why = lastError ?? (machine === null ? this.#link.whyDown() : undefined);
     const message = `${opName(spec.op)} was not done in ${spec.timeoutMs} ms${why === undefined ? '' : `: ${why.message}`}`;
-    const isUnknown = machine !== null || this.#wasLost || lastError?.outcomeUnknown === true;
+    const isUnknown = !READS.has(spec.op) && (machine !== null || this.#wasLost || lastError?.outcomeUnknown === true);
     this.#fail(new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why));
   }
 

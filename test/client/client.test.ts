@@ -138,7 +138,10 @@ test('a request that is not answered in time is TIMED_OUT', async () => {
     const client = await connect({ address: server.address, requestTimeoutMs: 20 });
     const error = await errorOf(client.findOffset('t', 5));
     assert.is(error.code, ErrorCode.TIMED_OUT);
+    assert.not.ok(error.outcomeUnknown);
     await server.until(() => server.received.includes(Op.CANCEL));
+    server.hooks.set(Op.DELETE_LOG, () => true);
+    assert.ok((await errorOf(client.logs.delete('t'))).outcomeUnknown);
     await client.close();
   });
 });
