@@ -87,8 +87,6 @@ const COMMANDS: readonly LogCommand[] = [
           if (effect !== null) await confirm(values, effect);
         }
         await client.logs.alter(log, changes);
-        // This node may have been given a copy just now, which is still empty.
-        if (changes.replication !== undefined) await describeNow(client, log);
         printJson(await client.logs.describe(log));
       };
     },
@@ -199,7 +197,8 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
 async function effectOfReplication(client: Client, log: string, { replication }: LogAlteration): Promise<string | null> {
   if (!replication) return null;
   const now = await client.logs.describe(log);
-  const copies = Math.max(now.replication, now.replicas.length);
+  // A wish may not have come true, and a log that moves has a replica more.
+  const copies = Math.min(now.replication, now.replicas.length);
   return copies > replication ? `--replication ${replication} deletes ${copies - replication} of the ${copies} copies of log "${log}"` : null;
 }
 

@@ -125,12 +125,17 @@ function listLogs(service: NodeService, client: Client, id: number, payload: Rea
       const others = places.filter((place) => service.forwarder.mustPass(Op.DESCRIBE_LOG, place));
       return others.length === 0 ? opening : describeElsewhere(new Errand(service, identity), others, told).then(() => opening ?? undefined);
     },
-    element: ({ log, here }) => (here?.ended?.code === ErrorCode.LOG_NOT_FOUND ? null : (told.get(log.name) ?? infoOf(service, log, here))),
+    element: (place) => {
+      const { log, here } = place;
+      if (here?.ended?.code === ErrorCode.LOG_NOT_FOUND) return null;
+      // No figures are better than those of half a copy.
+      return told.get(log.name) ?? infoOf(service, log, service.forwarder.mustPass(Op.DESCRIBE_LOG, place) ? null : here);
+    },
     ...answer,
   }).advance();
 }
 
-/** Asks other nodes about logs, and notes the answers by name. Where nobody answers, what is known here has to do. */
+/** Asks other nodes about logs, and notes the answers by name. A log for which nobody answers is left out. */
 async function describeElsewhere(errand: Errand, places: readonly Place[], told: Map<string, LogInfo>): Promise<void> {
   await Promise.allSettled(places.map(async ({ log: { name } }) => {
     const { payload } = await errand.ask(Op.DESCRIBE_LOG, (w) => describeLogRequest.write(w, { log: name }));

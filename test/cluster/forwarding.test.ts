@@ -147,6 +147,9 @@ test('the command line does not call a log empty because its records are on anot
   const [grown, away] = [await cluster.leaderOf('grown'), await cluster.leaderOf('away')];
   const to = ['--to', cluster.nodes.find((node) => node !== grown && node !== away)!.address];
   assert.match((await run(['log', 'alter', 'grown', '--replication', '3', ...to])).stdout, '"committedEnd":1,');
+  await cluster.voters('grown', 3);
+  // A wish for five makes no copies on three nodes.
+  for (const copies of ['5', '3']) assert.is((await run(['log', 'alter', 'grown', '--replication', copies, ...to])).code, 0);
   assert.match((await run(['log', 'alter', 'grown', '--replication', '1', ...to])).stderr, /deletes 2 of the 3 copies of log "grown".*add --yes/);
   assert.match((await run(['log', 'describe', 'grown', ...to])).stdout, '"replication":3');
   assert.match((await run(['log', 'alter', 'default', '--replication', '1', '--yes', ...to])).stdout, '"replication":1');
