@@ -189,8 +189,9 @@ export class Flusher {
     const reached = this.#cut !== null && this.#cut.end.index < index ? this.#cut.end : group.end;
     if (reached.index > this.#durable.index) this.#durable.set(reached);
     group.clear();
-    tail.evict(this.#durable.index);
     if (this.state !== LogState.FAILED) this.events?.durable(index, term, generation);
+    // Only now: a follower applies the group during the report, and would read one larger than the cache back from disk.
+    tail.evict(this.#durable.index);
   }
 
   #writeFailed(error: unknown): void {

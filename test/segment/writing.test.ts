@@ -69,4 +69,15 @@ test('what a killed process wrote behind a gap is cut off, and is no damage', as
   await expectHolds(log, model);
 });
 
+test('a group that is larger than the cache is in memory while it is reported, and not for longer', async () => {
+  const log = await createLog(new SimDisk(), { ...OPTIONS, cacheBytes: 0 });
+  const events = (log.events = new EventLog());
+  const isCached = (): boolean => log.borrowCached(1, 1, 1) !== null;
+  const reported: boolean[] = [];
+  events.onDurable = () => reported.push(isCached());
+  new Model().append(log, batchOf('a'));
+  await log.whenIdle();
+  assert.equal([reported, isCached()], [[true], false]);
+});
+
 test.run();
