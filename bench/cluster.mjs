@@ -240,13 +240,13 @@ async function wipedCase() {
   await admin.logs.delete('large');
 }
 
-/** Minute by minute: in the first ones V8 still compiles what runs only a few times a second. */
+/** Minute by minute: in the first six V8 still compiles what runs only a few times a second, and gives memory back. */
 async function idleCase() {
   for (let i = 0; i < 20; i++) await Promise.all(Array.from({ length: 10 }, (_, k) => admin.logs.create(`idle-${i}-${k}`)));
   await cluster.settled();
-  const seconds = values.quick ? 5 : 60;
+  const [times, seconds] = values.quick ? [1, 5] : [8, 60];
   await delay(10_000);
-  for (let round = 1; round <= rounds; round++) {
+  for (let round = 1; round <= times; round++) {
     const before = cluster.cpuSeconds;
     await delay(seconds * 1000);
     const shares = cluster.cpuSeconds.map((used, i) => (((used - before[i]) / seconds) * 100).toFixed(1));
