@@ -80,15 +80,15 @@ const CLIENT_COMMANDS: readonly ClientCommand[] = [
     summary: 'take a node that was stopped out of the cluster for good',
     options: {
       force: { type: 'boolean', help: 'although a log then has fewer copies than a majority, or only one' },
-      yes: { type: 'boolean', help: 'with --force: no question if it is alive' },
+      yes: { type: 'boolean', help: 'with --force: no question if it may be alive' },
       ...CONNECTION_OPTIONS,
     },
     details: 'Its replicas are made anew on other nodes. Without --force it is refused while it is alive, or where a log would keep too few copies.',
     async act(client, { values, operands: [node] }) {
       const force = values['force'] === true;
       // Whoever needs --force for a dead node is one key away from the name of a living one.
-      const isAlive = force && (await client.describeCluster()).nodes.some((one) => one.node === node && one.state === 'alive');
-      if (isAlive) await confirm(values, `${node} is alive, and would be out of the cluster for good`);
+      const living = force && (await client.describeCluster()).nodes.find((one) => one.node === node && (one.state === 'alive' || one.state === 'suspect'));
+      if (living) await confirm(values, `${node} ${living.state === 'alive' ? 'is' : 'may be'} alive, and would be out of the cluster for good`);
       await client.removeNode(node!, { force });
       printJson({ node, removed: true });
     },

@@ -115,8 +115,13 @@ async function connected(options: ServerOptions): Promise<Client> {
   const hopeless = new Promise<never>((_resolve, reject) => (giveUp = reject));
   const isTls = options.tls !== undefined;
   const failures = new Map<string, Error>();
+  let hasToldOfWait = false;
   const onState = (state: ConnectionState): void => {
     if (state.event === 'ready') giveUp = () => undefined;
+    if (state.event === 'unserved' && !hasToldOfWait && (state.error as SidelogError).code === ErrorCode.NO_LEADER) {
+      hasToldOfWait = true;
+      process.stderr.write('sidelog: waiting for a leader; see: sidelog cluster status\n');
+    }
     if (state.event !== 'failed') return;
     failures.set(state.address, state.error);
     if (failures.size === options.address.length && [...failures.values()].every(isHopeless)) giveUp(state.error);

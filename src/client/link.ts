@@ -165,7 +165,9 @@ export class Link {
   /** `machine` is at a node that cannot serve this client: another one is tried, if an address is left. */
   leave(machine: ClientMachine, why: ProtocolError): void {
     const current = this.#current;
-    if (this.machine !== machine || current === null || this.#options.targets.length === 1) return;
+    if (this.machine !== machine || current === null) return;
+    this.#tellState({ event: 'unserved', address: addressOf(this.#target), error: why });
+    if (this.#options.targets.length === 1) return;
     this.#release();
     void current.leave();
     this.#retry(why);

@@ -45,7 +45,7 @@ export interface ConnectOptions {
   requestTimeoutMs?: number | undefined;
   /** First and longest pause between attempts to connect. Default 25 and 2,000. */
   backoff?: { minMs?: number | undefined; maxMs?: number | undefined } | undefined;
-  /** Called when a connection is ready, lost, or an attempt failed. */
+  /** Called when a connection is ready or lost, an attempt failed, or a node goes on refusing. */
   onState?: ((state: ConnectionState) => void) | undefined;
 }
 
@@ -54,10 +54,15 @@ export interface CloseOptions {
   timeoutMs?: number | undefined;
 }
 
-/** `address`: the one that this is about. `attempt` counts from the last connection; `retryInMs`: when the next begins. */
+/**
+ * `address`: the one that this is about. `attempt` counts from the last connection; `retryInMs`: when the next begins.
+ * `unserved`: the node has refused a request for over a second because it lacks the leader or the records, and has just done so
+ * again. The request goes on waiting, at the next address if there is one.
+ */
 export type ConnectionState =
   | { event: 'ready'; address: string; server: ServerInfo }
   | { event: 'lost'; address: string; error: Error }
+  | { event: 'unserved'; address: string; error: Error }
   | { event: 'failed'; address: string; error: Error; attempt: number; retryInMs: number };
 
 /** What the server said in HELLO. */

@@ -10,7 +10,7 @@ import { planRecovery } from '../../src/node/recover.ts';
 import { NodeDisk } from '../../src/segment/node-disk.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
-import { endAll, run, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, exitOf, run, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('cluster/recover');
 test.after(endAll);
@@ -147,6 +147,30 @@ test('--force does not take a living node out without a question', async () => {
   assert.is(asked.code, 1);
   assert.is((await first.ask((client) => client.describeCluster())).nodes.length, 3);
   await until(async () => (await remove('--yes')).code === 0, 20_000);
+  await endAll();
+});
+
+test('nor one that is only suspected', async () => {
+  const [first, ...others] = (await TestCluster.start(3)).nodes as [ClusterNode, ClusterNode, ClusterNode];
+  // A suspicion that nobody confirms lasts 15 s.
+  await Promise.all(others.map((node) => node.end('SIGKILL')));
+  await until(() => first.ask(async (client) => (await client.describeCluster()).nodes.some(({ node, state }) => node === 'n2' && state === 'suspect')), 20_000);
+  assert.match((await run(['cluster', 'remove', 'n2', '--force', '--to', first.address])).stderr, /n2 may be alive.*add --yes/);
+  await endAll();
+});
+
+test('a command that waits for a leader says so once, and goes on when there is one', async () => {
+  const cluster = await TestCluster.start(3);
+  await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 1 }));
+  const holder = await cluster.leaderOf(LOG);
+  await holder.end('SIGKILL');
+  const child = spawnSidelog(['log', 'describe', LOG, '--to', cluster.running[0]!.address]);
+  let said = '';
+  child.stderr!.on('data', (chunk: Buffer) => (said += chunk.toString('utf8')));
+  await until(() => said !== '', 20_000);
+  await holder.start();
+  assert.is(await exitOf(child), 0, said);
+  assert.match(said, /^sidelog: waiting for a leader; see: sidelog cluster status\n$/);
   await endAll();
 });
 
