@@ -205,7 +205,7 @@ await build({
   mangleProps: ownMembers(parsed),
   minify: true,
   // Node prints the line of an uncaught error: it must not be the whole file.
-  lineLimit: 1000,
+  lineLimit: 2000,
   sourcemap: 'linked',
   // The directive counts only as the first statement.
   banner: { js: `#!/usr/bin/env node\n"use strict";${PROLOGUE}` },
