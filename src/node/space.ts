@@ -90,6 +90,11 @@ export class Space implements Room {
     return !this.admits(RoomFor.RECORDS, this.#options.maxBatchBytes);
   }
 
+  /** A write has failed for want of something, and no trial has succeeded since. */
+  get isExhausted(): boolean {
+    return this.#shortage !== null;
+  }
+
   /** Why `full` is true, in words for clients and operators; '' when it is not. */
   get reason(): string {
     if (!this.full) return '';

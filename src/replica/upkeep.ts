@@ -261,10 +261,11 @@ export class LogUpkeep {
   }
 
   /**
-   * Makes a snapshot of now, for a replica that has to catch up; null when the log is being closed. Rejects with
-   * DiskError.
+   * Deletes what is trimmed and makes a snapshot of now, for a replica that has to catch up; null when the log is being
+   * closed. Rejects with DiskError.
    */
   async freshSnapshot(): Promise<{ path: string; index: number } | null> {
+    this.#start();
     while (this.#job !== null) await this.#job;
     if (this.#closing) return null;
     const job = this.snapshot();

@@ -87,6 +87,8 @@ export class Forwarder {
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
     if (here === null || (here.failure !== '' && leader !== null)) return true;
+    // A follower that cannot write falls behind for as long as that lasts.
+    if (here.replica?.condition.writes === ErrorCode.NOT_LEADER && this.#service.parts.context.space.isExhausted) return true;
     if (FIGURES_OPS.has(op)) {
       const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
       return (follows && isForwarded) || ((follows || this.#cluster !== null) && lacksRecords(here));

@@ -6,6 +6,9 @@ import { planRecovery } from '../../src/node/recover.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
+import { NONE } from '../../src/wire/limits.ts';
+import { alterLogRequest } from '../../src/wire/messages.ts';
+import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { replicaOn, Story } from '../sim/story.ts';
 import type { SimDisk } from '../support/sim-disk.ts';
@@ -46,8 +49,8 @@ const LOSSES: [string, Loss[], boolean][] = [
   ['a bit of its first record', [loseBit], false],
 ];
 
-async function written() {
-  const story = await new Story(3).start();
+async function written(config = {}) {
+  const story = await new Story(3, config).start();
   const uid = Buffer.from((await story.create(story.nodes[0]!, LOG)).logUid).toString('hex');
   const leader = story.leaderOf(LOG)!;
   for (const value of VALUES) await story.produce(leader, LOG, value);
@@ -93,5 +96,17 @@ test('the files of a lost replica stay while the others cannot replace them, als
   const { earlier } = await story.finish(planRecovery({ disk: node.node!.context.disk, newId: () => '', nowMs: 1, yieldTurn: () => Promise.resolve() }));
   assert.equal(earlier.map(({ name, replicaId }) => [name, replicaId]), [[LOG, first]]);
 });
+
+for (const damaged of [0, 1, 2]) {
+  test(`the copy that a log keeps of three is whole, though nobody has read the damage on n${damaged + 1}`, async () => {
+    const { story, uid } = await written({ scrubBytes: 1 });
+    await restartAfter(story, story.nodes[damaged]!, uid, ({ disk, segments: [, path] }) => disk.corrupt(path!, 500_000));
+    await story.until(() => story.leaderOf(LOG) !== undefined);
+    await story.call(story.leaderOf(LOG)!, Op.ALTER_LOG, alterLogRequest, { log: LOG, retainBytes: NONE, retainMs: NONE, replication: 1, compressions: 0 }, { read: () => null });
+    await story.pass(10);
+    assert.is(story.nodes.filter((node) => node.node!.replicas.get(uid) !== null).length, 1);
+    assert.ok((await story.read(story.nodes[0]!, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
+  });
+}
 
 test.run();

@@ -228,8 +228,8 @@ export class Keeper {
     if (step !== null) this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step));
   }
 
-  async #leaderStep({ uid, name }: CatalogLog, replica: LogReplica, step: LeaderStep): Promise<void> {
-    const { context, trashKeepMs } = this.#options;
+  async #leaderStep({ uid, name, generation }: CatalogLog, replica: LogReplica, step: LeaderStep): Promise<void> {
+    const { context, trashKeepMs, own } = this.#options;
     const { group } = replica;
     switch (step.kind) {
       case 'declareLive':
@@ -242,7 +242,14 @@ export class Keeper {
         group.transferLeadership(step.replicaId);
         return;
       case 'change': {
-        const result = await group.changeConfig(group.core.config.index, step.change, step.generation);
+        const { index, config: { voters } } = group.core.config;
+        if (step.change.kind === 'remove' && voters.length === 2 && group.core.peers.length === 1 && group.core.peers[0]!.alive) {
+          // The last other copy goes, and with it the last chance to repair this one.
+          const isWished = (now = own.catalog.logs.get(uid)): boolean => now?.phase === 'live' && now.generation === generation;
+          replica.pin();
+          if (!(await group.isWhole(isWished).finally(() => replica.unpin()))) throw new ProtocolError(ErrorCode.DATA_LOSS, { message: 'the copy that stays is not known to be whole' });
+        }
+        const result = await group.changeConfig(index, step.change, step.generation);
         const fields = { log: name, change: JSON.stringify(step.change) };
         if (typeof result === 'number') context.logEvent('info', 'voters changed', fields);
         else if (result !== 'change_in_progress') throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the voters were not changed: ${result}` });

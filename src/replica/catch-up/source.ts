@@ -46,6 +46,7 @@ interface Session {
   offer: Buffer | null;
   file: DiskFile | null;
   size: number;
+  /** Infinity until the snapshot is made: what is trimmed goes first, or a replica that fails again and again would keep it for ever. */
   firstIndex: Index;
   index: Index;
   /** Monotonic milliseconds of the last message, and of the last offer. */
@@ -95,7 +96,7 @@ export class CatchUpSource {
     this.#end(wanted.replicaId);
     const nowMs = this.#nowMs;
     const session: Session = {
-      wanted, id: this.#ports.drawSession(), offer: null, file: null, size: 0, firstIndex: this.#ports.log.firstIndex,
+      wanted, id: this.#ports.drawSession(), offer: null, file: null, size: 0, firstIndex: Infinity,
       index: 0, heardMs: nowMs, offeredMs: nowMs, flow: null, dueMs: 0, busy: false,
     };
     this.#ports.pace.sessionCount++;
@@ -172,6 +173,7 @@ export class CatchUpSource {
       if (this.#isOver(session)) return;
       if (made === null || made.index < log.firstIndex) return this.#fail(session);
       const { path, index } = made;
+      session.firstIndex = log.firstIndex;
       file = await disk.open(path, 'read');
       session.size = await file.size();
       const snapshotTerm = await log.ask(() => log.termAt(index));
@@ -180,7 +182,6 @@ export class CatchUpSource {
       session.file = file;
       file = null;
       const { firstIndex, firstOffset, termBefore, appendTimeBefore } = log.start;
-      session.firstIndex = firstIndex;
       session.index = index;
       session.offer = encodeCatchUp({
         ...envelope(replicaId, nodeId), kind: CatchUpKind.Offer, session: session.id, firstIndex, firstOffset, termBefore,

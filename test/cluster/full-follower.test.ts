@@ -1,0 +1,55 @@
+// The disk of one follower is full. That costs its copy, and nothing else: the others free what is trimmed, and its apps read on.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { trimRequest, trimResponse } from '../../src/wire/messages.ts';
+import { Op } from '../../src/wire/ops.ts';
+import { replicaOn, Story } from '../sim/story.ts';
+
+const test = suite('cluster/full-follower');
+
+const LOG = 'orders';
+const MIB = 1024 * 1024;
+const VALUE = 'x'.repeat(60_000);
+
+/** 100 records, 6 MB, of which the follower has room for half. */
+async function filled() {
+  const story = await new Story(3).start();
+  await story.create(story.nodes[0]!, LOG);
+  const leader = story.leaderOf(LOG)!;
+  const full = story.nodes.find((node) => node !== leader)!;
+  full.disk.totalBytes = full.disk.usedBytes + 3 * MIB;
+  const write = async (): Promise<void> => {
+    for (let i = 0; i < 100; i++) await story.produce(leader, LOG, VALUE);
+  };
+  const trim = (offset: number) => story.call(leader, Op.TRIM, trimRequest, { log: LOG, offset }, trimResponse);
+  await write();
+  await story.pass(2);
+  assert.ok(replicaOn(full, LOG)!.committedEnd < 60);
+  return { story, leader, full, write, trim };
+}
+
+test('its apps read what it has no room for', async () => {
+  const { story, full } = await filled();
+  assert.is((await story.read(full, LOG)).length, 100);
+});
+
+test('the leader frees what is trimmed, also while it offers a new copy that does not fit, again and again', async () => {
+  const { story, leader, full, write, trim } = await filled();
+  for (const offset of [70, 170, 270]) {
+    await trim(offset);
+    await story.until(() => replicaOn(leader, LOG)!.log.sizeBytes < 3 * MIB, 20);
+    await write();
+  }
+  full.disk.totalBytes += 100 * MIB;
+  await story.until(() => replicaOn(full, LOG)?.committedEnd === 400);
+});
+
+test('a trim reaches it, if there is room for what is left', async () => {
+  const { story, full, trim } = await filled();
+  full.disk.totalBytes = full.disk.usedBytes + 200_000;
+  await trim(100);
+  await story.until(() => replicaOn(full, LOG)?.logStart === 100, 30);
+  await story.until(() => full.disk.usedBytes < 2 * MIB);
+});
+
+test.run();
