@@ -109,11 +109,12 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   }
   if (!isLed) return ['no leader is known', `an election takes about a second; if this stays, read the messages of ${names(voters)}`];
   if (log.phase === 'deleting') return ['it is being deleted', 'its leader writes the last entry'];
+  if (voters.length === 2 && copiesWished === 1) return ['it is going down to one copy', 'the one that stays is read and repaired first'];
   if (copies >= copiesWished && voters.length === 2) return [`it stops without either of ${names(voters)}`, 'another server gets a copy as soon as it joins'];
   if (copies >= copiesWished) return ['', ''];
   const silent = log.members.find(({ nodeId }) => !isAlive(sight.health, nodeId));
   if (silent !== undefined) return [`${nameOf(catalog, silent.nodeId)} is silent for ${span(sight.silentMs(silent.nodeId))}`, replacement(catalog, sight, log, silent.nodeId)];
-  const slow = replicas.filter((one) => one.behind === null || one.behind > (one.votes ? BEHIND_MAX : 0));
+  const slow = replicas.filter((one) => !one.isRemoved && (one.behind === null || one.behind > (one.votes ? BEHIND_MAX : 0)));
   const unheard = slow.filter(({ behind }) => behind === null);
   if (unheard.length > 0) return [`its leader does not hear ${names(unheard)}`, `if this stays, read the messages of ${names(unheard)}`];
   if (slow.length > 0) return [`${names(slow)} lacks ${slow[0]!.behind} entries`, 'it is catching up'];

@@ -41,14 +41,15 @@ const statusCommand: Command = {
   },
 };
 
-export function describe({ catalogLeader, nodes, logs }: ClusterStatus): string {
+export function describe({ catalogLeader, doubt, nodes, logs }: ClusterStatus): string {
+  if (doubt) return `Ask another node: ${doubt}\n`;
   if (logs.length === 0) return 'This node has just joined, and does not know the cluster yet: ask again.\n';
   const nodeRows = nodes.map(({ node, address, state, leads, freeBytes, version }) => {
     const name = node === catalogLeader ? `${node} *` : node;
     return [name, address, state === 'alive' ? state : state.toUpperCase(), String(leads ?? '?'), freeBytes === null ? '?' : formatSize(freeBytes), version];
   });
-  const logRows = logs.map((log) => [log.name, log.leader || 'NONE', `${log.copies} of ${log.copiesWished}`, log.replicas.map(replicaText).join(', ')]);
-  const problems = logs.filter(({ problem }) => problem !== '').map(({ name, problem, remedy }) => `${name}: ${problem}\n  ${remedy}\n`);
+  const logRows = logs.map((log) => [titleOf(log), log.leader || 'NONE', `${log.copies} of ${log.copiesWished}`, log.replicas.map(replicaText).join(', ')]);
+  const problems = logs.filter(({ problem }) => problem !== '').map((log) => `${titleOf(log)}: ${log.problem}\n  ${log.remedy}\n`);
   for (const { node, freeBytes } of nodes) if (freeBytes === 0) problems.push(`${node}: it has no room for records\n  free some on its disk\n`);
   const foot = catalogLeader === '' ? 'Nobody decides about nodes and logs now: a majority of the voters of $cluster is missing.\n' : '* decides about nodes and logs\n';
   return [
@@ -56,6 +57,11 @@ export function describe({ catalogLeader, nodes, logs }: ClusterStatus): string 
     '\n', formatTable([['LOG', 'LEADER', 'COPIES', 'REPLICAS (entries behind)'], ...logRows]),
     ...(problems.length === 0 ? ['\nAll is well.\n'] : ['\n', ...problems]),
   ].join('');
+}
+
+/** A living log may have the name of a deleted one. */
+function titleOf({ name, isDeleted }: LogStatus): string {
+  return isDeleted ? `${name} (deleted)` : name;
 }
 
 function replicaText({ node, votes, isAlive, isRemoved, behind }: LogStatus['replicas'][number]): string {
@@ -138,7 +144,8 @@ const recoverCommand: Command = {
 those nodes is lost. The log has a new log_uid, by which clients notice. A log without a whole copy is deleted.
 When the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
-    const { logs, catalogLeader } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    const { logs, catalogLeader, doubt } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    if (doubt) throw new CliError(`ask another node: ${doubt}`);
     const voters = logs.find((log) => log.name === name && !log.isDeleted)?.replicas.filter(({ votes }) => votes) ?? [];
     const silent = voters.filter(({ isAlive }) => !isAlive);
     // The name of one that is out already may be that of a new, healthy node.

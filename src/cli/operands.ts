@@ -56,10 +56,11 @@ export async function describeNow(client: Client, log: string): Promise<LogDescr
   return { ...now, isCurrent: now.committedEnd >= end };
 }
 
-/** The offset that is meant, after the server was asked where the log ends. Throws CliError when it is beyond that. */
+/** The offset that is meant, after the server was asked where the log ends. Throws CliError when it is beyond that, or may be. */
 export async function offsetWithin(client: Client, log: string, place: Place): Promise<number> {
-  const { committedEnd } = await describeNow(client, log);
+  const { committedEnd, isCurrent, leader } = await describeNow(client, log);
+  if (place !== 'end' && place <= committedEnd) return place;
+  if (!isCurrent) throw new CliError(`this node cannot say where log "${log}" ends; ask its leader${leader && `, ${leader}`}`);
   if (place === 'end') return committedEnd;
-  if (place <= committedEnd) return place;
   throw new CliError(`offset ${place} is beyond the end of log "${log}", which is ${committedEnd}; to mean all records, say end`);
 }

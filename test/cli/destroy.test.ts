@@ -3,6 +3,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { offsetWithin } from '../../src/cli/operands.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
@@ -78,6 +79,16 @@ test('at a terminal it asks, and anything but yes changes nothing', async () => 
     assert.match(screen, '--retain-time 1ms deletes 1,000 of the 1,000 records of log "asked", for good. Go on? [y/N] ');
     assert.is((await client.logs.describe('asked')).retainMs, retainMs, screen);
   }
+});
+
+test('a follower that cannot find out where a log ends does not take its own end for that', async () => {
+  const follower = {
+    server: { node: 'n2' },
+    logs: { describe: () => Promise.resolve({ leader: 'n1', committedEnd: 5 }) },
+    fetch: () => Promise.reject(new Error('forbidden')),
+  } as unknown as Client;
+  assert.is(await offsetWithin(follower, 'orders', 5), 5);
+  for (const place of ['end', 6] as const) assert.match(String(await offsetWithin(follower, 'orders', place).catch(String)), /cannot say where.*ask its leader, n1$/);
 });
 
 test('a node that is catching up does not take what it has so far for the whole log', async () => {

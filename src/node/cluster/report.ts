@@ -40,6 +40,8 @@ export interface ClusterStatus {
   readonly newestVersion: number;
   /** Who decides about nodes and logs; '' = nobody does now. */
   readonly catalogLeader: string;
+  /** Why the node that answers may see the cluster wrongly, as one that was removed does; '' = no reason is known. */
+  readonly doubt: string;
   readonly nodes: readonly NodeStatus[];
   /** `figures`: as the leader has them. */
   readonly logs: readonly (LogStatus & { readonly figures?: LogFigures | undefined })[];
@@ -104,7 +106,7 @@ export async function clusterStatus(options: ReportOptions): Promise<ClusterStat
   const leads = (id: Id): number => [...reports.values()].filter(({ leader }) => leader === id).length;
   const byName = new Map(told.flatMap((one) => one.logs).map(({ uid, figures }) => [own.catalog.logs.get(uid)?.name, figures]));
   return {
-    clusterId, catalogLeader, activeVersion: own.catalog.activeVersion, newestVersion: own.catalog.newestVersion,
+    clusterId, catalogLeader, doubt: peers.doubt, activeVersion: own.catalog.activeVersion, newestVersion: own.catalog.newestVersion,
     logs: logs.map((log) => ({ ...log, figures: byName.get(log.name) })),
     nodes: nodes.map(({ node, nodeId: id, address, state, zone, version }) => {
       const known = health.get(id.toString('hex'));
