@@ -98,9 +98,11 @@ function packTexts(files) {
   const [before, after] = sources.get(assertPath).split('InvariantError(message)');
   if (after === undefined) throw new Error(`${assertPath} has changed: the build must make it look up its text`);
   sources.set(assertPath, `import $texts from 'sidelog:texts';${before}InvariantError($texts[message] ?? message)${after}`);
-  const packed = brotliCompressSync(JSON.stringify([...numbers.keys()])).toString('base64');
+  const texts = [...numbers.keys()];
+  if (texts.some((text) => text.includes('\f') || !text.isWellFormed())) throw new Error('a text cannot be packed: it has a form feed, or half a character');
+  const packed = brotliCompressSync(texts.join('\f')).toString('base64');
   const table = `import { brotliDecompressSync } from 'node:zlib';
-    export default JSON.parse(brotliDecompressSync(Buffer.from('${packed}', 'base64')));`;
+    export default brotliDecompressSync(Buffer.from('${packed}', 'base64')).toString().split('\\f');`;
   return { sources, table };
 }
 
@@ -205,7 +207,7 @@ await build({
   mangleProps: ownMembers(parsed),
   minify: true,
   // Node prints the line of an uncaught error: it must not be the whole file.
-  lineLimit: 2000,
+  lineLimit: 4000,
   sourcemap: 'linked',
   // The directive counts only as the first statement.
   banner: { js: `#!/usr/bin/env node\n"use strict";${PROLOGUE}` },
