@@ -43,11 +43,22 @@ export function leaderStep(log: CatalogLog, group: GroupSight): LeaderStep | nul
   return { kind: 'change', change: step.change, generation: log.generation };
 }
 
+/**
+ * True when the leader must read its whole copy before this change, because the others go and could not repair it later. Not
+ * at the end of a move, where it has just been written, and not by a sole voter, which is never repaired.
+ */
+export function needsCheck(log: CatalogLog, { voters, generation }: Configuration, { kind }: ConfigChange): boolean {
+  return kind === 'remove' && log.members.length === 1 && !log.isForced && voters.length > (generation < log.generation ? 1 : 2);
+}
+
 type Next = { readonly change: ConfigChange } | { readonly replicaId: number } | null;
 
 function nextChange(log: CatalogLog, group: GroupSight): Next {
   const { config } = group;
   const { members } = log;
+  // The copy that is to be the only one leads before any other goes (`needsCheck`).
+  const only = members.length === 1 ? members[0]!.replicaId : group.self;
+  if (only !== group.self && isVoter(config, only) && !log.isForced) return group.isCaughtUp(only) ? { replicaId: only } : null;
   const surplus = config.learners.find(({ replicaId }) => find(members, replicaId) === undefined);
   if (surplus !== undefined) return { change: { kind: 'remove', replicaId: surplus.replicaId } };
   const isFree = ({ nodeId }: Member): boolean => [...config.voters, ...config.learners].every((one) => one.nodeId !== nodeId);

@@ -109,7 +109,7 @@ function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures:
   }
   if (!isLed) return ['no leader is known', `an election takes about a second; if this stays, read the messages of ${names(voters)}`];
   if (log.phase === 'deleting') return ['it is being deleted', 'its leader writes the last entry'];
-  if (voters.length === 2 && copiesWished === 1) return ['it is going down to one copy', 'the one that stays is read and repaired first'];
+  if (voters.length > 1 && copiesWished === 1) return ['it is going down to one copy', 'the one that stays is read and repaired first'];
   if (copies >= copiesWished && voters.length === 2) return [`it stops without either of ${names(voters)}`, 'another server gets a copy as soon as it joins'];
   if (copies >= copiesWished) return ['', ''];
   const silent = log.members.find(({ nodeId }) => !isAlive(sight.health, nodeId));

@@ -27,6 +27,9 @@ import { SlabPool, Tail } from './tail.ts';
 import type { BatchRange } from './tail.ts';
 import { Trimmer, Truncator } from './truncate.ts';
 
+/** Bytes that `check` reads at once. */
+const CHECK_SIZE = 1024 * 1024;
+
 export class SegmentedLog {
   /** Bytes of an unsynced group that were truncated at opening. */
   readonly recoveredCutBytes: number;
@@ -367,6 +370,19 @@ export class SegmentedLog {
    */
   read(index: number, maxBytes: number, limitIndex: number): Promise<StoredRange> {
     return this.#reader.read(index, maxBytes, limitIndex);
+  }
+
+  /**
+   * Reads and checks all entries up to `lastIndex`, which is durable: from the files, also where they are in memory. False
+   * when `goesOn` has ended it. Rejects with DamageError and DiskError.
+   */
+  async check(lastIndex: number, goesOn: () => boolean): Promise<boolean> {
+    for (let next = 0; (next = Math.max(next, this.firstIndex)) <= lastIndex; ) {
+      if (!goesOn()) return false;
+      const found = await this.#reader.readStored(next, CHECK_SIZE, lastIndex);
+      if (found !== null) next = found.lastIndex + 1;
+    }
+    return true;
   }
 
   /** Whether `range`, one of `damage`, can be repaired with a copy of its bytes. */

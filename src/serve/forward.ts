@@ -86,14 +86,18 @@ export class Forwarder {
 
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
-    if (here === null || (here.failure !== '' && leader !== null)) return true;
-    // A follower that cannot write falls behind for as long as that lasts.
-    if (here.replica?.condition.writes === ErrorCode.NOT_LEADER && this.#service.parts.context.space.isExhausted) return true;
+    if (here === null || (here.failure !== '' && leader !== null) || this.#fallsBehind(here)) return true;
     if (FIGURES_OPS.has(op)) {
       const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
       return (follows && isForwarded) || ((follows || this.#cluster !== null) && lacksRecords(here));
     }
     return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
+  }
+
+  /** A follower that cannot write, while the others go on without it. */
+  #fallsBehind({ uid, replica }: NonNullable<Place['here']>): boolean {
+    if (replica?.condition.writes !== ErrorCode.NOT_LEADER || !this.#service.parts.context.space.isExhausted) return false;
+    return this.#holders(uid).length * 2 > replica.group.core.config.config.voters.length;
   }
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
@@ -192,6 +196,9 @@ export class Forwarder {
   };
 
   tick(nowMs: number): void {
+    const { context, directory } = this.#service.parts;
+    // Who waits at such a replica would wait in vain, and is passed on when it asks again.
+    if (context.space.isExhausted) for (const { here } of directory.list('')) if (here !== null && this.#fallsBehind(here)) here.replica!.readers.end(ErrorCode.NOT_LEADER);
     this.#isHurried = false;
     for (const lane of this.#lanes) {
       lane.tick(nowMs);

@@ -1,9 +1,10 @@
 // The disk of one follower is full. That costs its copy, and nothing else: the others free what is trimmed, and its apps read on.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { trimRequest, trimResponse } from '../../src/wire/messages.ts';
-import { Op } from '../../src/wire/ops.ts';
-import { replicaOn, Story } from '../sim/story.ts';
+import { ErrorCode } from '../../src/wire/errors.ts';
+import { fetchRequest, fetchResponse, trimRequest, trimResponse } from '../../src/wire/messages.ts';
+import { From, Op } from '../../src/wire/ops.ts';
+import { kill, replicaOn, Story } from '../sim/story.ts';
 
 const test = suite('cluster/full-follower');
 
@@ -21,7 +22,7 @@ async function filled() {
   const write = async (): Promise<void> => {
     for (let i = 0; i < 100; i++) await story.produce(leader, LOG, VALUE);
   };
-  const trim = (offset: number) => story.call(leader, Op.TRIM, trimRequest, { log: LOG, offset }, trimResponse);
+  const trim = (offset: number, at = leader) => story.call(at, Op.TRIM, trimRequest, { log: LOG, offset }, trimResponse);
   await write();
   await story.pass(2);
   assert.ok(replicaOn(full, LOG)!.committedEnd < 60);
@@ -31,6 +32,35 @@ async function filled() {
 test('its apps read what it has no room for', async () => {
   const { story, full } = await filled();
   assert.is((await story.read(full, LOG)).length, 100);
+});
+
+test('who waits there for records that will not come is told to ask again', async () => {
+  const { story, leader, full } = await filled();
+  full.disk.totalBytes += 100 * MIB;
+  await story.until(() => replicaOn(full, LOG)!.committedEnd === 100 && !full.node!.context.space.full);
+  const request = { log: LOG, from: From.OFFSET, flags: 0, value: 100, positionName: '', minBytes: 1, maxBytes: MIB, maxWaitMs: 30_000 };
+  const replica = replicaOn(full, LOG)!;
+  const link = await story.connect(full);
+  let status = 0;
+  link.deliver(() => link.call(Op.FETCH, fetchRequest, request, fetchResponse, (outcome) => (status = outcome.ok ? -1 : outcome.error.status)));
+  await story.until(() => replica.readers.count > 0);
+  full.disk.fail(({ call }) => (call === 'write' ? 'ENOSPC' : null));
+  await story.produce(leader, LOG, VALUE);
+  await story.until(() => status === ErrorCode.NOT_LEADER, 2);
+});
+
+test('a trim through it is answered at once', async () => {
+  const { story, full, trim } = await filled();
+  const beganUs = story.scheduler.nowUs;
+  await trim(10, full);
+  assert.ok(story.scheduler.nowUs - beganUs < 1_000_000);
+});
+
+test('while the others are no majority, it serves what it has', async () => {
+  const { story, leader, full } = await filled();
+  kill(leader);
+  await story.pass(20);
+  assert.is((await story.read(full, LOG)).length, replicaOn(full, LOG)!.committedEnd);
 });
 
 test('the leader frees what is trimmed, also while it offers a new copy that does not fit, again and again', async () => {

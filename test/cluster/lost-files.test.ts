@@ -58,9 +58,13 @@ async function written(config = {}) {
   return { story, uid, node: story.nodes.find((one) => one !== leader)! };
 }
 
+async function filesOf(story: Story, { disk }: SimNode, uid: string): Promise<Files> {
+  const folder = `logs/${uid}/${disk.contents(`logs/${uid}/CURRENT`).toString().trim()}`;
+  return { disk, uid, segments: (await story.finish(disk.list(folder))).filter((name) => name.endsWith('.seg')).map((name) => `${folder}/${name}`) };
+}
+
 async function restartAfter(story: Story, node: SimNode, uid: string, ...losses: Loss[]): Promise<void> {
-  const folder = `logs/${uid}/${node.disk.contents(`logs/${uid}/CURRENT`).toString().trim()}`;
-  const segments = (await story.finish(node.disk.list(folder))).filter((name) => name.endsWith('.seg')).map((name) => `${folder}/${name}`);
+  const { segments } = await filesOf(story, node, uid);
   node.stop();
   await story.until(() => node.process === null);
   for (const lose of losses) lose({ disk: node.disk, uid, segments });
@@ -97,16 +101,36 @@ test('the files of a lost replica stay while the others cannot replace them, als
   assert.equal(earlier.map(({ name, replicaId }) => [name, replicaId]), [[LOG, first]]);
 });
 
-for (const damaged of [0, 1, 2]) {
-  test(`the copy that a log keeps of three is whole, though nobody has read the damage on n${damaged + 1}`, async () => {
-    const { story, uid } = await written({ scrubBytes: 1 });
-    await restartAfter(story, story.nodes[damaged]!, uid, ({ disk, segments: [, path] }) => disk.corrupt(path!, 500_000));
-    await story.until(() => story.leaderOf(LOG) !== undefined);
-    await story.call(story.leaderOf(LOG)!, Op.ALTER_LOG, alterLogRequest, { log: LOG, retainBytes: NONE, retainMs: NONE, replication: 1, compressions: 0 }, { read: () => null });
-    await story.pass(10);
-    assert.is(story.nodes.filter((node) => node.node!.replicas.get(uid) !== null).length, 1);
-    assert.ok((await story.read(story.nodes[0]!, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
+const NO_SCRUB = { scrubBytes: 1 };
+const loseLateBit = ({ disk, segments: [, path] }: Files): void => disk.corrupt(path!, 500_000);
+
+const keepOneCopy = (story: Story, log = LOG): Promise<null> =>
+  story.call(story.nodes[0]!, Op.ALTER_LOG, alterLogRequest, { log, retainBytes: NONE, retainMs: NONE, replication: 1, compressions: 0 }, { read: () => null });
+
+// Whichever copy stays, it is among the damaged ones in some of these.
+for (const damaged of [[0], [1], [2], [0, 1], [0, 2]]) {
+  test(`the copy that a log keeps of three is whole, though nobody has read the damage on ${damaged.map((i) => `n${i + 1}`)}`, async () => {
+    const { story, uid } = await written(NO_SCRUB);
+    // They run on, and have the batch in memory too.
+    for (const i of damaged) loseLateBit(await filesOf(story, story.nodes[i]!, uid));
+    await keepOneCopy(story);
+    await story.pass(30);
+    const holders = story.nodes.filter((node) => node.node!.replicas.get(uid) !== null);
+    assert.is(holders.length, 1);
+    await restartAfter(story, holders[0]!, uid);
+    await story.pass(3);
+    assert.ok((await story.read(holders[0]!, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
   });
 }
+
+test('while the copies that stay are read, other logs can be made', async () => {
+  const story = await new Story(3).start();
+  const names = Array.from({ length: 60 }, (_, i) => `log-${i}`);
+  for (const name of names) await story.create(story.nodes[0]!, name);
+  for (const node of story.nodes) for (const name of names) replicaOn(node, name)!.log.check = () => new Promise(() => {});
+  for (const name of names) await keepOneCopy(story, name);
+  await story.pass(5);
+  await story.create(story.nodes[0]!, LOG);
+});
 
 test.run();

@@ -90,10 +90,15 @@ export class Story {
     this.network.partition(nodes.map(({ name }) => name), this.nodes.filter((node) => !nodes.includes(node)).map(({ name }) => name), 'both');
   }
 
-  /** One request of a new client of that node. Rejects with the ProtocolError that is its answer. */
-  async call<Q, A>(node: SimNode, op: Op, request: Layout<Q>, value: Q, answer: { read(r: Reader): A }): Promise<A> {
+  async connect(node: SimNode): Promise<ClientLink> {
     const link = new ClientLink(this, 'app', this.#prng.fork(), () => [node], { ready: () => {}, lost: () => {} });
     await this.until(() => link.ready);
+    return link;
+  }
+
+  /** One request of a new client of that node. Rejects with the ProtocolError that is its answer. */
+  async call<Q, A>(node: SimNode, op: Op, request: Layout<Q>, value: Q, answer: { read(r: Reader): A }): Promise<A> {
+    const link = await this.connect(node);
     const outcome = await this.finish(new Promise<Outcome<A>>((done) => link.deliver(() => link.call(op, request, value, answer, done))));
     link.close();
     if (!outcome.ok) throw outcome.error;

@@ -5,7 +5,7 @@
 // Invariant: what could found a log a second time, or bring a removed one back, is done only after the catalog was
 // confirmed. Files of a replica go only with a proof that it does not count.
 import type { Catalog } from '../../catalog/catalog.ts';
-import { isOut, leaderReports, leaderStep } from '../../catalog/leader-steps.ts';
+import { isOut, leaderReports, leaderStep, needsCheck } from '../../catalog/leader-steps.ts';
 import type { GroupSight, LeaderStep } from '../../catalog/leader-steps.ts';
 import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/replica-steps.ts';
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
@@ -34,6 +34,8 @@ const CALM_LOOKS = 50;
 const CALM_EVERY_MS = 1_000;
 /** A step that failed is tried again after this time. */
 const RETRY_MS = 1_000;
+/** A transfer holds up writes, and fails for as long as its target is being repaired. */
+const TRANSFER_EVERY_MS = 3_000;
 /** Steps at once, so that a node with many logs is not busy with them alone. */
 const STEPS_MAX = 16;
 const PROOF_MS = 3_000;
@@ -52,6 +54,8 @@ export class Keeper {
   /** Logs with a step under way, and when those that failed are looked at again. */
   readonly #busy = new Set<Id>();
   readonly #retryMs = new Map<Id, number>();
+  /** For which generation of the wish a replica was read and found whole. */
+  readonly #checked = new WeakMap<LogReplica, number>();
   #steppedMs = -Infinity;
   #looks = 0;
   #stopped = false;
@@ -164,7 +168,8 @@ export class Keeper {
         await replicas.alter(slot!, () => log.settings);
         break;
       case 'leave':
-        await this.giveUp(log, slot!, step.generation);
+        // The proof may take long. Asked for without a pause, it would keep other steps from beginning.
+        if (!(await this.giveUp(log, slot!, step.generation))) throw new ProtocolError(ErrorCode.TIMEOUT, { message: 'the replica here still counts' });
         break;
       case 'bury':
         await replicas.retire(slot!, { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' });
@@ -225,11 +230,14 @@ export class Keeper {
     const sight = sightOf(replica, own.catalog);
     for (const command of leaderReports(own.catalog, log, sight)) this.begin(`tell ${log.uid}`, nowMs, () => this.#tell(command));
     const step = leaderStep(log, sight);
-    if (step !== null) this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step));
+    if (step?.kind === 'change' && needsCheck(log, sight.config, step.change) && this.#checked.get(replica) !== log.generation) {
+      // One log at a time, and a damaged one only when it is repaired.
+      if (replica.log.damage.length === 0) this.begin('check', nowMs, () => this.#check(log, replica));
+    } else if (step !== null) this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step));
   }
 
-  async #leaderStep({ uid, name, generation }: CatalogLog, replica: LogReplica, step: LeaderStep): Promise<void> {
-    const { context, trashKeepMs, own } = this.#options;
+  async #leaderStep({ uid, name }: CatalogLog, replica: LogReplica, step: LeaderStep): Promise<void> {
+    const { context, trashKeepMs } = this.#options;
     const { group } = replica;
     switch (step.kind) {
       case 'declareLive':
@@ -240,21 +248,22 @@ export class Keeper {
       }
       case 'transfer':
         group.transferLeadership(step.replicaId);
+        this.#retryMs.set(`lead ${uid}`, context.clock.monotonicMs() + TRANSFER_EVERY_MS);
         return;
       case 'change': {
-        const { index, config: { voters } } = group.core.config;
-        if (step.change.kind === 'remove' && voters.length === 2 && group.core.peers.length === 1 && group.core.peers[0]!.alive) {
-          // The last other copy goes, and with it the last chance to repair this one.
-          const isWished = (now = own.catalog.logs.get(uid)): boolean => now?.phase === 'live' && now.generation === generation;
-          replica.pin();
-          if (!(await group.isWhole(isWished).finally(() => replica.unpin()))) throw new ProtocolError(ErrorCode.DATA_LOSS, { message: 'the copy that stays is not known to be whole' });
-        }
-        const result = await group.changeConfig(index, step.change, step.generation);
+        const result = await group.changeConfig(group.core.config.index, step.change, step.generation);
         const fields = { log: name, change: JSON.stringify(step.change) };
         if (typeof result === 'number') context.logEvent('info', 'voters changed', fields);
         else if (result !== 'change_in_progress') throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the voters were not changed: ${result}` });
       }
     }
+  }
+
+  /** Reads the copy that is to be the only one. Damage ends this, and is repaired from the other copies. */
+  async #check({ uid, generation }: CatalogLog, replica: LogReplica): Promise<void> {
+    const isWanted = (): boolean => replica.group.office === 'leading' && this.#options.own.catalog.logs.get(uid)?.generation === generation;
+    replica.pin();
+    if (await replica.log.check(replica.group.commitIndex, isWanted).finally(() => replica.unpin())) this.#checked.set(replica, generation);
   }
 }
 

@@ -36,12 +36,10 @@ import { catchUpPeer } from './catching-up.ts';
 import { condition, stopReason } from './condition.ts';
 import type { Condition, Office } from './condition.ts';
 import { RaftFeed, RaftReads } from './feed.ts';
+import { Lags } from './lags.ts';
 import { RaftLogPort } from './log-port.ts';
 import type { GroupEvents, RaftGroupOptions, WatchedGroup } from './ports.ts';
 import { TermStore } from './start.ts';
-
-/** For so long trimmed entries are kept for a peer that takes none. Else one full disk would fill the leader's, too. */
-const STUCK_MS = 10_000;
 
 export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   office: Office = 'none';
@@ -73,8 +71,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   #sentIndex: Index = 0;
   /** −1 while the group sleeps: that time does not count. */
   #lastTickMs = -1;
-  /** Where each peer that lagged was seen last, and since when. */
-  readonly #lags = new Map<ReplicaId, { readonly match: Index; readonly sinceMs: number }>();
+  #lags = new Lags();
   readonly #settled = new Latch();
   readonly #opened = new Latch();
 
@@ -180,18 +177,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
 
   /** Entries from here on may still be sent to other replicas, so they are not deleted. */
   get neededFromIndex(): Index {
-    let index = this.#catchUp.neededFromIndex;
-    // Entries are kept only for peers that take them. The others catch up by a snapshot when they can.
-    for (const peer of this.core.peers) if (peer.alive && !this.#isStuck(peer)) index = Math.min(index, peer.match + 1);
-    return index;
-  }
-
-  /** It answers but takes no entries, as with a full disk. The time counts from the first trim that had to wait for it. */
-  #isStuck({ replicaId, match }: { replicaId: ReplicaId; match: Index }): boolean {
-    if (match >= this.commitIndex || this.#lastTickMs < 0) return false;
-    let lag = this.#lags.get(replicaId);
-    if (lag?.match !== match) this.#lags.set(replicaId, (lag = { match, sinceMs: this.#lastTickMs }));
-    return this.#lastTickMs - lag.sinceMs >= STUCK_MS;
+    return Math.min(this.#catchUp.neededFromIndex, this.#lags.neededFromIndex(this.core, this.#lastTickMs));
   }
 
   /**
@@ -281,11 +267,6 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     if (this.office === 'leading' && this.core.isAlone) await this.#port.loadTerms(this.commitIndex);
     const result = this.office === 'leading' ? this.#loop.input((core) => core.changeConfig(basedOn, change, generation)) : null;
     return result ?? 'not_leader';
-  }
-
-  /** Reads all that is committed. False when some of it is damaged, this replica leads no more, or `isWanted` turns false. */
-  isWhole(isWanted: () => boolean): Promise<boolean> {
-    return this.#port.isWhole(this.commitIndex, () => this.office === 'leading' && isWanted());
   }
 
   /** `target` NOBODY: the voter with the longest log. Null when the transfer has begun. */
@@ -411,7 +392,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   #roleChanged({ role, term }: RoleChange): void {
     const isLeader = role === 'leader';
     if (this.office === 'leading' && !(isLeader && term === this.term)) this.#leave();
-    this.#lags.clear();
+    this.#lags = new Lags();
     if (this.office !== 'leading') this.term = term;
     if (this.office === 'none' || this.office === 'elected') this.office = isLeader ? 'elected' : 'none';
     this.#judge();

@@ -22,9 +22,6 @@ import { batchSize, buildControlBatch } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { ControlType, decodeControl, encodeControl, isConfigOf, StateError } from '../control.ts';
 
-/** Bytes that `isWhole` reads at once. */
-const CHECK_SIZE = 1024 * 1024;
-
 export interface RaftLogEvents {
   /** Entries can be appended again. */
   ready(): void;
@@ -161,16 +158,6 @@ export class RaftLogPort implements LogPort {
   async loadSome(from: Index, bytesMax: number, to: Index): Promise<readonly Buffer[] | null> {
     const range = await this.#read(from, bytesMax, to);
     return range === null || range.lastIndex < from ? null : range.buffers;
-  }
-
-  /** Reads and checks every entry up to `to`, while `goesOn`. What is damaged is in the log's `damage` then. */
-  async isWhole(to: Index, goesOn: () => boolean): Promise<boolean> {
-    for (let last = 0; last < to; ) {
-      const range = goesOn() && this.#log.damage.length === 0 ? await this.#read(Math.max(last + 1, this.#log.firstIndex), CHECK_SIZE, to) : null;
-      if (range === null) return false;
-      last = range.lastIndex;
-    }
-    return goesOn();
   }
 
   async #read(from: Index, bytesMax: number, to: Index): Promise<StoredRange | null> {
