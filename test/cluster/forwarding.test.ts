@@ -165,6 +165,8 @@ test('a node that is getting its copy of a log never calls the log empty', async
   for (const log of ['a', 'b', 'c']) {
     await clients[0]!.logs.create(log, { replication: 1 });
     await clients[0]!.produce(log, { value: 'one' });
+    // A list may be a little behind (SL-CLUS-32). A node that has described the log knows it.
+    for (const client of clients) await client.logs.describe(log);
     let isGrown = false;
     const asking = clients.map(async (client) => {
       while (!isGrown) {
