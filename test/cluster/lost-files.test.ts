@@ -123,6 +123,23 @@ for (const damaged of [[0], [1], [2], [0, 1], [0, 2]]) {
   });
 }
 
+for (const which of [0, 1]) {
+  test(`a leader and follower ${which + 1} that have the same damage get it repaired by the third`, async () => {
+    const { story, uid } = await written(NO_SCRUB);
+    const leader = story.leaderOf(LOG)!;
+    const damaged = [story.nodes.filter((node) => node !== leader)[which]!, leader];
+    // After a start neither has the batch in memory.
+    for (const node of damaged) await restartAfter(story, node, uid, loseLateBit);
+    await story.pass(3);
+    if (story.leaderOf(LOG) !== leader) await story.transfer(LOG, leader);
+    // The leader finds its own when the follower asks for that batch.
+    const { log } = replicaOn(damaged[0]!, LOG)!;
+    await story.finish(log.check(log.durableIndex, () => true).catch(() => {}));
+    assert.is(log.damage.length, 1);
+    await story.until(() => damaged.every((node) => replicaOn(node, LOG)?.log.damage.length === 0), 30);
+  });
+}
+
 test('while the copies that stay are read, other logs can be made', async () => {
   const story = await new Story(3).start();
   const names = Array.from({ length: 60 }, (_, i) => `log-${i}`);

@@ -25,6 +25,7 @@ export function catchUpPeer(options: RaftGroupOptions, loop: RaftLoop, port: Raf
     return { clusterId, logUid, from: replicaId, fromNode: nodeId, to, toNode, term };
   };
   const send = (toNode: NodeId, message: Buffer): void => transport.send(toNode, message);
+  let handOvers = 0;
   return new CatchUpPeer(
     raft.identity,
     {
@@ -45,7 +46,11 @@ export function catchUpPeer(options: RaftGroupOptions, loop: RaftLoop, port: Raf
     {
       log, envelope, send, commitIndex: committedHere, install: catchUp.install,
       leader: () => leaderOf(loop),
-      handOver: () => void loop.input(() => core.transferLeadership(NOBODY)),
+      // To each in turn, because another one may be damaged too, and then does not take it.
+      handOver: () => {
+        const heirs = core.peers.filter(({ voter, alive }) => voter && alive);
+        loop.input(() => core.transferLeadership(heirs[handOvers++ % heirs.length]?.replicaId ?? NOBODY));
+      },
       resign: () => void loop.input(() => core.resign()),
       report: (what) => report('repair has failed', what),
     },
