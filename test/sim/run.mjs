@@ -13,7 +13,9 @@ if (!words.includes('--built') || !existsSync(OUTPUT)) {
   await buildSim();
 }
 const flags = profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profile}`];
-const { status } = spawnSync(node, ['--enable-source-maps', '--max-semi-space-size=64', ...flags, OUTPUT, ...words.filter((word) => word !== '--built')], { stdio: 'inherit' });
+// Node 26.15 has aborted a long run inside Buffer.copy: "Lazy deopt after a fast API call with return value is unsupported".
+const engine = ['--max-semi-space-size=64', '--no-turbo-fast-api-calls'];
+const { status } = spawnSync(node, ['--enable-source-maps', ...engine, ...flags, OUTPUT, ...words.filter((word) => word !== '--built')], { stdio: 'inherit' });
 process.exit(status ?? 1);
 
 /** Takes an option and its value out of the arguments. */
