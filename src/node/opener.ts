@@ -217,11 +217,14 @@ export class LogOpener {
   }
 
   /**
-   * Runs `work` while nothing else changes the slot. Rejects with ProtocolError when the replica has ended meanwhile.
+   * Runs `work` while nothing else changes the slot. Rejects with ProtocolError when the replica has ended meanwhile, or the
+   * node stops.
    */
   async change(slot: LogSlot, work: () => Promise<void>): Promise<void> {
     while (slot.changing !== null) await slot.changing;
     if (slot.ended !== null) throw new ProtocolError(slot.ended.code);
+    // The stop may have passed this slot already, and would not wait for the change.
+    if (this.#stopping) throw new ProtocolError(ErrorCode.SHUTTING_DOWN);
     if (slot.sleep !== null) this.#context.raft.watch.forget(slot.uid);
     this.#endSleep(slot);
     await this.#exclusively(slot, work);

@@ -182,6 +182,7 @@ export class Trash {
   }
 
   async close(): Promise<void> {
+    await this.#burying;
     await this.#removing;
   }
 }
