@@ -68,4 +68,5 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   { seed: 800491, nodes: 3, found: 'the checker took the commit index that a full disk had cut for a commit' },
   { seed: 820431, nodes: 3, found: 'two damaged headers made the terms of a log go down, and it could never be opened again' },
   { seed: 479, nodes: 1, found: 'a deletion began after a stop had closed its log, and wrote to the closed journal' },
+  { seed: 941348, nodes: 3, found: 'the checker held a replica to an ack that a later leader had made it cut, before that term was stored' },
 ];

@@ -118,14 +118,16 @@ export class Cluster {
     if (tooOld !== null) throw new IdentityError(`${tooOld.options.message}: start it with a newer sidelog`);
     this.#setNodes();
     this.directory.noteDoubt(this.#options.peers.doubt);
-    if (joined === null && (catalog.clusterId === '' || catalog.isAdopting) && slot.replica.group.core.isSoleVoter) await this.#found(uid);
+    const { isSoleVoter, serving } = slot.replica.group.core;
+    // Damage may hide the end of the founding, and all later voters.
+    if (joined === null && !this.isReady && isSoleVoter) await (serving === 'ready' ? this.#found(uid) : this.#beginLost(uid));
   }
 
-  /** Its replica of the catalog is gone, and it never founds a second one. Another node may have a copy. */
+  /** Its replica of the catalog is gone or damaged, and it never founds a second one. Another node may have a copy. */
   #beginLost(uid: Id): void {
     this.#setNodes();
     if (this.#options.peers.list().length > 0) return;
-    throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `logs/${uid} is missing, and no other node is known: put it back from a backup` });
+    throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `logs/${uid} is missing or damaged, and no other node is known: put it back from a backup` });
   }
 
   async #found(logUid: Id): Promise<void> {

@@ -7,21 +7,30 @@ import { LogState } from '../../../src/segment/log-options.ts';
 import { demand } from '../core/failure.ts';
 import type { Checker } from '../history/watch.ts';
 import type { SimNode } from '../node/sim-node.ts';
-import { kindOf, matchOf, senderOf, termOf, uidOf } from './raft-frame.ts';
+import { kindOf, matchOf, receiverOf, senderOf, termOf, uidOf } from './raft-frame.ts';
 
 export class KeptPromises implements Checker {
   readonly rule = 'I3';
   /** By log and replica: up to where it acked in the newest term. */
   readonly #acked = new Map<string, { term: number; match: number }>();
+  /** Those to which a leader of a later term has sent entries. */
+  readonly #outdated = new Set<string>();
 
   message(_from: SimNode, frame: Buffer): void {
+    if (kindOf(frame) === MessageKind.Append) {
+      // A later leader may have it cut what was never committed, and the cut may reach the disk before that leader's term.
+      const key = `${uidOf(frame)} ${receiverOf(frame)}`;
+      if (termOf(frame) > (this.#acked.get(key)?.term ?? Infinity)) this.#outdated.add(key);
+    }
     if (kindOf(frame) !== MessageKind.AppendAck) return;
     const key = `${uidOf(frame)} ${senderOf(frame)}`;
     const term = termOf(frame);
     const match = matchOf(frame);
     const acked = this.#acked.get(key);
-    if (acked === undefined || term > acked.term) this.#acked.set(key, { term, match });
-    else if (term === acked.term && match > acked.match) acked.match = match;
+    if (acked === undefined || term > acked.term) {
+      this.#acked.set(key, { term, match });
+      this.#outdated.delete(key);
+    } else if (term === acked.term && match > acked.match) acked.match = match;
   }
 
   node(sim: SimNode): void {
@@ -40,8 +49,9 @@ export class KeptPromises implements Checker {
       demand(!forgotten || alone, this.rule, () => `${sim.name} goes on as replica ${descriptor.replicaId} of ${uid}, and does not know what that promised`);
       // Damage has hidden the other voters from a founder. It neither votes nor acks, as a lost one.
       if (sim.rotted.size > 0 && replica.log.state === LogState.READ_ONLY && core.serving === 'stopped') continue;
-      const acked = this.#acked.get(`${uid} ${descriptor.replicaId}`);
-      if (acked === undefined || acked.term !== core.term) continue;
+      const key = `${uid} ${descriptor.replicaId}`;
+      const acked = this.#acked.get(key);
+      if (acked === undefined || acked.term !== core.term || this.#outdated.has(key)) continue;
       demand(core.lastIndex >= acked.match, this.rule, () => `${sim.name} acked entry ${acked.match} of ${uid} in term ${acked.term}, and its log ends at ${core.lastIndex}`);
     }
   }
