@@ -125,6 +125,21 @@ test('such a founder that has lost its votes too does not take itself for one th
   assert.equal(await story.read(founder, 'default'), ['0:a']);
 });
 
+for (const index of [2, 3]) {
+  test(`a founder whose catalog is damaged from entry ${index} on does not found again, and gets a new copy`, async () => {
+    const story = await new Story(3).start();
+    const founder = story.nodes.find((node) => replicaOn(node, 'default')!.descriptor.voters === undefined)!;
+    const { log, descriptor } = partOf(founder).own.replica!;
+    const [from, to] = [index - 1, log.lastIndex - 1].map((last) => SEGMENT_HEAD_SIZE + log.bytesBetween(1, last));
+    await story.produce(founder, 'default', 'a');
+    kill(founder);
+    for (let at = from!; at < to!; at += 16) founder.disk.corrupt(`logs/${descriptor.uid}/00000001/00000000000000000001.seg`, at, 1);
+    founder.start();
+    await story.until(() => founder.node !== null && partOf(founder).isReady && story.cluster.unfinished() === '');
+    assert.equal(await story.read(founder, 'default'), ['0:a']);
+  });
+}
+
 test('a catalog that damage has put back counts as confirmed by nobody, and brings no old limit back', async () => {
   const story = await new Story(3).start();
   const founder = story.nodes.find((node) => replicaOn(node, 'default')!.descriptor.voters === undefined)!;
