@@ -73,6 +73,8 @@ export async function connect(options?: string | readonly string[] | ConnectOpti
     await client.opened();
   } catch (error) {
     await client.close();
+    // Between two timers that are due, the stack would begin with Node's own frames, and Node would show their line.
+    await new Promise((nextTurn) => setImmediate(nextTurn));
     if (error instanceof Error) Error.captureStackTrace(error, connect);
     throw error;
   }
