@@ -28,7 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'index-trusted-by-length', nodes: 1, what: 'an index has as many entries as its file has room for' },
   { name: 'clock-jump-believed', nodes: 1, what: 'a wall clock that jumps is believed: age retention deletes young records', needs: ['clockJump'] },
   { name: 'clock-at-start-believed', nodes: 1, what: 'a start believes the wall clock at once: age retention deletes young records', needs: ['clockJump'] },
-  { name: 'damaged-body-served', nodes: 1, what: 'the checksum of a body is not looked at before it is served', needs: ['rot'] },
+  { name: 'damaged-body-served', nodes: 3, what: 'the checksum of a body is not looked at before it is served', needs: ['rot'] },
   { name: 'fence-ignored', nodes: 1, what: 'a produce under an old fence is taken' },
   { name: 'position-set-without-comparing', nodes: 1, what: 'PUT_POSITION does not compare with what is there' },
   { name: 'refusal-before-its-tail-commits', nodes: 1, what: 'a refusal is sent before what it was judged against is committed' },
