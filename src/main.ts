@@ -3,7 +3,7 @@ import { Exit } from './cli/command.ts';
 import { endProcess } from './cli/interrupt.ts';
 import { runCli } from './cli/main.ts';
 import { BatchBuilder, buildBatch, Client, connect, ErrorCode, NONE, Producer, RawProducer, SidelogError, Subscription } from './client/client.ts';
-import { serve } from './embedded.ts';
+import { serve } from './start/embedded.ts';
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export { BatchBuilder, buildBatch, Client, connect, ErrorCode, NONE, Producer, RawProducer, serve, SidelogError, Subscription };

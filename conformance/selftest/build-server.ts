@@ -13,7 +13,7 @@ export const TEST_BUILD = 'build/conformance/sidelog-faults.cjs';
 
 const SCENERY: readonly Patch[] = [
   {
-    file: 'src/units.ts', find: 'export function isLoopback(host: string): boolean {',
+    file: 'src/text/units.ts', find: 'export function isLoopback(host: string): boolean {',
     replace: "export function isLoopback(host: string): boolean {\n  if (host.replace('::ffff:', '') === process.env.SIDELOG_FAR && !MUT('far-is-near')) return false;",
   },
 ];

@@ -15,7 +15,7 @@ import { makeRevocationList, readRevocationLists } from '../tls/revocation.ts';
 import type { Revocation } from '../tls/revocation.ts';
 import { makeCertificate, renewCertificate } from '../tls/x509.ts';
 import type { Issue, Issuer, Role } from '../tls/x509.ts';
-import { exactDuration, parseDuration } from '../units.ts';
+import { exactDuration, parseDuration } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { choiceOption, parsedOption } from './connection.ts';

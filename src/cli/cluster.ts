@@ -3,11 +3,11 @@
 import type { Client } from '../client/client.ts';
 import { names } from '../catalog/status.ts';
 import type { LogStatus } from '../catalog/status.ts';
-import type { MemberView } from '../gossiping.ts';
+import type { MemberView } from '../start/gossiping.ts';
 import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
 import type { ClusterStatus } from '../node/cluster/report.ts';
-import { formatSize } from '../units.ts';
+import { formatSize } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';

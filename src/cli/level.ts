@@ -1,6 +1,6 @@
 // `sidelog logs level`: how much a running server writes to its own log.
 import { LEVEL_PATH } from '../http/streams.ts';
-import { isLevel } from '../logger.ts';
+import { isLevel } from '../text/logger.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions } from './connection.ts';

@@ -2,7 +2,7 @@
 // lines for scripts; on a terminal `list` and `describe` print a table. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
-import { exactDuration, exactSize, formatSize, parseDuration, parseSize } from '../units.ts';
+import { exactDuration, exactSize, formatSize, parseDuration, parseSize } from '../text/units.ts';
 import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';

@@ -1,6 +1,6 @@
 // Operands that several commands take, checked before anything is connected.
 import type { Client, LogDescription, ReadFrom } from '../client/client.ts';
-import { parseTime } from '../units.ts';
+import { parseTime } from '../text/units.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, Exit, SERVER_IS_TO } from './command.ts';
 

@@ -3,7 +3,7 @@
 import { fstatSync } from 'node:fs';
 import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../client/client.ts';
-import { parseDuration } from '../units.ts';
+import { parseDuration } from '../text/units.ts';
 import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';

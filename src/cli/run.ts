@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { nodeLags } from '../http/status.ts';
 import type { Sidecar } from '../sidecar.ts';
-import { parseDuration } from '../units.ts';
+import { parseDuration } from '../text/units.ts';
 import { CliError } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { parsedOption } from './connection.ts';

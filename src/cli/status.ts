@@ -1,7 +1,7 @@
 // `sidelog status`: gets /status over HTTP from the server's port. A person sees a table, a pipe gets JSON.
 import type { Status } from '../http/status.ts';
 import type { PeerView } from '../peers/peers.ts';
-import { formatSize, parseDuration } from '../units.ts';
+import { formatSize, parseDuration } from '../text/units.ts';
 import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';

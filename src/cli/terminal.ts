@@ -1,5 +1,5 @@
 // Tables and a progress line for a user at a terminal. In a pipe every command prints JSON lines instead.
-import { formatSize } from '../units.ts';
+import { formatSize } from '../text/units.ts';
 
 /** One line per row, the first with the names of the columns; each column is as wide as its widest cell. */
 export function formatTable(rows: readonly (readonly string[])[]): string {

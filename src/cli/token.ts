@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, realpathSync, statSync, truncateSync } from 'node:fs';
 import { RESERVED } from '../tls/trust.ts';
-import { makeToken, parseTokens, tokenLine } from '../tokens.ts';
-import type { Token } from '../tokens.ts';
+import { makeToken, parseTokens, tokenLine } from '../access/tokens.ts';
+import type { Token } from '../access/tokens.ts';
 import { checkOwner, inFolder, parseLife, replace } from './certs.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';

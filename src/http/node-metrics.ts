@@ -1,7 +1,7 @@
 // The names, help texts and values of all metrics. Values are read when scraped: hot paths only add to plain
 // number fields.
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
-import { descriptorLimit, openDescriptors } from '../start-checks.ts';
+import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { MetricsText } from './metrics.ts';

@@ -1,5 +1,5 @@
 // The state of the running node, read when asked: for `sidelog status` and /metrics.
-import type { Settings } from '../config.ts';
+import type { Settings } from '../start/config.ts';
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';

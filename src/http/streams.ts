@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { isLevel } from '../logger.ts';
-import type { Logger } from '../logger.ts';
+import { isLevel } from '../text/logger.ts';
+import type { Logger } from '../text/logger.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';

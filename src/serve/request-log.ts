@@ -1,6 +1,6 @@
 // Logs who asks for what, at level debug: each request, each error, each end of a connection. The level may change while
 // clients are connected, so every session comes through here; at other levels a request costs one comparison.
-import type { LogFields, Logger } from '../logger.ts';
+import type { LogFields, Logger } from '../text/logger.ts';
 import type { Reader } from '../wire/bytes.ts';
 import { errorName } from '../wire/errors.ts';
 import type { ErrorCode, ErrorOptions } from '../wire/errors.ts';

@@ -3,7 +3,7 @@
 // reader holds back only its own output.
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { formatAddress } from '../units.ts';
+import { formatAddress } from '../text/units.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import { PREFACE_SIZE } from '../wire/limits.ts';
 import type { ConnectedSession, Identity, SessionHost } from '../wire/session/ports.ts';

@@ -4,8 +4,8 @@
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
-import { formatAddress, parseAddress } from '../units.ts';
-import type { Address } from '../units.ts';
+import { formatAddress, parseAddress } from '../text/units.ts';
+import type { Address } from '../text/units.ts';
 import { resolveHost } from './dial.ts';
 
 /** An address that a name had is used for so long before the name is asked for again. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { makeToken, parseTokens, tokenLine, Tokens } from '../../src/tokens.ts';
+import { makeToken, parseTokens, tokenLine, Tokens } from '../../src/access/tokens.ts';
 import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
 

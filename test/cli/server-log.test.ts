@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { createLogger } from '../../src/logger.ts';
+import { createLogger } from '../../src/text/logger.ts';
 import { BUILT, cleanEnvironment, endAll, exitOf, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import { hasTerminal } from '../support/terminal.ts';
 

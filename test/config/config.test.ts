@@ -4,10 +4,10 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { accepted, environmentName, flagName, loadSettings, SETTINGS, SettingError, unknownVariables } from '../../src/config.ts';
-import type { Settings } from '../../src/config.ts';
-import { checkCluster, checkReach, threadPoolSize } from '../../src/start-checks.ts';
-import type { Reach } from '../../src/start-checks.ts';
+import { accepted, environmentName, flagName, loadSettings, SETTINGS, SettingError, unknownVariables } from '../../src/start/config.ts';
+import type { Settings } from '../../src/start/config.ts';
+import { checkCluster, checkReach, threadPoolSize } from '../../src/start/start-checks.ts';
+import type { Reach } from '../../src/start/start-checks.ts';
 import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('config');

@@ -1,7 +1,7 @@
 // Human forms of sizes, durations, addresses and times.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { exactDuration, exactSize, formatAddress, formatSize, isLoopback, parseAddress, parseDuration, parseSize, parseTime } from '../../src/units.ts';
+import { exactDuration, exactSize, formatAddress, formatSize, isLoopback, parseAddress, parseDuration, parseSize, parseTime } from '../../src/text/units.ts';
 
 const test = suite('units');
 

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { loadSettings, unknownVariables } from '../../src/config.ts';
+import { loadSettings, unknownVariables } from '../../src/start/config.ts';
 import { hasProgram, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('deploy/files');

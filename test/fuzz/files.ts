@@ -1,13 +1,13 @@
 // What a person writes or copies: the policy, tokens, settings and certificates.
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { tlsSource } from '../../src/certificate.ts';
-import { parseSettings, SettingError, SETTINGS, settingsOf } from '../../src/config.ts';
+import { tlsSource } from '../../src/access/certificate.ts';
+import { parseSettings, SettingError, SETTINGS, settingsOf } from '../../src/start/config.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
 import { fromPem, pem } from '../../src/tls/der.ts';
 import { makeRevocationList } from '../../src/tls/revocation.ts';
 import { makeCertificate } from '../../src/tls/x509.ts';
-import { parseTokens, Tokens } from '../../src/tokens.ts';
+import { parseTokens, Tokens } from '../../src/access/tokens.ts';
 import type { Target } from './fuzzer.ts';
 
 /** Runs it; an error of these classes says what is wrong with the input, and is right. */

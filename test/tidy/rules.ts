@@ -13,20 +13,19 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'membership/': ['membership/', 'wire/'],
   'peers/': ['peers/', 'replica/group/ports.ts', 'raft/', 'wire/'],
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
-  'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'logger.ts'],
-  'tls/': ['tls/', 'wire/', 'units.ts'],
-  'http/': ['http/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'config.ts', 'logger.ts', 'start-checks.ts'],
+  'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/logger.ts'],
+  'tls/': ['tls/', 'wire/', 'text/units.ts'],
+  'http/': ['http/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/'],
-  'units.ts': [],
-  'logger.ts': [],
+  'text/': ['text/'],
 };
 
 /** The composition root and the commands may import anything. */
-export const ROOTS: readonly string[] = ['main.ts', 'sidecar.ts', 'config.ts', 'start-checks.ts', 'certificate.ts', 'access.ts', 'audit.ts', 'embedded.ts', 'tokens.ts', 'watched.ts', 'joining.ts', 'gossiping.ts', 'from-settings.ts', 'peering.ts', 'cli/'];
+export const ROOTS: readonly string[] = ['main.ts', 'sidecar.ts', 'start/', 'access/', 'cli/'];
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
-  ...ROOTS, 'logger.ts', 'http/', 'page/', 'tls/', 'client/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
+  ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
 ];
 
 export interface Ban {
@@ -56,7 +55,7 @@ export const BANS_EVERYWHERE: readonly Ban[] = [
 /** Packages that may be imported, and where. */
 export const PACKAGES: Readonly<Record<string, RegExp>> = {
   '@noble/hashes': /^(src|test|conformance)\//,
-  zod: /^src\/config\.ts$/,
+  zod: /^src\/start\/config\.ts$/,
   uvu: /^(test|conformance)\//,
   esbuild: /^(conformance\/selftest|test\/(fuzz|sim|planted))\//,
   typescript: /^test\/tidy\//,

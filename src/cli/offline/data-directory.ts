@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { environmentName } from '../../config.ts';
+import { environmentName } from '../../start/config.ts';
 import { DiskError } from '../../index/disk.ts';
 import { IdentityError } from '../../node/identity.ts';
 import { messageOf } from '../../segment/damage.ts';

@@ -1,7 +1,7 @@
 // `sidelog recover`: goes on with what one node has, when the majority of its cluster is gone for good.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { environmentName } from '../../config.ts';
+import { environmentName } from '../../start/config.ts';
 import { planRecovery } from '../../node/recover.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';

@@ -8,7 +8,7 @@ import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts'
 import { JOURNAL_PATHS } from '../../segment/journal.ts';
 import { mergeCopies } from '../../segment/journal-format.ts';
 import type { NodeDisk } from '../../segment/node-disk.ts';
-import { formatSize } from '../../units.ts';
+import { formatSize } from '../../text/units.ts';
 import { Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { DATA_DIR_OPTION, withDataDirectory, yieldTurn } from './data-directory.ts';

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, statSync 
 import { dirname, join, resolve } from 'node:path';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
-import { HANDLES_CROWDED } from './segment/handles.ts';
-import { UnixSocketError } from './tls/unix-socket.ts';
-import { exactSize, formatAddress, formatSize, isLoopback } from './units.ts';
+import { HANDLES_CROWDED } from '../segment/handles.ts';
+import { UnixSocketError } from '../tls/unix-socket.ts';
+import { exactSize, formatAddress, formatSize, isLoopback } from '../text/units.ts';
 
 /** File descriptors that connections must leave free for segments, indexes and the process itself. */
 const DESCRIPTORS_RESERVED = 1024;

@@ -2,14 +2,14 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Settings } from './config.ts';
-import type { HttpPorts } from './http/handler.ts';
-import type { NodeIdentity } from './node/identity.ts';
-import { Quotas } from './serve/quotas.ts';
-import type { Transport } from './tls/listener.ts';
-import { formatAddress, isLoopback } from './units.ts';
-import { ErrorCode } from './wire/errors.ts';
-import { SUBSCRIPTIONS_DEFAULT, WAITS_DEFAULT } from './wire/limits.ts';
-import type { SessionConfig } from './wire/session/ports.ts';
+import type { HttpPorts } from '../http/handler.ts';
+import type { NodeIdentity } from '../node/identity.ts';
+import { Quotas } from '../serve/quotas.ts';
+import type { Transport } from '../tls/listener.ts';
+import { formatAddress, isLoopback } from '../text/units.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import { SUBSCRIPTIONS_DEFAULT, WAITS_DEFAULT } from '../wire/limits.ts';
+import type { SessionConfig } from '../wire/session/ports.ts';
 
 declare const __SIDELOG_VERSION__: string;
 

@@ -1,11 +1,11 @@
 // How this process reaches other nodes over real sockets: the composition of peers/ with tls/, for a running sidecar
 // (sidecar.ts) and for one that still waits for its cluster (joining.ts).
-import type { TlsFiles } from './certificate.ts';
-import type { Channel, LinkHost, PeerLink } from './peers/link.ts';
-import type { Connection } from './tls/connection.ts';
-import { dial } from './tls/dial.ts';
-import type { Turn } from './tls/turn.ts';
-import { parseAddress } from './units.ts';
+import type { TlsFiles } from '../access/certificate.ts';
+import type { Channel, LinkHost, PeerLink } from '../peers/link.ts';
+import type { Connection } from '../tls/connection.ts';
+import { dial } from '../tls/dial.ts';
+import type { Turn } from '../tls/turn.ts';
+import { parseAddress } from '../text/units.ts';
 import type { Watched } from './watched.ts';
 
 /** What tells nodes of the cluster from others. */

@@ -4,9 +4,9 @@
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import * as z from 'zod/mini';
-import { didYouMean } from './cli/nearest.ts';
-import { exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseSize } from './units.ts';
-import type { Address } from './units.ts';
+import { didYouMean } from '../cli/nearest.ts';
+import { exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseSize } from '../text/units.ts';
+import type { Address } from '../text/units.ts';
 
 /** A wrong setting: `message` is one line for the person who set it. */
 export class SettingError extends Error {

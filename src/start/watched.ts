@@ -4,7 +4,7 @@
 //
 // Invariant: the value in use passed its check. Files that do not leave the old one in place.
 import { SettingError } from './config.ts';
-import type { Logger } from './logger.ts';
+import type { Logger } from '../text/logger.ts';
 
 const LOOK_EVERY_MS = 1000;
 

@@ -4,10 +4,10 @@
 // The file is opened for each write, so it may be rotated at any time. Lines are bounded: what repeats within a minute is
 // counted, and what the disk cannot take is left out and counted.
 import { appendFile } from 'node:fs/promises';
-import type { Logger } from './logger.ts';
-import type { Judged } from './serve/service.ts';
-import { opName } from './wire/ops.ts';
-import type { Identity } from './wire/session/ports.ts';
+import type { Logger } from '../text/logger.ts';
+import type { Judged } from '../serve/service.ts';
+import { opName } from '../wire/ops.ts';
+import type { Identity } from '../wire/session/ports.ts';
 
 type Entry = Readonly<Record<string, string | number | undefined>>;
 

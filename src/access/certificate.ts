@@ -7,16 +7,16 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { SettingError } from './config.ts';
-import type { Settings } from './config.ts';
-import type { Logger } from './logger.ts';
-import { fromPem, pem } from './tls/der.ts';
-import { findTlsFiles } from './tls/folder.ts';
-import type { TlsIdentity } from './tls/listener.ts';
-import { readRevocationLists } from './tls/revocation.ts';
-import { nodeUriOf, revocationKey, Trust } from './tls/trust.ts';
-import { partsOf } from './tls/x509.ts';
-import type { Source } from './watched.ts';
+import { SettingError } from '../start/config.ts';
+import type { Settings } from '../start/config.ts';
+import type { Logger } from '../text/logger.ts';
+import { fromPem, pem } from '../tls/der.ts';
+import { findTlsFiles } from '../tls/folder.ts';
+import type { TlsIdentity } from '../tls/listener.ts';
+import { readRevocationLists } from '../tls/revocation.ts';
+import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
+import { partsOf } from '../tls/x509.ts';
+import type { Source } from '../start/watched.ts';
 
 export interface TlsFiles extends TlsIdentity {
   /** Unix ms between which the certificate is valid. */
