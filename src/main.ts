@@ -8,7 +8,7 @@ import { serve } from './start/embedded.ts';
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export { BatchBuilder, buildBatch, Client, connect, ErrorCode, NONE, Producer, RawProducer, serve, SidelogError, Subscription };
 
-// The build shortens names, but loggers show that of an error's class.
+// The bundler renames a class that refers to itself or shares its name, but loggers show that of an error's class.
 for (const [name, value] of Object.entries({ BatchBuilder, Client, Producer, RawProducer, SidelogError, Subscription })) {
   Object.defineProperty(value, 'name', { value: name });
 }

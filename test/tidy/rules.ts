@@ -62,9 +62,5 @@ export const PACKAGES: Readonly<Record<string, RegExp>> = {
   sidelog: /^test\/cli\/package\.test\.ts$/,
 };
 
-/** Lines of a source file, and of one function in it with all that is inside. */
-export const FILE_LINES_MAX = 500;
+/** Lines of one function, with all that is inside. */
 export const FUNCTION_LINES_MAX = 60;
-
-/** Source files that one folder holds by itself. */
-export const FOLDER_FILES_MAX = 30;

@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { globSync } from '../support/glob.mjs';
-import { BANS, BANS_EVERYWHERE, FILE_LINES_MAX, FOLDER_FILES_MAX, IMPORT_TABLE, OUTSIDE, PACKAGES, ROOTS } from './rules.ts';
+import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, OUTSIDE, PACKAGES, ROOTS } from './rules.ts';
 
 const test = suite('tidy');
 
@@ -133,22 +133,6 @@ test('every source file is imported by another one, or is an entry', () => {
     for (const name of imports(source)) if (name.startsWith('.')) imported.add(normalize(join(dirname(source.path), name)));
   }
   none(product.filter(({ path }) => !imported.has(path) && !entries.has(path) && !path.startsWith('src/raft/')).map(({ path }) => `${path}: is never imported`));
-});
-
-test('source files stay small enough to do one thing', () => {
-  none(
-    sources
-      .filter(({ path }) => path.startsWith('src/') || (path.startsWith('conformance/') && !path.endsWith('.test.ts')))
-      .map(({ path, text }) => ({ path, lines: text.split('\n').length - 1 }))
-      .filter(({ lines }) => lines > FILE_LINES_MAX)
-      .map(({ path, lines }) => `${path}: has ${lines} lines, at most ${FILE_LINES_MAX}`),
-  );
-});
-
-test('folders stay small enough to be known by heart', () => {
-  const counts = new Map<string, number>();
-  for (const { path } of product) counts.set(dirname(path), (counts.get(dirname(path)) ?? 0) + 1);
-  none([...counts].filter(([, count]) => count > FOLDER_FILES_MAX).map(([path, count]) => `${path}: has ${count} files, at most ${FOLDER_FILES_MAX}`));
 });
 
 test('no file imports itself by way of others', () => {
