@@ -1,0 +1,46 @@
+// Runs Biome (lint and format) on the files that were added after the last release without it. Older files
+// keep their form, also when they have moved. `--write` mends what Biome can mend.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+const BIOME_VERSION = '2.6.11';
+const LAST_RELEASE_WITHOUT_BIOME = 'ca5bf8f';
+const CHECKED = /\.(ts|mts|cts|js|mjs|cjs|json|css)$/;
+
+const git = (...args) => execFileSync('git', args, { encoding: 'utf8', maxBuffer: 1 << 28 });
+const lines = (text) => text.split('\n').filter((line) => line !== '');
+
+/** Biome judges the project and is no dependency of it, so it lies in the cache folder of `.ci/run`. */
+function fetchBiome() {
+  const userCache = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
+  const cache = process.env.SIDELOG_CI_CACHE || join(userCache, 'sidelog-ci');
+  const folder = join(cache, `biome-${BIOME_VERSION}`);
+  const program = join(folder, 'node_modules/@biomejs/biome/bin/biome');
+  if (!existsSync(program)) {
+    mkdirSync(folder, { recursive: true });
+    const options = ['--prefix', folder, '--no-save', '--no-audit', '--no-fund'];
+    execFileSync('npm', ['install', ...options, `@biomejs/biome@${BIOME_VERSION}`], { stdio: 'inherit' });
+  }
+  return program;
+}
+
+/** Where the release's files lie today. Moves are followed commit by commit, so later edits hide none. */
+function releasedFiles() {
+  const paths = new Set(lines(git('ls-tree', '-r', '--name-only', LAST_RELEASE_WITHOUT_BIOME)));
+  const moves = ['--find-renames', '--diff-filter=R', '--name-status'];
+  const committed = git('log', '--reverse', '--format=', ...moves, `${LAST_RELEASE_WITHOUT_BIOME}..HEAD`);
+  const uncommitted = git('diff', ...moves, 'HEAD');
+  for (const move of lines(committed + uncommitted)) {
+    const [, from, to] = move.split('\t');
+    if (paths.delete(from)) paths.add(to);
+  }
+  return paths;
+}
+
+const released = releasedFiles();
+const present = lines(git('ls-files', '--cached', '--others', '--exclude-standard')).filter(existsSync);
+const added = present.filter((path) => CHECKED.test(path) && !released.has(path));
+const check = [fetchBiome(), 'check', '--error-on-warnings', ...process.argv.slice(2), ...added];
+process.exit(spawnSync(process.execPath, check, { stdio: 'inherit' }).status ?? 1);
