@@ -44,7 +44,7 @@ external:
 metrics:
   enabled: false
 
-# Further settings, by their keys in the file (docs/operations.md).
+# Further settings, by their keys in the file (docs/operating/settings.md).
 settings:
   shutdownGrace: 10s
 

@@ -64,7 +64,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has found damaged bytes since its start"
-          description: Check its disk. A cluster repairs the copy; for a single node see "Damage" in docs/operations.md.
+          description: Check its disk. A cluster repairs the copy; for a single node see "Damage" in docs/operating/disks.md.
 
       - alert: SidelogErrors
         expr: |

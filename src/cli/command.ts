@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util';
 import { nearest } from './nearest.ts';
 
-/** Exit codes of every command; documented in `sidelog --help` and docs/operations.md. */
+/** Exit codes of every command; documented in `sidelog --help` and docs/operating/settings.md. */
 export const Exit = { ok: 0, failed: 1, usage: 2, unreachable: 3, interrupted: 130 } as const;
 /** One of `Exit`, or that of the app which `sidelog run` ran. */
 export type ExitCode = number;

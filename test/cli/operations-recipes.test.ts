@@ -1,4 +1,4 @@
-// The recipes of docs/operations.md, as they stand there, one after the other on three nodes. After each, every record is
+// The recipes of docs/operating/recipes.md, as they stand there, one after the other on three nodes. After each, every record is
 // there and the log takes the next one.
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ const test = suite('cli/operations recipes');
 const TIMEOUT_MS = 220_000;
 
 test('upgrade, replace, move, make room, back up, restore and recover lose nothing', async () => {
-  const section = /^## Recipes\n[^]*?^## /m.exec(readFileSync('docs/operations.md', 'utf8'))![0];
+  const section = readFileSync('docs/operating/recipes.md', 'utf8');
   const [whole, upgrade, replace, move, room, backup, restore, recover, ...more] = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block!);
   assert.equal(more, []);
   const { nodes, secret } = await TestCluster.prepare(3);

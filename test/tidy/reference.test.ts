@@ -44,7 +44,7 @@ test('it has every file that a server leaves', () => {
 });
 
 test('the advice for operators names only metrics that there are', () => {
-  const named = readFileSync('docs/operations.md', 'utf8').match(/(?<=`)sidelog_\w+(?=`)/g)!;
+  const named = readFileSync('docs/operating/monitoring.md', 'utf8').match(/(?<=`)sidelog_\w+(?=`)/g)!;
   assert.equal(named.filter((name) => !scrape.includes(`# TYPE ${name} `)), []);
 });
 

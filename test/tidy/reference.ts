@@ -63,7 +63,7 @@ export const referenceText = (scrape: string): string => `# Reference
 
 ## Settings
 
-Of \`sidelog serve\` and \`sidelog run\`. [operations.md](operations.md#settings) tells about the file, units, and which source wins.
+Of \`sidelog serve\` and \`sidelog run\`. [settings.md](operating/settings.md#settings) tells about the file, units, and which source wins.
 ${settings()}
 
 ## Commands
@@ -77,7 +77,7 @@ ${COMMANDS.map(command).join('\n\n')}
 ## Metrics
 
 At \`/metrics\`; those of certificates only with TLS, those of peers, members and gossip only in a cluster.
-[operations.md](operations.md#health-and-metrics) says which are worth an alert.
+[monitoring.md](operating/monitoring.md#health-and-metrics) says which are worth an alert.
 
 ${head('metric', 'type', 'labels', 'what it is')}
 ${metrics(scrape)}
