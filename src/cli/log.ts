@@ -2,13 +2,16 @@
 // lines for scripts; on a terminal `list` and `describe` print a table. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
-import { exactDuration, exactSize, formatSize, parseDuration, parseSize } from '../text/units.ts';
+import {
+  exactDuration, exactSize, formatSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes,
+} from '../text/units.ts';
 import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
 import { fetchPage } from './page.ts';
+import { sizeOption, warnAbout } from './amounts.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
@@ -173,7 +176,7 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
 }
 
 function parseBudget(text: string): number {
-  const bytes = parseSize(text);
+  const bytes = parseSizeOrBytes(text, warnAbout('budget'));
   if (bytes === 0 || bytes >= BUDGET_BYTES_MIN) return bytes;
   throw new RangeError(`0, or at least ${exactSize(BUDGET_BYTES_MIN)}`);
 }
@@ -229,7 +232,7 @@ function answer(): Promise<string> {
 }
 
 function createSettings(values: OptionValues): LogSettings {
-  const settings: LogSettings = { ...alteration(values), segmentBytes: parsedOption(values, 'segment-bytes', parseSize) };
+  const settings: LogSettings = { ...alteration(values), segmentBytes: sizeOption(values, 'segment-bytes') };
   const durability = parsedOption(values, 'durability', parseDurability);
   return durability === undefined ? settings : { ...settings, ...durability };
 }
@@ -245,8 +248,9 @@ function alteration(values: OptionValues): LogAlteration {
 
 function parseDurability(text: string): { durability: DurabilityName; intervalMs?: number } {
   if (text === 'fsync' || text === 'memory') return { durability: text };
-  if (text.startsWith('interval:')) return { durability: 'interval', intervalMs: parseDuration(text.slice('interval:'.length)) };
-  throw new RangeError('fsync, interval:TIME or memory');
+  if (!text.startsWith('interval:')) throw new RangeError('fsync, interval:TIME or memory');
+  const intervalMs = parseDurationOrMs(text.slice('interval:'.length), warnAbout('durability'));
+  return { durability: 'interval', intervalMs };
 }
 
 function parseReplication(text: string): 1 | 3 | 5 {

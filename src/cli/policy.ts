@@ -1,7 +1,9 @@
 // `sidelog policy check`: what a policy file says, and which of its lines.
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { parseRules } from '../serve/rules.ts';
 import type { Rules } from '../serve/rules.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { decodeText } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
@@ -37,7 +39,7 @@ async function check({ values, operands }: CommandInput): Promise<ExitCode> {
 function readRules(file: string): Rules {
   if (!existsSync(file)) throw new CliError(`there is no ${file}; name the policy with --policy FILE`, Exit.usage);
   try {
-    return parseRules(readFileSync(file, 'utf8'));
+    return parseRules(decodeText(readInputFileSync(file, FILE_SIZE_MAX.policy)));
   } catch (error) {
     throw new CliError(`${file}: ${(error as Error).message}`, Exit.failed, { cause: error });
   }

@@ -3,11 +3,11 @@
 import { fstatSync } from 'node:fs';
 import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../client/client.ts';
-import { parseDuration } from '../text/units.ts';
 import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
+import { durationOption } from './amounts.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
-import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, parsedOption, withClient } from './connection.ts';
+import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, withClient } from './connection.ts';
 import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
 import { parseJsonRecord } from './record-json.ts';
@@ -77,7 +77,7 @@ function planOf({ values, operands }: CommandInput): ProducePlan {
     expect: numberOption(values, 'expect'),
     fence: numberOption(values, 'fence'),
     compression: choiceOption(values, 'compression', ['none', 'gzip', 'zstd'], 'none'),
-    timeoutMs: parsedOption(values, 'timeout', parseDuration) ?? TIMEOUT_MS_DEFAULT,
+    timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
     parse: format === 'json' ? parseJsonRecord : (line) => ({ value: line }),
   };
   if (plan.producer !== undefined) checkName('--producer', plan.producer);

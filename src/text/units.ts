@@ -4,6 +4,8 @@
 const SIZE_UNITS: ReadonlyMap<string, number> = new Map([
   ['b', 1], ['k', 1024], ['kb', 1000], ['kib', 1024], ['m', 1024 ** 2], ['mb', 1000 ** 2], ['mib', 1024 ** 2],
   ['g', 1024 ** 3], ['gb', 1000 ** 3], ['gib', 1024 ** 3], ['t', 1024 ** 4], ['tb', 1000 ** 4], ['tib', 1024 ** 4],
+  // As Kubernetes writes them.
+  ['ki', 1024], ['mi', 1024 ** 2], ['gi', 1024 ** 3], ['ti', 1024 ** 4],
 ]);
 
 /** Small letters only: `M` would be minutes to one and months to another. */
@@ -22,6 +24,37 @@ export function parseSize(text: string): number {
 /** Milliseconds from `500ms`, `30s`, `5m`, `1.5h`, `7d`; only 0 needs no unit. Throws RangeError. */
 export function parseDuration(text: string): number {
   return parseAmount(text, (unit) => DURATION_UNITS.get(unit), A_DURATION);
+}
+
+/** Is told how a value was understood, and how to write it. */
+export type Warn = (message: string) => void;
+
+/** As `parseSize`, but a plain number is bytes, with a warning. Not for sizes by which data is deleted. */
+export function parseSizeOrBytes(text: string, warn: Warn): number {
+  if (!isPlainNumber(text)) return parseSize(text);
+  const bytes = parseSize(`${text.trim()}B`);
+  warn(`${text.trim()} has no unit and is taken as bytes; write ${exactSize(bytes)}`);
+  return bytes;
+}
+
+/**
+ * As `parseDuration`, but a plain number is milliseconds and a unit may be in capitals, both with a warning.
+ * Not for durations by which data is deleted.
+ */
+export function parseDurationOrMs(text: string, warn: Warn): number {
+  if (isPlainNumber(text)) {
+    const ms = parseDuration(`${text.trim()}ms`);
+    warn(`${text.trim()} has no unit and is taken as milliseconds; write ${exactDuration(ms)}`);
+    return ms;
+  }
+  const ms = parseDuration(text.toLowerCase());
+  if (text !== text.toLowerCase()) warn(`${text.trim()} is taken as ${exactDuration(ms)}; write it so`);
+  return ms;
+}
+
+/** 0 is the same in every unit. */
+function isPlainNumber(text: string): boolean {
+  return /^\d+(\.\d+)?$/.test(text.trim()) && Number(text) !== 0;
 }
 
 /** A number without a unit is refused: `30` may be meant as days and taken as milliseconds. */

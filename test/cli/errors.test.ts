@@ -49,7 +49,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['consume', 'a', '--count', 'ten'], '--count: "ten" is not accepted; expected a whole number from 0'],
     [['log', 'create', 'a', '--segment-bytes', 'big'], '--segment-bytes: "big" is not accepted; expected a size with its unit, such as 4096B, 64MiB or 1GiB'],
     [['log', 'create', 'a', '--retain-time', '30'], '--retain-time: "30" is not accepted; expected a duration with its unit, such as 500ms, 30s, 5m, 1h or 7d'],
-    [['produce', 'a', '--timeout', '30'], '--timeout: "30" is not accepted; expected a duration with its unit'],
+    [['produce', 'a', '--timeout', '30x'], '--timeout: "30x" is not accepted; expected a duration with its unit'],
     [['log', 'create', 'a', '--durability', 'none'], '--durability: "none" is not accepted; expected fsync, interval:TIME or memory'],
     [['log', 'alter', 'a'], 'nothing to change: give --retain-bytes, --retain-time, --compressions'],
     [['log', 'undelete', 'a'], '"a" is not a log_uid: it has 32 hex digits; see: sidelog log list --deleted'],

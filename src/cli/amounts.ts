@@ -1,0 +1,19 @@
+// Options that are sizes or durations, and that take a plain number with a warning. Options by which data is
+// deleted do not use these: there `30`, meant as days and taken as milliseconds, would empty a log.
+import { parseDurationOrMs, parseSizeOrBytes, type Warn } from '../text/units.ts';
+import type { OptionValues } from './command.ts';
+import { parsedOption } from './connection.ts';
+
+/** Bytes; undefined when the option is not given. Throws CliError. */
+export function sizeOption(values: OptionValues, name: string): number | undefined {
+  return parsedOption(values, name, (text) => parseSizeOrBytes(text, warnAbout(name)));
+}
+
+/** Milliseconds; undefined when the option is not given. Throws CliError. */
+export function durationOption(values: OptionValues, name: string): number | undefined {
+  return parsedOption(values, name, (text) => parseDurationOrMs(text, warnAbout(name)));
+}
+
+export function warnAbout(option: string): Warn {
+  return (message) => process.stderr.write(`sidelog: warning: --${option}: ${message}\n`);
+}

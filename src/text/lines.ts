@@ -1,0 +1,85 @@
+// Text files as editors save them: with or without a byte order mark, in UTF-8 or UTF-16, with any line ends.
+
+export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be' | 'utf-32';
+
+export interface Line {
+  /** From 1. */
+  readonly number: number;
+  /** Without its line end. */
+  readonly text: string;
+}
+
+/** Characters of a user's text that a message repeats. */
+const EXCERPT_SIZE_MAX = 200;
+
+/** The encoding that a byte order mark at the start of `bytes` announces; null without one. */
+export function markedEncoding(bytes: Uint8Array): Encoding | null {
+  const startsWith = (...mark: number[]): boolean => mark.every((byte, i) => bytes[i] === byte);
+  if (startsWith(0xef, 0xbb, 0xbf)) return 'utf-8';
+  if (startsWith(0xff, 0xfe, 0, 0) || startsWith(0, 0, 0xfe, 0xff)) return 'utf-32';
+  if (startsWith(0xff, 0xfe)) return 'utf-16le';
+  return startsWith(0xfe, 0xff) ? 'utf-16be' : null;
+}
+
+/** The encoding of text that begins with `bytes`. UTF-16 without a mark shows by its zero bytes. */
+export function encodingOf(bytes: Uint8Array): Encoding {
+  const marked = markedEncoding(bytes);
+  if (marked !== null || bytes.length < 4) return marked ?? 'utf-8';
+  if (bytes[0] !== 0 && bytes[1] === 0 && bytes[2] !== 0 && bytes[3] === 0) return 'utf-16le';
+  if (bytes[0] === 0 && bytes[1] !== 0 && bytes[2] === 0 && bytes[3] !== 0) return 'utf-16be';
+  return 'utf-8';
+}
+
+/**
+ * The text of a file, without a byte order mark. Bytes that are no characters become U+FFFD: that is
+ * harmless in a comment, and `checkCharacters` finds it in a value. Throws RangeError.
+ */
+export function decodeText(bytes: Buffer): string {
+  const encoding = encodingOf(bytes);
+  if (encoding === 'utf-32') throw new RangeError('line 1: the file is in UTF-32; save it as UTF-8');
+  const text = encoding === 'utf-8' ? bytes.toString('utf8') : decodeUtf16(bytes, encoding);
+  return text.replace(/^\uFEFF/, '');
+}
+
+/** Leaves out half a code unit at the end. */
+export function decodeUtf16(bytes: Buffer, encoding: 'utf-16le' | 'utf-16be'): string {
+  const whole = bytes.subarray(0, bytes.length - (bytes.length % 2));
+  return (encoding === 'utf-16le' ? whole : Buffer.from(whole).swap16()).toString('utf16le');
+}
+
+/** One line at a time, so that a file of a million empty lines takes no memory. */
+export function* linesOf(text: string): Generator<Line> {
+  // CR CR LF is what a CSV library makes of CRLF on Windows.
+  const ends = /\r{0,2}\n|\r|$/g;
+  for (let number = 1; ends.lastIndex < text.length; number++) {
+    const start = ends.lastIndex;
+    const end = ends.exec(text)!.index;
+    // Files that were joined have a byte order mark at any line, and DOS tools end a file with Ctrl-Z.
+    const line = text.slice(text[start] === '\uFEFF' ? start + 1 : start, end);
+    yield { number, text: line === '\x1a' ? '' : line };
+  }
+}
+
+/** Refuses what a name or value has only by accident, and what nobody would see. Throws RangeError. */
+export function checkCharacters(text: string): void {
+  if (text.includes('\uFFFD')) throw new RangeError('it is not in UTF-8; save the file as UTF-8');
+  const invisible = /[^\P{Cc}\t]|[\u200B\u2060\uFEFF]/u.exec(text)?.[0];
+  if (invisible === '\0') throw new RangeError('it has zero bytes; save the file as plain text in UTF-8');
+  if (invisible !== undefined) {
+    throw new RangeError(`it has the invisible character U+${hexOf(invisible).toUpperCase()}; remove it`);
+  }
+  if (/^[“”„‘’].*[“”‘’]$/.test(text)) {
+    throw new RangeError('it has typographic quotes; use straight quotes or none');
+  }
+}
+
+/** A user's text for a message of one line: shortened, and without characters that a terminal acts on. */
+export function excerpt(text: string): string {
+  const cut = text.length > EXCERPT_SIZE_MAX ? `${text.slice(0, EXCERPT_SIZE_MAX)}…` : text;
+  const escaped = cut.replace(/[^\P{Cc}\t]|[\p{Cf}\u2028\u2029]/gu, (found) => `\\u${hexOf(found)}`);
+  return escaped.length > 2 * EXCERPT_SIZE_MAX ? `${escaped.slice(0, EXCERPT_SIZE_MAX)}…` : escaped;
+}
+
+function hexOf(character: string): string {
+  return character.codePointAt(0)!.toString(16).padStart(4, '0');
+}
