@@ -274,6 +274,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.office === 'leading' ? this.#loop.input((core) => core.transferLeadership(target)) : 'not_leader';
   }
 
+  /** Asks for votes now instead of after the election timeout. Voters that hear a leader refuse. */
+  campaign(): void {
+    this.#loop.campaign();
+  }
+
   /** The connection to this node broke. */
   peerReset(nodeId: NodeId): void {
     this.#loop.input((core) => core.peerReset(nodeId), 'endOfTurn');
