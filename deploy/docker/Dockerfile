@@ -8,7 +8,7 @@
 FROM node:26-slim AS build
 WORKDIR /sidelog
 COPY package.json package-lock.json ./
-RUN npm ci --no-audit --no-fund
+RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY build.mjs tsconfig.json ./
 COPY conformance/build.mjs conformance/
 COPY src src

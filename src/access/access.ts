@@ -9,6 +9,8 @@ import { readSettingFile } from './certificate.ts';
 import type { TlsFiles } from './certificate.ts';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
+import { FILE_SIZE_MAX } from '../start/input-file.ts';
+import { decodeText } from '../text/lines.ts';
 import type { Logger } from '../text/logger.ts';
 import { FilePolicy, OPEN_POLICY } from '../serve/policy.ts';
 import type { Policy } from '../serve/policy.ts';
@@ -57,14 +59,16 @@ export async function openAccessFiles({ tokens, policy }: Settings, logger: Logg
   };
 }
 
-function watch<T extends { readonly size: number }>(what: string, file: string, parse: (text: string) => T, logger: Logger): Promise<Watched<T>> {
+function watch<T extends { readonly size: number }>(
+  what: 'tokens' | 'policy', file: string, parse: (text: string) => T, logger: Logger,
+): Promise<Watched<T>> {
   const flag = `--${what}`;
   return Watched.open({
     what, file,
-    read: async () => [await readSettingFile(flag, file)],
+    read: async () => [await readSettingFile(flag, file, FILE_SIZE_MAX[what])],
     parse([content]) {
       try {
-        return parse(content!.toString('utf8'));
+        return parse(decodeText(content!));
       } catch (error) {
         throw new SettingError(`${flag} ${file}: ${(error as Error).message}`, { cause: error });
       }

@@ -4,11 +4,12 @@
 // Invariant: the served certificate fits its key.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
+import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
+import { decodeText, encodingOf } from '../text/lines.ts';
 import type { Logger } from '../text/logger.ts';
 import { fromPem, pem } from '../tls/der.ts';
 import { findTlsFiles } from '../tls/folder.ts';
@@ -62,7 +63,9 @@ function readTlsFiles(paths: TlsPaths): Promise<Buffer[]> {
   return Promise.all(TLS_FILES.map(async (file) => {
     const place = paths[file];
     if (place === null || (place.isOptional && !existsSync(place.path))) return Buffer.alloc(0);
-    return readSettingFile(place.flag, place.path);
+    const content = await readSettingFile(place.flag, place.path);
+    // PowerShell's `>` writes UTF-16, which OpenSSL does not read.
+    return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
   }));
 }
 
@@ -178,9 +181,11 @@ export async function readClusterSecret(path: string | null): Promise<Buffer> {
 }
 
 /** Rejects with SettingError. */
-export async function readSettingFile(flag: string, path: string): Promise<Buffer> {
+export async function readSettingFile(
+  flag: string, path: string, sizeMax: number = FILE_SIZE_MAX.pem,
+): Promise<Buffer> {
   try {
-    return await readFile(path);
+    return await readInputFile(path, sizeMax);
   } catch (error) {
     throw new SettingError(`${flag} ${path}: cannot be read: ${(error as Error).message}`, { cause: error });
   }

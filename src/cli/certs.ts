@@ -6,7 +6,7 @@
 //   certs/NAME/                       for somebody else: a folder to be copied to where it is used
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
-import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
@@ -16,6 +16,9 @@ import type { Revocation } from '../tls/revocation.ts';
 import { makeCertificate, renewCertificate } from '../tls/x509.ts';
 import type { Issue, Issuer, Role } from '../tls/x509.ts';
 import { exactDuration, parseDuration } from '../text/units.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { decodeText } from '../text/lines.ts';
+import { printable } from '../text/printable.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { choiceOption, parsedOption } from './connection.ts';
@@ -215,7 +218,7 @@ function folderOf(values: OptionValues): string {
 
 function readText(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeText(readInputFileSync(path, FILE_SIZE_MAX.pem));
   } catch (error) {
     const missing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new CliError(missing ? `there is no ${path}; make an authority with \`sidelog certs init\`, or name its folder with --dir` : `${path}: cannot be read: ${(error as Error).message}`);
@@ -301,7 +304,7 @@ async function show({ values, operands }: CommandInput): Promise<ExitCode> {
 function rowOf(shown: Shown): string[] {
   const { file, name, use, until, daysLeft, hosts } = shown;
   const state = !holds(shown) ? 'DOES NOT HOLD' : daysLeft * DAY_MS < SOON_MS ? `ONLY ${daysLeft} DAYS` : `${daysLeft} days`;
-  return [file, name, use, until.slice(0, 10), state, hosts.join(', ')];
+  return [file, name, use, until.slice(0, 10), state, hosts.join(', ')].map(printable);
 }
 
 function holds({ from, until }: Shown): boolean {

@@ -62,6 +62,8 @@ export interface LogDescriptor {
   readonly figures?: LogFigures | undefined;
   /** Of a log brought back from the trash: the log_uid that its segments may still name. */
   readonly formerUid?: string | undefined;
+  /** The log_uid that its last undelete gave it. A recovery or a backup's restore gives it another one. */
+  readonly undeletedAs?: string | undefined;
 }
 
 /** What is wrong with settings that were asked for: the field's name in the protocol, and its limit if it has one. */
@@ -191,7 +193,9 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   if (formerUid !== undefined && !isUid(formerUid)) return 'formerUid is not 32 hex digits';
   if (figures !== undefined && !areFigures(figures)) return 'figures are not numbers';
   const founders = voters === undefined ? {} : { voters };
-  return { uid, name, createdMs, replicaId, ...founders, settings: checked, deletedMs, trashKeepMs, figures, formerUid };
+  const undeleted = isUid(json['undeletedAs']) ? { undeletedAs: json['undeletedAs'] } : {};
+  const ended = { deletedMs, trashKeepMs, figures };
+  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...ended, formerUid, ...undeleted };
 }
 
 function isUid(value: unknown): value is string {

@@ -125,6 +125,7 @@ export class ReplicaState {
     if (this.isSealed) throw this.#bad(index, 'records after the end of a deleted log');
     this.#advance(index, term, appendTime);
     this.nextOffset = nextOffset;
+    this.#noteOpen();
   }
 
   /** Applies the data batch at `index` of a producer. @throws StateError BAD_ENTRY */
@@ -145,6 +146,12 @@ export class ReplicaState {
     this.producers.record(producer, bodyCrc, count, this.nextOffset, appendTime, index);
     this.#advance(index, term, appendTime);
     this.nextOffset += count;
+    this.#noteOpen();
+  }
+
+  /** A record proves the stream open. A snapshot of a version that knew no reopening may say otherwise. */
+  #noteOpen(): void {
+    this.stream.closed = false;
   }
 
   /** Applies the data batch at `index` that carries a note. */

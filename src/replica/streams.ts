@@ -27,7 +27,7 @@ const PRODUCER_FIXED_SIZE = 2 + 2 * 8;
 export class StreamState implements StreamView {
   /** Null for a log that was not made over HTTP. */
   properties: StreamProperties | null = null;
-  /** It takes no more records, for good. */
+  /** It takes no more records under this log_uid. */
   closed = false;
   /** The last Stream-Seq; '' = none. */
   streamSeq = '';
@@ -49,7 +49,8 @@ export class StreamState implements StreamView {
   apply({ made, producer, streamSeq, closes }: StreamNote): void {
     if (made !== null) this.properties = made;
     if (streamSeq !== '') this.streamSeq = streamSeq;
-    if (closes) this.closed = true;
+    // No note follows a closing one, except that of an undelete (reopen.ts).
+    this.closed = closes;
     if (producer !== null) this.#use(producer);
   }
 
@@ -139,7 +140,7 @@ export class StreamTail implements StreamView {
   note({ made, producer, streamSeq, closes }: StreamNote, index: number): void {
     if (made !== null) this.properties = made;
     if (streamSeq !== '') this.streamSeq = streamSeq;
-    if (closes) this.closed = true;
+    this.closed = closes;
     if (producer !== null) this.#producers.set(producer.id, { producer, index });
   }
 

@@ -72,6 +72,8 @@ export interface ListenerOptions {
   readonly unixSocket: string | null;
   readonly tls: ServerTls | null;
   readonly connectionsMax: number;
+  /** Fewer spare sockets than usual, where file descriptors are scarce. */
+  readonly spareSocketsMax?: number;
 }
 
 export class Listener {
@@ -177,7 +179,9 @@ export class Listener {
 
   #accept(socket: Socket, local: boolean, tls: TlsServer | null): void {
     socket.on('error', () => socket.destroy());
-    if (this.#openCount >= this.#options.connectionsMax + SPARE_SOCKETS && !this.#undecided.evictOldest()) {
+    const { connectionsMax, spareSocketsMax = SPARE_SOCKETS } = this.#options;
+    const socketsMax = connectionsMax + Math.min(SPARE_SOCKETS, spareSocketsMax);
+    if (this.#openCount >= socketsMax && !this.#undecided.evictOldest()) {
       this.refusedCount++;
       socket.destroy();
       return;
