@@ -2,6 +2,7 @@
 // stack trace for an error that the user can correct: it throws CliError.
 import { parseArgs } from 'node:util';
 import { nearest } from './nearest.ts';
+import { isServerAddress } from './server-flag.ts';
 
 /** Exit codes of every command; documented in `sidelog --help` and docs/operating/settings.md. */
 export const Exit = { ok: 0, failed: 1, usage: 2, unreachable: 3, interrupted: 130 } as const;
@@ -25,6 +26,8 @@ export interface OptionSpec {
   readonly multiple?: boolean;
   /** Placeholder of the value in the help. */
   readonly hint?: string;
+  /** The value when the option is given without one. */
+  readonly implied?: string;
   readonly help: string;
   /** In the help, a group of options with this heading begins here. */
   readonly heading?: string | undefined;
@@ -54,23 +57,20 @@ export interface CommandInput {
   readonly operands: readonly string[];
 }
 
-/** For users who name the server with `--from`, which says where a read begins. */
-export const SERVER_IS_TO = 'the server is given as --to HOST:PORT';
-
 /** Parses the arguments after the command's name. Throws CliError (usage). */
 export function parseCommand(command: Command, args: readonly string[]): CommandInput {
   const options: Record<string, { type: 'string' | 'boolean'; short?: string; multiple?: boolean }> = {};
   for (const [name, spec] of Object.entries(command.options)) {
     options[name] = { type: spec.type, ...(spec.short ? { short: spec.short } : {}), ...(spec.multiple ? { multiple: true } : {}) };
   }
+  if ('to' in options) options['from'] ??= { type: 'string' };
   let parsed;
   try {
-    parsed = parseArgs({ args: [...args], options, allowPositionals: true, strict: true });
+    parsed = parseArgs({ args: withImplied(command, args), options, allowPositionals: true, strict: true });
   } catch (error) {
     // Only the first sentence: the advice after it does not fit here.
     const [said] = (error as Error).message.split(/\. |\.?\n/);
     const unknown = /^Unknown option '--([^']+)'/.exec(said!)?.[1];
-    if (unknown === 'from' && 'to' in options) throw new CliError(SERVER_IS_TO, Exit.usage);
     const meant = unknown === undefined ? null : nearest(unknown, listed(command).map(([name]) => name));
     if (meant !== null) throw new CliError(`${said}; did you mean --${meant}?`, Exit.usage);
     const ambiguous = /^Option '(?:-\w, )?(--[\w-]+)/.exec(said!);
@@ -83,7 +83,26 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const what = extra === undefined ? 'something is missing' : `"${extra}" is one too many`;
     throw new CliError(`${what}; ${usageLine(command)}`, Exit.usage);
   }
-  return { values: parsed.values as OptionValues, operands: parsed.positionals };
+  return { values: withFromAsTo(command, parsed.values as OptionValues), operands: parsed.positionals };
+}
+
+/** `args` with the values that options imply where none follows them. */
+function withImplied({ options }: Command, args: readonly string[]): string[] {
+  const optionsEnd = args.includes('--') ? args.indexOf('--') : args.length;
+  return args.map((arg, i) => {
+    const implied = i < optionsEnd && arg.startsWith('--') ? options[arg.slice(2)]?.implied : undefined;
+    const hasValue = args[i + 1]?.startsWith('-') === false;
+    return implied === undefined || hasValue ? arg : `${arg}=${implied}`;
+  });
+}
+
+/** Turns `--from ADDR` into `--to ADDR`. Where both are given, `--to` counts. */
+function withFromAsTo({ options }: Command, values: OptionValues): OptionValues {
+  const { from, ...others } = values;
+  if (!('to' in options) || typeof from !== 'string') return values;
+  if (isServerAddress(from)) return { to: from, ...others };
+  if ('from' in options) return values;
+  throw new CliError(`--from: "${from}" is not an address; the server is given as --to HOST:PORT`, Exit.usage);
 }
 
 /** The options that the help shows. */
@@ -99,8 +118,9 @@ export function usageLine({ name, operands = '', options }: Command): string {
 }
 
 /** `-n, --count N` */
-export function flagOf(name: string, { short, type, hint = 'VALUE' }: OptionSpec): string {
-  return `${short ? `-${short}, ` : ''}--${name}${type === 'string' ? ` ${hint}` : ''}`;
+export function flagOf(name: string, { short, type, implied, hint = 'VALUE' }: OptionSpec): string {
+  const value = implied === undefined || hint.startsWith('[') ? hint : `[${hint}]`;
+  return `${short ? `-${short}, ` : ''}--${name}${type === 'string' ? ` ${value}` : ''}`;
 }
 
 const HELP_COLUMNS = 100;

@@ -1,9 +1,10 @@
 // How every client command finds and reaches its server: the same flags, environment names and one-line
 // errors everywhere. Also the parsing of options, with errors that name the option.
-import { readFileSync } from 'node:fs';
 import { addressOf, isLocal, parseAddresses } from '../client/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import { CliError, Exit } from './command.ts';
@@ -37,9 +38,8 @@ export type ServerOptions = ConnectOptions & { address: readonly string[] };
 
 /** Where and how to connect. Throws CliError (usage) that names what is wrong. */
 export function connectOptions(values: OptionValues): ServerOptions {
-  const named = setting(values, 'to');
-  // SIDELOG_FROM was an older name of SIDELOG_TO. To ignore it could silently mean another server.
-  if (named === undefined && (process.env['SIDELOG_FROM'] ?? '') !== '') throw new CliError('SIDELOG_FROM: the server is given as SIDELOG_TO', Exit.usage);
+  // SIDELOG_FROM is an older name of SIDELOG_TO.
+  const named = setting(values, 'to') ?? (process.env['SIDELOG_FROM'] || undefined);
   const targets = parsed('--to', named ?? DEFAULT_ADDRESS, parseAddresses);
   const address = targets.map(addressOf);
   const remote = targets.find((target) => !isLocal(target));
@@ -89,7 +89,8 @@ function wantsTls(values: OptionValues): boolean {
 
 function readPem(path: string, flag: string): Buffer {
   try {
-    return readFileSync(path);
+    const content = readInputFileSync(path, FILE_SIZE_MAX.pem);
+    return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
   } catch (error) {
     throw new CliError(`${flag} ${path}: cannot be read: ${(error as Error).message}`, Exit.usage);
   }

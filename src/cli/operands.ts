@@ -2,7 +2,7 @@
 import type { Client, LogDescription, ReadFrom } from '../client/client.ts';
 import { parseTime } from '../text/units.ts';
 import { isNameRange } from '../wire/layout.ts';
-import { CliError, Exit, SERVER_IS_TO } from './command.ts';
+import { CliError, Exit } from './command.ts';
 
 /** Placeholders of operands that are names: of a log, or of something in one. */
 const NAMES: ReadonlySet<string> = new Set(['LOG', 'NAME']);
@@ -21,13 +21,12 @@ export function checkName(what: string, text: string): void {
   throw new CliError(`${what}: "${text}" is not a name; expected 1 to 200 of the characters A-Z a-z 0-9 . _ - and no dot in front`, Exit.usage);
 }
 
-/** WHERE a read begins: `12`, `earliest`, `next`, `time:2026-01-31T12:00:00Z`, `position:NAME`. Throws RangeError or CliError. */
+/** WHERE a read begins: `12`, `earliest`, `next`, `time:2026-01-31T12:00:00Z`, `position:NAME`. Throws RangeError. */
 export function parseWhere(text: string): ReadFrom {
   if (text === 'earliest' || text === 'next') return text;
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return { offset: Number(text) };
   if (text.startsWith('position:') && text.length > 'position:'.length) return { position: text.slice('position:'.length) };
   if (text.startsWith('time:')) return { time: parseTime(text.slice('time:'.length)) };
-  if (/^unix:|^\/|^(?!\d{4}-).*:\d+$/.test(text)) throw new CliError(`--from ${text}: ${SERVER_IS_TO}; --from says where to begin to read`, Exit.usage);
   throw new RangeError('N, earliest, next, time:ISO or position:NAME');
 }
 
