@@ -44,7 +44,7 @@ export { ProtocolError as SidelogError } from '../wire/errors.ts';
 export type { ErrorDetail } from '../wire/errors.ts';
 export { NONE } from '../wire/limits.ts';
 export { BatchBuilder, buildBatch } from '../wire/batch.ts';
-export { ErrorCode } from './errors.ts';
+export { ErrorCode, LocalCode } from './errors.ts';
 export { Producer } from './producer.ts';
 export { RawProducer } from './raw-producer.ts';
 export { serve } from './serve.ts';
