@@ -1,7 +1,7 @@
 // The package as an application sees it: names imported from the built file, and its types.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BUILT, cleanEnvironment, endAll, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
@@ -10,7 +10,10 @@ const test = suite('cli/package');
 
 test.after(endAll);
 
-const NAMES = ['BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'NONE', 'Producer', 'RawProducer', 'serve', 'SidelogError', 'Subscription'];
+const NAMES = [
+  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'LocalCode', 'NONE', 'Producer',
+  'RawProducer', 'serve', 'SidelogError', 'Subscription',
+];
 
 /** A folder in which the packed package is installed, for an application of ES modules or of CommonJS. */
 function application(type: 'module' | 'commonjs' = 'module'): string {
@@ -90,6 +93,20 @@ test('the packed package brings nothing else, and is found by import and by requ
     const { stdout, stderr } = node(folder, file);
     assert.is(stdout.trim(), [...NAMES].sort().join(), stderr);
   }
+});
+
+test('the packed package holds what its pages link to', () => {
+  if (!isBuilt()) return;
+  const files = readdirSync(installed(), { recursive: true, encoding: 'utf8' });
+  const pages = files.filter((file) => file.endsWith('.md'));
+  assert.ok(pages.includes('README.md'));
+  const missing = pages.flatMap((page) => {
+    const text = readFileSync(join(installed(), page), 'utf8').replace(/```[^]*?```|`[^`\n]*`/g, '');
+    const targets = [...text.matchAll(/(?:\]\(|src=")(?!\w+:)([^#)"]+)/g)].map((match) => match[1]!);
+    const absent = targets.filter((target) => !existsSync(join(installed(), dirname(page), target)));
+    return absent.map((target) => `${page}: ${target}`);
+  });
+  assert.equal(missing, []);
 });
 
 test('a sidecar runs inside an app, which may be an ES module or CommonJS', () => {
