@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { isSea } from 'node:sea';
 import type { ClusterStatus } from '../node/cluster/report.ts';
+import { checkPlatform } from '../start/platform.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { parsedOption } from './connection.ts';
@@ -33,6 +34,11 @@ export const playgroundCommand: Command = {
 };
 
 async function run({ values }: CommandInput): Promise<ExitCode> {
+  try {
+    checkPlatform();
+  } catch (error) {
+    throw new CliError((error as Error).message);
+  }
   const interrupt = new Interrupt();
   const ended = new Promise<void>((resolve) => interrupt.whenRaised(resolve));
   // Its terminal was closed.

@@ -1,0 +1,11 @@
+// Where a server can run.
+import { StartError } from './start-checks.ts';
+
+/** Durability rests on syncing directories, and the directory's lock on Unix sockets. Windows has neither. */
+export function checkPlatform(): void {
+  if (process.platform !== 'win32') return;
+  throw new StartError(
+    'the server does not run on Windows: start it in WSL 2 or a Linux container; ' +
+      'the client library and the commands that talk to a server work here',
+  );
+}
