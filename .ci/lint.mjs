@@ -2,8 +2,8 @@
 // keep their form, also when they have moved. `--write` mends what Biome can mend.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { CACHE } from './cache.mjs';
 
 const BIOME_VERSION = '2.6.11';
 const LAST_RELEASE_WITHOUT_BIOME = 'ca5bf8f';
@@ -14,9 +14,7 @@ const lines = (text) => text.split('\n').filter((line) => line !== '');
 
 /** Biome judges the project and is no dependency of it, so it lies in the cache folder of `.ci/run`. */
 function fetchBiome() {
-  const userCache = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
-  const cache = process.env.SIDELOG_CI_CACHE || join(userCache, 'sidelog-ci');
-  const folder = join(cache, `biome-${BIOME_VERSION}`);
+  const folder = join(CACHE, `biome-${BIOME_VERSION}`);
   const program = join(folder, 'node_modules/@biomejs/biome/bin/biome');
   if (!existsSync(program)) {
     mkdirSync(folder, { recursive: true });
@@ -37,6 +35,11 @@ function releasedFiles() {
     if (paths.delete(from)) paths.add(to);
   }
   return paths;
+}
+
+if (spawnSync('git', ['cat-file', '-e', LAST_RELEASE_WITHOUT_BIOME]).status !== 0) {
+  console.log('# skipped: only the git history tells which files are new, and this checkout lacks it');
+  process.exit(0);
 }
 
 const released = releasedFiles();

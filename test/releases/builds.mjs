@@ -1,0 +1,41 @@
+// The earlier releases, built from this repository's history with their own lock file and build script, and
+// cached.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { CACHE } from '../../.ci/cache.mjs';
+
+/** Oldest first. `isSingleNode`: it has no clusters, backups, HTTP streams or budgets. */
+export const RELEASES = [
+  { commit: '2b9cc06', isSingleNode: true },
+  { commit: 'ca5bf8f', isSingleNode: false },
+];
+
+export const NO_HISTORY = 'the releases are built from the git history, which this checkout lacks';
+
+export function hasHistory() {
+  return RELEASES.every(({ commit }) => spawnSync('git', ['cat-file', '-e', commit]).status === 0);
+}
+
+/** Returns the folder that has the release's sources and its `dist`. */
+export function buildRelease(commit) {
+  const folder = join(CACHE, 'releases', commit);
+  if (existsSync(folder)) return folder;
+  mkdirSync(join(CACHE, 'releases'), { recursive: true });
+  // Built under another name, so that a build that was interrupted is never taken for a whole one.
+  const cwd = mkdtempSync(`${folder}-`);
+  try {
+    execFileSync('git', ['archive', '--output', join(cwd, 'sources.tar'), commit]);
+    execFileSync('tar', ['-xf', 'sources.tar'], { cwd });
+    execFileSync('npm', ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
+    execFileSync(process.execPath, ['build.mjs', '--all'], { cwd });
+    for (const name of ['sources.tar', 'node_modules']) rmSync(join(cwd, name), { recursive: true });
+    renameSync(cwd, folder);
+  } catch (error) {
+    // Another test file may have built it meanwhile.
+    if (!existsSync(folder)) throw error;
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+  return folder;
+}
