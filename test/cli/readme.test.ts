@@ -58,10 +58,14 @@ test('three nodes are a cluster when the block is pasted', async () => {
   assert.equal((JSON.parse(stdout) as { nodes: { node: string }[] }).nodes.map(({ node }) => node).sort(), ['n1', 'n2', 'n3']);
 });
 
-test('three nodes with mutual TLS come from six commands', async () => {
+test('three nodes with mutual TLS come from the commands of the README', async () => {
   const [, certificates, start] = commandsUnder('Only who belongs here');
-  const folder = temporaryFolder();
-  for (const command of certificates!.trim().split('\n')) assert.is((await run(command.split(' ').slice(1), { cwd: folder })).code, 0, command);
+  const cwd = temporaryFolder();
+  // The block before it has made certificates in the same folder.
+  const script = `sidelog() { '${process.execPath}' '${BUILT}' "$@"; }\nsidelog certs init\n${certificates}`;
+  const made = await run(['-ec', script], { program: ['sh'], cwd });
+  assert.is(made.code, 0, made.stderr);
+  const folder = join(cwd, 'cluster');
   const ports = { a: await freePort(), b: await freePort(), c: await freePort() };
   const nodes = await Promise.all((['a', 'b', 'c'] as const).map((name) => {
     const cwd = join(folder, `host-${name}`);
