@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { parseRules } from '../serve/rules.ts';
 import type { Rules } from '../serve/rules.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
-import { decodeText } from '../text/lines.ts';
+import { decodeText, excerpt, linesOf } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
@@ -30,16 +30,25 @@ async function check({ values, operands }: CommandInput): Promise<ExitCode> {
   const action = ACTIONS.find((known) => known === word);
   if (action === undefined) throw new CliError(`"${word}" is no action; expected ${ACTIONS.join(', ').replace(/, ([^,]*)$/, ' or $1')}`, Exit.usage);
   const file = setting(values, 'policy') ?? USUAL;
-  const rule = readRules(file).find(subject, action, log);
-  if (!process.stdout.isTTY) printJson({ allowed: rule !== null, file, line: rule?.line ?? null, rule: rule?.text ?? null });
-  else void writeStdout(rule === null ? `denied: no line of ${file} lets ${subject} ${action} ${log}\n` : `allowed by line ${rule.line} of ${file}: ${rule.text}\n`);
+  const { text, rules } = readRules(file);
+  const line = rules.find(subject, action, log)?.line ?? null;
+  const rule = line === null ? null : lineOf(text, line);
+  if (!process.stdout.isTTY) printJson({ allowed: rule !== null, file, line, rule });
+  else if (rule === null) void writeStdout(`denied: no line of ${file} lets ${subject} ${action} ${log}\n`);
+  else void writeStdout(`allowed by line ${line} of ${file}: ${excerpt(rule)}\n`);
   return rule === null ? Exit.failed : Exit.ok;
 }
 
-function readRules(file: string): Rules {
+function lineOf(text: string, number: number): string {
+  for (const line of linesOf(text)) if (line.number === number) return line.text.trim();
+  return '';
+}
+
+function readRules(file: string): { readonly text: string; readonly rules: Rules } {
   if (!existsSync(file)) throw new CliError(`there is no ${file}; name the policy with --policy FILE`, Exit.usage);
   try {
-    return parseRules(decodeText(readInputFileSync(file, FILE_SIZE_MAX.policy)));
+    const text = decodeText(readInputFileSync(file, FILE_SIZE_MAX.policy));
+    return { text, rules: parseRules(text) };
   } catch (error) {
     throw new CliError(`${file}: ${(error as Error).message}`, Exit.failed, { cause: error });
   }

@@ -8,6 +8,7 @@ import { durationOption } from './amounts.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, withClient } from './connection.ts';
+import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
 import { parseJsonRecord } from './record-json.ts';
@@ -20,6 +21,11 @@ const BATCH_RECORDS_DEFAULT = 10_000;
 const BATCH_BYTES = 1024 * 1024;
 /** Enough for a restart of the server. */
 const TIMEOUT_MS_DEFAULT = 30_000;
+const INPUT_HELP = [
+  'lines (default): each line is a value, byte for byte',
+  'text: the same without CR and byte order marks, also from UTF-16',
+  'json: {"value","key","headers"}',
+].join('; ');
 
 export const produceCommand: Command = {
   name: 'produce',
@@ -32,12 +38,14 @@ export const produceCommand: Command = {
     resume: { type: 'string', hint: 'NAME', help: 'the input starts at its first line again: leave out what is stored of it (see below)' },
     expect: { type: 'string', hint: 'OFFSET', help: 'append only if the next offset is this one' },
     fence: { type: 'string', hint: 'N', help: "the log's fence token" },
-    input: { type: 'string', hint: 'FORMAT', help: 'lines (default): the line is the value; json: {"value","key","headers"}' },
+    input: { type: 'string', hint: 'FORMAT', help: INPUT_HELP },
     timeout: { type: 'string', hint: 'TIME', help: 'how long a record is tried before it fails (default 30s)' },
     compression: { type: 'string', hint: 'NAME', help: 'none (default), gzip or zstd' },
     ...CONNECTION_OPTIONS,
   },
-  details: `JSON input: value, key and header values are strings, or {"base64":"…"} for bytes; value may be null.
+  details: `JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects, arrays,
+numbers and booleans are stored as their JSON text. A value may be null, a header may not.
+
 At the end one line on stdout: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}; records counts those
 that were acked: always the first ones of the input. Exits 0 only if that is all of them. Without --producer a lost
 connection ends it, and the next few records may be stored, too; with it they are sent again and never doubled.
@@ -63,12 +71,14 @@ interface ProducePlan {
   readonly fence: number | undefined;
   readonly compression: CompressionName;
   readonly timeoutMs: number;
+  readonly split: typeof textLines;
   /** Null for an empty line. */
   readonly parse: (line: Buffer, number: number) => RecordInput | null;
 }
 
 function planOf({ values, operands }: CommandInput): ProducePlan {
-  const format = choiceOption(values, 'input', ['lines', 'json'], 'lines');
+  const format = choiceOption(values, 'input', ['lines', 'text', 'json'], 'lines');
+  const plain = values['input'] === undefined ? warningOfFormatting() : asValue;
   const plan: ProducePlan = {
     log: operands[0]!,
     batchRecords: numberOption(values, 'batch', 1, BATCH_RECORDS_MAX) ?? BATCH_RECORDS_DEFAULT,
@@ -78,7 +88,8 @@ function planOf({ values, operands }: CommandInput): ProducePlan {
     fence: numberOption(values, 'fence'),
     compression: choiceOption(values, 'compression', ['none', 'gzip', 'zstd'], 'none'),
     timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
-    parse: format === 'json' ? parseJsonRecord : (line) => ({ value: line }),
+    split: format === 'lines' ? splitLines : textLines,
+    parse: format === 'json' ? parseJsonRecord : plain,
   };
   if (plan.producer !== undefined) checkName('--producer', plan.producer);
   if (plan.resume !== undefined) {
@@ -88,6 +99,24 @@ function planOf({ values, operands }: CommandInput): ProducePlan {
   }
   if (plan.expect !== undefined && plan.producer !== undefined) throw new CliError('--expect and --producer do not go together', Exit.usage);
   return plan;
+}
+
+function asValue(line: Buffer): RecordInput {
+  return { value: line };
+}
+
+/** Lines are stored byte for byte. Whoever did not ask for that hears, once, when it probably matters. */
+function warningOfFormatting(): ProducePlan['parse'] {
+  let hasWarned = false;
+  return (line, number) => {
+    const found = hasWarned ? null : formattingIn(line, number);
+    if (found !== null) {
+      hasWarned = true;
+      const advice = '--input text removes such formatting, --input lines keeps it without this warning';
+      process.stderr.write(`sidelog: warning: line ${number} ${found}, and is stored so; ${advice}\n`);
+    }
+    return { value: line };
+  };
 }
 
 /** The acked records, which are always the first ones of the input. */
@@ -121,7 +150,7 @@ async function produce(client: Client, plan: ProducePlan): Promise<ExitCode> {
   });
   // An idempotent producer fails here if the log does not exist.
   producer.ready().catch(fail);
-  const fault = await Promise.race([appendAll(plan, producer, stop), stop.happened]).catch(fail);
+  const fault = await Promise.race([appendAll(plan, producer, stop, tally), stop.happened]).catch(fail);
   // The records before a wrong line are sent, so that `records` tells where to continue.
   const isDone = await interrupt.finish(producer.close().catch(fail));
   printJson({ ...tally, seconds: Number(((performance.now() - startedMs) / 1000).toFixed(3)) });
@@ -153,24 +182,34 @@ class Stop {
 }
 
 /** Appends a record for each line; returns what is wrong with the input, or null. Throws the producer's error. */
-async function appendAll({ parse, resume }: ProducePlan, producer: Producer, stop: Stop): Promise<CliError | null> {
+async function appendAll(
+  { split, parse, resume }: ProducePlan,
+  producer: Producer,
+  stop: Stop,
+  tally: Tally,
+): Promise<CliError | null> {
   if (fstatSync(0).isDirectory()) return new CliError('cannot read stdin: it is a directory');
   const inputSize = stdinSize();
   const resumed = resume === undefined ? null : new ResumedInput(resume, (await producer.ready())!.nextSeq);
   const progress = new Progress();
   let number = 0;
   let bytes = 0;
+  let sent = 0;
   try {
-    for await (const lines of splitLines(process.stdin, resumed === null ? undefined : tellUnfinished)) {
+    for await (const lines of split(process.stdin, resumed === null ? undefined : tellUnfinished)) {
       for (const line of lines) {
         bytes += line.length + 1;
         number++;
         const record = parse(line, number);
         const isNew = record !== null && resumed?.skips() !== true;
+        if (isNew) sent++;
         if (isNew && !append(producer, record, number)) await producer.drained();
         if (stop.isSet) return null;
       }
-      progress.update('records', number, bytes, inputSize === null ? null : bytes / inputSize);
+      // The bar shows what is stored, not what is read.
+      const done = number - (sent - tally.records);
+      const doneBytes = Math.round((bytes * done) / number);
+      progress.update('records', done, doneBytes, inputSize === null ? null : doneBytes / inputSize);
     }
   } catch (error) {
     if (error instanceof CliError || stop.isSet) return error instanceof CliError ? error : null;
@@ -215,38 +254,4 @@ function stdinSize(): number | null {
   } catch {
     return null;
   }
-}
-
-const NEWLINE = 0x0a;
-
-/** A longer line is refused: no server accepts such a batch. */
-const LINE_SIZE_MAX = 32 * 1024 * 1024;
-
-/**
- * Yields the lines of each piece of the stream, without their newlines and not decoded. A last line without a newline
- * counts too, unless `unfinished` is given: then that is called with its size. Throws RangeError at a line longer than
- * LINE_SIZE_MAX, after the lines before it.
- */
-async function* splitLines(source: AsyncIterable<Buffer>, unfinished?: (size: number) => void): AsyncGenerator<Buffer[]> {
-  let pieces: Buffer[] = [];
-  let held = 0;
-  for await (const chunk of source) {
-    const lines: Buffer[] = [];
-    let start = 0;
-    for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {
-      const tail = chunk.subarray(start, end);
-      lines.push(held === 0 ? tail : Buffer.concat([...pieces, tail]));
-      pieces = [];
-      held = 0;
-      start = end + 1;
-    }
-    if (lines.length > 0) yield lines;
-    if (start === chunk.length) continue;
-    pieces.push(chunk.subarray(start));
-    held += chunk.length - start;
-    if (held > LINE_SIZE_MAX) throw new RangeError(`longer than ${LINE_SIZE_MAX} bytes`);
-  }
-  if (held === 0) return;
-  if (unfinished === undefined) yield [Buffer.concat(pieces)];
-  else unfinished(held);
 }

@@ -15,6 +15,7 @@ import { CannotLockError, DirectoryInUseError } from '../segment/lock-holds.ts';
 import { startSidecar } from '../sidecar.ts';
 import type { ReadyInfo, Sidecar } from '../sidecar.ts';
 import { StartError } from '../start/start-checks.ts';
+import { avoidFastApiAbort } from '../start/v8-flags.ts';
 import { parseAddress } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
@@ -38,7 +39,7 @@ export const serveCommand: Command = {
   name: 'serve',
   summary: 'run a sidecar',
   options: {
-    config: { type: 'string', hint: 'FILE', help: 'file of settings: lines such as "dataDir: /data", or one JSON object' },
+    config: { type: 'string', hint: 'FILE', help: 'file of settings, in YAML ("dataDir: /data") or JSON' },
     ...Object.fromEntries(SETTINGS.map((setting): [string, OptionSpec] => [
       flagName(setting.key),
       {
@@ -85,14 +86,16 @@ export async function begin(values: OptionValues): Promise<Begun> {
   leaveSignals();
   waitForReadersAtMost(LOG_PATIENCE_MS);
   let settings: Settings;
+  const doubts: string[] = [];
   try {
-    settings = loadSettings(values, process.env);
+    settings = loadSettings(values, process.env, (doubt) => doubts.push(doubt));
   } catch (error) {
     if (error instanceof SettingError) throw new CliError(error.message, Exit.usage);
     throw error;
   }
   const format = settings.logFormat === 'auto' ? (process.stderr.isTTY === true ? 'pretty' : 'json') : settings.logFormat;
   const logger = createLogger(logOutput(), format, settings.logLevel);
+  for (const reason of doubts) logger.log('warn', 'check this setting', { reason });
   for (const variable of unknownVariables(process.env)) {
     const advice = didYouMean(variable, SETTINGS.map(({ key }) => environmentName(key))) || '; see sidelog serve --help';
     logger.log('warn', 'unknown environment variable', { variable, effect: `none${advice}` });
@@ -110,6 +113,7 @@ export async function begin(values: OptionValues): Promise<Begun> {
 
 /** Only up to the newest version that is tested: a later one may not know these flags. Figures: docs/decisions.md. */
 function tuneEngine(): void {
+  avoidFastApiAbort();
   const major = parseInt(process.versions.node);
   if (major > 26) return;
   // The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.

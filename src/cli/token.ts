@@ -1,9 +1,11 @@
 // `sidelog token …`: bearer tokens for clients that have no certificate. The file keeps hashes, so a token is shown once.
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, existsSync, readFileSync, realpathSync, statSync, truncateSync } from 'node:fs';
+import { appendFileSync, existsSync, realpathSync, statSync, truncateSync } from 'node:fs';
 import { RESERVED } from '../tls/trust.ts';
-import { makeToken, parseTokens, tokenLine } from '../access/tokens.ts';
-import type { Token } from '../access/tokens.ts';
+import { makeToken, parseTokens, tokenLine, TOKENS_MAX } from '../access/tokens.ts';
+import type { ListedToken } from '../access/tokens.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { decodeText, encodingOf, linesOf } from '../text/lines.ts';
 import { checkOwner, inFolder, parseLife, replace } from './certs.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
@@ -42,9 +44,13 @@ async function create({ values, operands }: CommandInput): Promise<ExitCode> {
   const file = fileOf(values);
   const lifeMs = parsedOption(values, 'valid-for', parseLife) ?? Infinity;
   // A file that the server would not take is not added to.
-  const text = existsSync(file) ? read(file).text : '';
+  const { text, tokens, isUtf8 } = existsSync(file) ? read(file) : { text: '', tokens: [], isUtf8: true };
   const { secret, token } = makeToken(name, Date.now() + lifeMs, randomBytes);
-  inFolder(file, () => appendWhole(file, (text === '' || text.endsWith('\n') ? '' : '\n') + tokenLine(token)));
+  const added = (text === '' || text.endsWith('\n') ? '' : '\n') + tokenLine(token);
+  if (tokens.length >= TOKENS_MAX || Buffer.byteLength(text + added) > FILE_SIZE_MAX.tokens) {
+    throw new CliError(`${file} is full with ${tokens.length} tokens; revoke those that are no longer used`);
+  }
+  inFolder(file, () => (isUtf8 ? appendWhole(file, added) : rewrite(file, text + added)));
   void writeStdout(`${secret}\n`);
   if (process.stdout.isTTY) process.stderr.write(`\nThis is shown once. Next:\n  sidelog serve --tokens ${file} …\n  SIDELOG_TOKEN=… sidelog log list …\n`);
   return Exit.ok;
@@ -75,18 +81,38 @@ async function revoke({ values, operands }: CommandInput): Promise<ExitCode> {
   const { text, tokens } = read(file);
   const gone = tokens.filter(({ id, name }) => id === named || name === named || named!.startsWith(`sl_${id}_`));
   if (gone.length === 0) throw new CliError(`${file} has no token of "${named}"; see: sidelog token list`);
-  const isGone = (line: string): boolean => gone.some(({ id }) => line.trim().startsWith(`${id},`));
-  inFolder(file, () => replace({ path: realpathSync(file), like: statSync(file), text: text.split('\n').filter((line) => !isGone(line)).join('\n'), secret: true }));
+  const goneIds = new Set(gone.map(({ id }) => id));
+  const goneLines = new Set(tokens.filter(({ id }) => goneIds.has(id)).map(({ line }) => line));
+  inFolder(file, () => rewrite(file, withoutLines(text, goneLines)));
   if (process.stdout.isTTY) void writeStdout(`revoked ${gone.map(({ id, name }) => `${id} of ${name}`).join(', ')}\n`);
   else gone.forEach(({ id, name }) => printJson({ id, client: name }));
   return Exit.ok;
 }
 
-function read(file: string): { readonly text: string; readonly tokens: readonly Token[] } {
+function withoutLines(text: string, numbers: ReadonlySet<number>): string {
+  const lineEnd = text.includes('\r\n') ? '\r\n' : '\n';
+  let kept = '';
+  for (const line of linesOf(text)) if (!numbers.has(line.number)) kept += line.text + lineEnd;
+  return kept;
+}
+
+function rewrite(file: string, text: string): void {
+  replace({ path: realpathSync(file), like: statSync(file), text, secret: true });
+}
+
+interface TokenFile {
+  readonly text: string;
+  readonly tokens: readonly ListedToken[];
+  /** Only then can a line be appended. */
+  readonly isUtf8: boolean;
+}
+
+function read(file: string): TokenFile {
   if (!existsSync(file)) throw new CliError(`there is no ${file}; make a token with \`sidelog token create CLIENT\`, or name the file with --tokens`);
   try {
-    const text = readFileSync(file, 'utf8');
-    return { text, tokens: parseTokens(text) };
+    const content = readInputFileSync(file, FILE_SIZE_MAX.tokens);
+    const text = decodeText(content);
+    return { text, tokens: parseTokens(text), isUtf8: encodingOf(content) === 'utf-8' };
   } catch (error) {
     throw new CliError(`${file}: ${(error as Error).message}`, Exit.failed, { cause: error });
   }

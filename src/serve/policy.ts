@@ -1,7 +1,7 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
 import type { Identity } from '../wire/session/ports.ts';
-import type { Rules } from './rules.ts';
+import type { Rule, Rules } from './rules.ts';
 
 /** `manage`: create, alter, delete, trim. `admin`: what concerns nodes. */
 export type Action = 'describe' | 'produce' | 'consume' | 'manage' | 'admin';
@@ -36,8 +36,32 @@ export class FilePolicy implements Policy {
     const old = this.#rules;
     this.#rules = rules;
     this.version++;
-    return (name) => old.of(name).some(({ object, isPrefix, grant }) => (
-      !rules.of(name).some((rule) => rule.grant === grant && (rule.isPrefix ? object.startsWith(rule.object) : !isPrefix && object === rule.object))
-    ));
+    const verdicts = new Map<string, boolean>();
+    return (name) => {
+      if (!verdicts.has(name)) verdicts.set(name, !coversAll(rules.of(name), old.of(name)));
+      return verdicts.get(name)!;
+    };
   }
+}
+
+/** Whether `rules` allow all that `former` did, in time that grows with their sum and not their product. */
+function coversAll(rules: readonly Rule[], former: readonly Rule[]): boolean {
+  const byObject = new Map<string, number>();
+  const prefixSizes = new Set<number>();
+  for (const { object, isPrefix, grant } of rules) {
+    byObject.set(object, (byObject.get(object) ?? 0) | bitOf(grant, isPrefix));
+    if (isPrefix) prefixSizes.add(object.length);
+  }
+  const has = (object: string, bit: number): boolean => ((byObject.get(object) ?? 0) & bit) !== 0;
+  const sizes = [...prefixSizes];
+  return former.every(({ object, isPrefix, grant }) => {
+    if (has(object, bitOf(grant, isPrefix))) return true;
+    return sizes.some((size) => has(object.slice(0, size), bitOf(grant, true)));
+  });
+}
+
+const GRANT_BITS = { produce: 1, consume: 2, admin: 4 } as const;
+
+function bitOf(grant: Rule['grant'], isPrefix: boolean): number {
+  return isPrefix ? GRANT_BITS[grant] << 3 : GRANT_BITS[grant];
 }

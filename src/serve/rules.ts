@@ -1,6 +1,9 @@
 // The rules of a policy file: CSV lines `p, subject, object, action` and `g, user, group`, as Casbin writes them. Pure.
 //
 // Invariant: rules only allow. What no line allows is denied, so a line that is left out never opens anything.
+import { csvRows, rowError } from '../text/csv.ts';
+import type { Row } from '../text/csv.ts';
+import { excerpt } from '../text/lines.ts';
 import { isNameRange } from '../wire/layout.ts';
 import type { Action } from './policy.ts';
 
@@ -11,8 +14,6 @@ export type Grant = (typeof GRANTS)[number];
 export interface Rule {
   /** Number of its line, from 1. */
   readonly line: number;
-  /** The line, trimmed. */
-  readonly text: string;
   readonly subject: string;
   /** The name of a log, or what names begin with. */
   readonly object: string;
@@ -20,18 +21,28 @@ export interface Rule {
   readonly grant: Grant;
 }
 
-/** Subjects whose rules are remembered. */
+interface Membership {
+  /** A user, or a group that is part of another. */
+  readonly subject: string;
+  readonly group: string;
+}
+
+/** Lines `p` and `g` together. */
+export const POLICY_LINES_MAX = 200_000;
+/** Subjects whose rules are remembered, and rules that are remembered for all of them together. */
 const KNOWN_MAX = 10_000;
+const KNOWN_RULES_MAX = 500_000;
 
 export class Rules {
+  /** Both are sorted by subject, which finds a subject's lines without the memory of an index. */
   readonly #rules: readonly Rule[];
-  /** User or group → the groups that it is in. */
-  readonly #groups: ReadonlyMap<string, readonly string[]>;
+  readonly #memberships: readonly Membership[];
   readonly #known = new Map<string, readonly Rule[]>();
+  #knownRules = 0;
 
-  constructor(rules: readonly Rule[], groups: ReadonlyMap<string, readonly string[]>) {
-    this.#rules = rules;
-    this.#groups = groups;
+  constructor(rules: readonly Rule[], memberships: readonly Membership[]) {
+    this.#rules = rules.toSorted(bySubject);
+    this.#memberships = memberships.toSorted(bySubject);
   }
 
   get size(): number {
@@ -50,12 +61,37 @@ export class Rules {
     if (known !== undefined) return known;
     // A set goes on with what is added to it meanwhile; groups that are in each other end there.
     const names = new Set([subject]);
-    for (const name of names) for (const group of this.#groups.get(name) ?? []) names.add(group);
-    const found = this.#rules.filter((rule) => names.has(rule.subject));
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+    const found: Rule[] = [];
+    for (const name of names) {
+      for (const { group } of linesAbout(name, this.#memberships)) names.add(group);
+      for (const rule of linesAbout(name, this.#rules)) found.push(rule);
+    }
+    found.sort((a, b) => a.line - b.line);
+    if (this.#known.size >= KNOWN_MAX || this.#knownRules + found.length > KNOWN_RULES_MAX) {
+      this.#known.clear();
+      this.#knownRules = 0;
+    }
     this.#known.set(subject, found);
+    this.#knownRules += found.length;
     return found;
   }
+}
+
+function bySubject(a: Rule | Membership, b: Rule | Membership): number {
+  if (a.subject === b.subject) return 0;
+  return a.subject < b.subject ? -1 : 1;
+}
+
+function linesAbout<T extends Rule | Membership>(subject: string, sorted: readonly T[]): T[] {
+  let start = 0;
+  for (let above = sorted.length; start < above; ) {
+    const middle = (start + above) >>> 1;
+    if (sorted[middle]!.subject < subject) start = middle + 1;
+    else above = middle;
+  }
+  let end = start;
+  while (sorted[end]?.subject === subject) end++;
+  return sorted.slice(start, end);
 }
 
 /** Any right to a log shows it; `admin` also creates, alters, trims and deletes it. */
@@ -65,42 +101,61 @@ function grants({ grant }: Rule, action: Action): boolean {
 
 const covers = ({ object, isPrefix }: Rule, log: string): boolean => (isPrefix ? log.startsWith(object) : log === object);
 
+/** What people and Casbin's adapters call the first column. */
+const HEADER = /^(p_?type|(policy|rule|line)?[ _]?type|kind|p\/g)$/i;
+const COMMENT_ADVICE = 'a comment needs a line of its own';
+
 /** Throws RangeError that names the line and what is accepted. */
 export function parseRules(text: string): Rules {
   const rules: Rule[] = [];
-  const groups = new Map<string, string[]>();
-  for (const [i, whole] of text.replace(/^\uFEFF/, '').split('\n').entries()) {
-    const line = whole.trim();
-    if (line === '' || line.startsWith('#')) continue;
+  const memberships: Membership[] = [];
+  const maybeCommented: Row[] = [];
+  for (const row of csvRows(text, ([first]) => HEADER.test(first!))) {
+    const [kind, ...fields] = row.cells;
     try {
-      const [kind, ...fields] = line.split(',').map((field) => field.trim());
-      if (kind === 'p') rules.push({ line: i + 1, text: line, ...parseRule(fields) });
-      else if (kind === 'g') addMember(groups, fields);
-      else throw new RangeError('it begins with neither p nor g');
+      if (rules.length + memberships.length === POLICY_LINES_MAX) {
+        throw new RangeError(`a policy has at most ${POLICY_LINES_MAX} lines; use groups and prefixes`);
+      }
+      if (kind === 'p' || kind === 'P') rules.push(parseRule(row.line, fields));
+      else if (kind === 'g' || kind === 'G') memberships.push(parseMembership(fields));
+      else throw new RangeError('it begins with neither p nor g; a title or comment begins with #');
     } catch (error) {
-      throw new RangeError(`line ${i + 1}: "${line.slice(0, 200)}": ${(error as Error).message}`);
+      throw rowError(row, (error as Error).message);
     }
+    if (fields.length === 2 && /\s#(\D|$)/.test(fields[1]!)) maybeCommented.push(row);
   }
-  return new Rules(rules, groups);
+  if (maybeCommented.length > 0) checkGroupsExist(maybeCommented, [...rules, ...memberships]);
+  return new Rules(rules, memberships);
 }
 
-function parseRule(fields: readonly string[]): Omit<Rule, 'line' | 'text'> {
+/** `staff # since May` may be the name of a group, but only if some line is about that group. */
+function checkGroupsExist(rows: readonly Row[], lines: readonly (Rule | Membership)[]): void {
+  const subjects = new Set(lines.map(({ subject }) => subject));
+  const stray = rows.find(({ cells }) => !subjects.has(cells[2]!));
+  if (stray !== undefined) throw rowError(stray, `no line is about this group; ${COMMENT_ADVICE}`);
+}
+
+function parseRule(line: number, fields: readonly string[]): Rule {
   const [subject, object, action] = fields;
+  if (fields.slice(2).some((field) => field.includes('#'))) throw new RangeError(COMMENT_ADVICE);
   if (!subject || !object || !action || fields.length > 3) throw new RangeError('expected p, SUBJECT, LOG, ACTION');
-  const grant = GRANTS.find((known) => known === action);
-  if (grant === undefined) throw new RangeError(`"${action}" is no action; there are ${GRANTS.join(', ')}`);
+  const grant = GRANTS.find((known) => known === action.toLowerCase());
+  if (grant === undefined) {
+    throw new RangeError(`"${excerpt(action)}" is no action; there are ${GRANTS.join(', ')}`);
+  }
   if (subject === '*') throw new RangeError('a subject is one name; for several, make a group with g, USER, GROUP');
   const isPrefix = object.endsWith('*');
   const name = isPrefix ? object.slice(0, -1) : object;
   const bytes = Buffer.from(name);
   if (!(isPrefix && name === '') && !isNameRange(bytes, 0, bytes.length)) {
-    throw new RangeError(`"${object}" is not the name of a log, nor the beginning of one with a * behind it`);
+    throw new RangeError(`"${excerpt(object)}" is not the name of a log, nor a prefix followed by *`);
   }
-  return { subject, object: name, isPrefix, grant };
+  return { line, subject, object: name, isPrefix, grant };
 }
 
-function addMember(groups: Map<string, string[]>, fields: readonly string[]): void {
-  const [user, group] = fields;
-  if (!user || !group || fields.length > 2) throw new RangeError('expected g, USER, GROUP');
-  groups.set(user, [...(groups.get(user) ?? []), group]);
+function parseMembership(fields: readonly string[]): Membership {
+  const [subject, group] = fields;
+  if (fields[2]?.startsWith('#')) throw new RangeError(COMMENT_ADVICE);
+  if (!subject || !group || fields.length > 2) throw new RangeError('expected g, USER, GROUP');
+  return { subject, group };
 }

@@ -1,12 +1,18 @@
 // The settings of `sidelog serve`: flags, environment names, the keys of the file, the help text and
 // the checks all come from one table. Precedence: flags > SIDELOG_* > file > defaults.
 // Any mistake is one SettingError that names the setting, the value, and what is accepted.
-import { readFileSync, statSync } from 'node:fs';
-import { hostname } from 'node:os';
+import { existsSync, statSync } from 'node:fs';
+import { homedir, hostname } from 'node:os';
+import { join, resolve } from 'node:path';
 import * as z from 'zod/mini';
 import { didYouMean } from '../cli/nearest.ts';
-import { exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseSize } from '../text/units.ts';
-import type { Address } from '../text/units.ts';
+import { decodeText, excerpt } from '../text/lines.ts';
+import {
+  exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseDurationOrMs, parseSizeOrBytes,
+} from '../text/units.ts';
+import type { Address, Warn } from '../text/units.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from './input-file.ts';
+import { fileEntries, isJson, literalDataDir } from './settings-file.ts';
 
 /** A wrong setting: `message` is one line for the person who set it. */
 export class SettingError extends Error {
@@ -82,6 +88,11 @@ export interface Settings {
 
 const MIB = 1024 * 1024;
 const TEXT_SIZE_MAX = 200;
+const TRUE_WORDS = ['true', '1', 'yes', 'on'];
+const FALSE_WORDS = ['false', '0', 'no', 'off'];
+/** Durations after which data is deleted: a plain number, meant as hours or days, would do so at once. */
+const NEEDS_UNIT: ReadonlySet<keyof Settings> = new Set(['trashAfter', 'deadServerAfter'] as const);
+const IGNORE: Warn = () => undefined;
 
 export const SETTINGS: readonly Setting[] = [
   { key: 'dataDir', kind: 'path', fallback: './data', hint: 'DIR', help: 'where everything is kept' },
@@ -156,29 +167,52 @@ export function environmentName(key: string): string {
   return `SIDELOG_${flagName(key).replaceAll('-', '_').toUpperCase()}`;
 }
 
+/** A value as it was given, and where: for messages. */
+interface Given {
+  readonly raw: unknown;
+  readonly source: string;
+}
+type GivenSettings = Map<keyof Settings, Given>;
+
 /**
  * Merges and checks all sources. `flags` is what parseArgs returned, keyed by flag name.
  * Throws SettingError.
  */
-export function loadSettings(flags: Record<string, unknown>, environment: NodeJS.ProcessEnv): Settings {
+export function loadSettings(
+  flags: Record<string, unknown>,
+  environment: NodeJS.ProcessEnv,
+  warn: Warn = IGNORE,
+): Settings {
   const path = (flags['config'] ?? (environment['SIDELOG_CONFIG'] || undefined)) as string | undefined;
-  return mergeSettings(flags, environment, path === undefined ? {} : readFile(path), `${path}: `);
+  const text = path === undefined ? '' : readFile(path);
+  const given = givenInFile(text, `--config ${path}`, warn);
+  const isDataDirFromFile = flags['data-dir'] === undefined && !environment[environmentName('dataDir')];
+  for (const { key } of SETTINGS) {
+    const flag = flags[flagName(key)];
+    const variable = environment[environmentName(key)];
+    if (flag !== undefined) given.set(key, { raw: flag, source: `--${flagName(key)}` });
+    else if (variable) given.set(key, { raw: variable, source: environmentName(key) });
+  }
+  const settings = withDefaults(given, warn);
+  if (isDataDirFromFile) settings.dataDir = dataDirInUse(settings.dataDir, text, `--config ${path}`, warn);
+  return settings;
 }
 
 /** Settings as the JSON file has them, from a program. Throws SettingError. */
-export function settingsOf(given: Record<string, unknown>): Settings {
-  return mergeSettings({}, {}, known(given, 'serve'), 'serve: ');
+export function settingsOf(options: Record<string, unknown>, warn: Warn = IGNORE): Settings {
+  const given: GivenSettings = new Map();
+  for (const [name, raw] of Object.entries(options)) {
+    given.set(settingNamed(name, 'serve').key, { raw, source: `serve: ${name}` });
+  }
+  return withDefaults(given, warn);
 }
 
-function mergeSettings(flags: Record<string, unknown>, environment: NodeJS.ProcessEnv, file: Record<string, unknown>, source: string): Settings {
+function withDefaults(given: GivenSettings, warn: Warn): Settings {
   const settings: Record<string, unknown> = {};
   for (const setting of SETTINGS) {
-    const flag = flags[flagName(setting.key)];
-    const variable = environment[environmentName(setting.key)];
-    if (flag !== undefined) settings[setting.key] = check(setting, flag, `--${flagName(setting.key)}`);
-    else if (variable !== undefined && variable !== '') settings[setting.key] = check(setting, variable, environmentName(setting.key));
-    else if (setting.key in file) settings[setting.key] = check(setting, file[setting.key], `${source}${setting.key}`);
-    else settings[setting.key] = setting.fallback === null ? null : check(setting, setting.fallback, setting.key);
+    const { key, fallback } = setting;
+    const isUnset = fallback === null && !given.has(key);
+    settings[key] = isUnset ? null : check(setting, given.get(key) ?? { raw: fallback, source: key }, warn);
   }
   const result = settings as unknown as Settings;
   checkTogether(result);
@@ -186,7 +220,7 @@ function mergeSettings(flags: Record<string, unknown>, environment: NodeJS.Proce
 }
 
 /** Variables that are no settings but may be set: those of the client commands, and those of container platforms. */
-const OTHER_VARIABLES = /^SIDELOG_(CONFIG|TO|TOKEN|TLS(_CA|_SERVERNAME)?|(.*_)?SERVICE_.*|PORT(_.*)?|.*_PORT(_.*)?)$/;
+const OTHER_VARIABLES = /^SIDELOG_(CONFIG|TO|FROM|TOKEN|TLS(_CA|_SERVERNAME)?|(.*_)?SERVICE_.*|PORT(_.*)?|.*_PORT(_.*)?)$/;
 
 /** Variables that look like settings but are none, probably mistyped. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): string[] {
@@ -194,65 +228,87 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): string[] {
   return Object.keys(environment).filter((name) => name.startsWith('SIDELOG_') && !known.has(name) && !OTHER_VARIABLES.test(name)).sort();
 }
 
-function readFile(path: string): Record<string, unknown> {
+function readFile(path: string): string {
   try {
-    // A device such as /dev/zero never ends.
     if (statSync(path).isCharacterDevice()) throw new Error('is a device, not a file');
-    return parseSettings(readFileSync(path, 'utf8'), `--config ${path}`);
+    return decodeText(readInputFileSync(path, FILE_SIZE_MAX.settings));
   } catch (error) {
-    if (error instanceof SettingError) throw error;
     throw new SettingError(`--config ${path}: ${(error as Error).message.replace(/\s+/g, ' ')}`);
   }
 }
 
-/** The settings that a file's text gives: a JSON object, or lines. Throws SettingError, and SyntaxError for broken JSON. */
+/** The settings that a file's text gives, by their keys. Throws SettingError. */
 export function parseSettings(text: string, source: string): Record<string, unknown> {
-  // Some editors begin a file with a byte order mark.
-  const written = text.replace(/^\uFEFF/, '');
-  if (!/^\s*[{[]/.test(written)) return readLines(written, source);
-  const parsed: unknown = JSON.parse(written);
-  if (Array.isArray(parsed)) throw new SettingError(`${source}: must be one JSON object of settings`);
-  return known(parsed as Record<string, unknown>, source);
+  return Object.fromEntries([...givenInFile(text, source, IGNORE)].map(([key, { raw }]) => [key, raw]));
 }
 
-/** Lines such as `idle: 30s`: the part of YAML that needs no indentation. Each is checked here, where its number is known. */
-function readLines(text: string, source: string): Record<string, unknown> {
-  const given: Record<string, unknown> = {};
-  for (const [i, line] of text.split('\n').entries()) {
-    if (/^\s*(#.*)?$/.test(line)) continue;
-    const at = `${source}: line ${i + 1}`;
-    const [, key = '', quoted, plain] = /^(\w+)\s*:\s+(?:("[^"]*"|'[^']*')|(.*?))\s*(?:\s#.*)?$/.exec(`${line} `) ?? [];
-    if (key === '') throw new SettingError(`${at}: expected a setting and its value, such as "idle: 30s"`);
-    known({ [key]: '' }, at);
-    if (key in given) throw new SettingError(`${at}: ${key} is there twice`);
-    given[key] = quoted?.slice(1, -1) ?? plain;
-    check(SETTINGS.find((setting) => setting.key === key)!, given[key], `${at}: ${key}`);
+function givenInFile(text: string, source: string, warn: Warn): GivenSettings {
+  const given: GivenSettings = new Map();
+  const seen = new Set<Setting>();
+  const isYaml = !isJson(text);
+  try {
+    for (const { line, key, value } of fileEntries(text)) {
+      const at = `${source}: line ${line}`;
+      const setting = settingNamed(key, at);
+      // In JSON the last of equal names counts, and generated files rely on that.
+      if (seen.has(setting) && isYaml) throw new SettingError(`${at}: ${key} is there twice`);
+      if (seen.has(setting)) warn(`${at}: ${key} is there twice; the last one counts`);
+      seen.add(setting);
+      given.delete(setting.key);
+      if (value === null) continue;
+      const where = `${at}: ${key}`;
+      const entry = { raw: setting.kind === 'path' ? expandedPath(value, where, warn) : value, source: where };
+      // Also a line that a flag overrides must be right.
+      if (isYaml) check(setting, entry, IGNORE);
+      given.set(setting.key, entry);
+    }
+  } catch (error) {
+    throw error instanceof RangeError ? new SettingError(`${source}: ${error.message}`) : error;
   }
   return given;
 }
 
-/** The same settings. Throws SettingError for one that there is not. */
-function known(given: Record<string, unknown>, source: string): Record<string, unknown> {
+/** No shell reads a file of settings, so `~/` is expanded here. */
+function expandedPath(path: unknown, source: string, warn: Warn): unknown {
+  if (typeof path !== 'string') return path;
+  if (/^\$\w|\$\{/.test(path)) warn(`${source}: variables are not expanded; the path is taken as written`);
+  return path.startsWith('~/') ? join(homedir(), path.slice(2)) : path;
+}
+
+/** A node must not start empty because its file of settings is read better than by an earlier release. */
+function dataDirInUse(meant: string, text: string, source: string, warn: Warn): string {
+  const literal = literalDataDir(text);
+  const holdsNode = (folder: string): boolean => existsSync(join(folder, 'node.json'));
+  if (!literal || resolve(literal) === resolve(meant) || !holdsNode(literal)) return meant;
+  const found = `${source}: dataDir means "${meant}", but an earlier release kept its data in "${literal}"`;
+  if (holdsNode(meant)) throw new SettingError(`${found}; both have data, so choose one with --data-dir`);
+  warn(`${found}; that folder stays in use until you stop the server and rename it`);
+  return literal;
+}
+
+/** `dataDir` may also be written as `data-dir`, `data_dir` or `SIDELOG_DATA_DIR`. Throws SettingError. */
+function settingNamed(name: string, source: string): Setting {
+  const bare = name.replace(/^SIDELOG_|[-_]/g, '').toLowerCase();
+  const setting = SETTINGS.find(({ key }) => key.toLowerCase() === bare);
+  if (setting !== undefined) return setting;
+  const shown = excerpt(name);
   const keys = SETTINGS.map(({ key }) => key as string);
-  for (const key of Object.keys(given)) {
-    if (!keys.includes(key)) throw new SettingError(`${source}: unknown setting "${key}"${didYouMean(key, keys) || `; known are ${keys.join(', ')}`}`);
-  }
-  return given;
+  const advice = didYouMean(shown, keys) || '; see: sidelog serve --help';
+  throw new SettingError(`${source}: unknown setting "${shown}"${advice}`);
 }
 
-/** Parses and checks one value; `source` says where it came from. */
-function check(setting: Setting, raw: unknown, source: string): unknown {
-  const result = z.safeParse(schemaOf(setting), raw);
+/** Parses and checks one value. */
+function check(setting: Setting, { raw, source }: Given, warn: Warn): unknown {
+  const result = z.safeParse(schemaOf(setting, (message) => warn(`${source}: ${message}`)), raw);
   if (result.success) return result.data;
-  const shown = typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw);
+  const shown = typeof raw === 'string' ? `"${excerpt(raw)}"` : excerpt(String(JSON.stringify(raw)));
   throw new SettingError(`${source}: ${shown} is not accepted; expected ${accepted(setting)}`);
 }
 
-function schemaOf(setting: Setting): z.ZodMiniType<unknown> {
-  // Each further kind of schema costs a kilobyte of the built file.
+function schemaOf(setting: Setting, warn: Warn): z.ZodMiniType<unknown> {
   return z.transform((raw: unknown, context) => {
     try {
-      return valueOf(setting, raw);
+      return valueOf(setting, raw, warn);
     } catch (error) {
       context.issues.push({ code: 'custom', message: (error as Error).message, input: raw });
       return z.NEVER;
@@ -261,36 +317,42 @@ function schemaOf(setting: Setting): z.ZodMiniType<unknown> {
 }
 
 /** Throws for what is not accepted. */
-function valueOf({ kind, choices = [], min = 0, max = Number.MAX_SAFE_INTEGER }: Setting, raw: unknown): unknown {
-  if (kind === 'text' || kind === 'path') {
-    const text = textOf(raw);
-    if (text === '' || (kind === 'text' && (text.length > TEXT_SIZE_MAX || !/^[\x21-\x7e]+$/.test(text)))) throw new RangeError('no such text');
-    return text;
-  }
-  if (kind === 'flag') return choiceOf(['true', '1', 'false', '0'], typeof raw === 'boolean' ? String(raw) : raw) < 2;
-  if (kind === 'choice') return choices[choiceOf(choices, raw)];
-  if (kind === 'address') return parseAddress(textOf(raw));
+function valueOf(setting: Setting, raw: unknown, warn: Warn): unknown {
+  const { kind, choices = [], min = 0, max = Number.MAX_SAFE_INTEGER } = setting;
   if (kind === 'list' || kind === 'addresses') {
-    const items = [raw].flat().flatMap((item) => textOf(item).split(',')).map((item) => item.trim()).filter((item) => item !== '');
+    const written = [raw].flat().flatMap((item) => textOf(item).split(','));
+    const items = written.map((item) => item.trim()).filter((item) => item !== '');
     return kind === 'list' ? items : items.map((item) => formatAddress(parseAddress(item)));
   }
-  const isPlain = typeof raw === 'number' && (kind === 'count' || raw === 0);
-  const number = isPlain ? raw : kind === 'size' ? parseSize(textOf(raw)) : kind === 'duration' ? parseDuration(textOf(raw)) : countOf(textOf(raw));
+  const text = textOf(kind === 'flag' && typeof raw === 'boolean' ? String(raw) : raw);
+  if (kind === 'text' || kind === 'path') {
+    const isName = text.length <= TEXT_SIZE_MAX && /^[\x21-\x7e]+$/.test(text);
+    if (text === '' || (kind === 'text' && !isName)) throw new RangeError('no such text');
+    return text;
+  }
+  if (kind === 'flag') return TRUE_WORDS.includes(choiceOf([...TRUE_WORDS, ...FALSE_WORDS], text));
+  if (kind === 'choice') return choiceOf(choices, text);
+  if (kind === 'address') return parseAddress(text);
+  const number = numberOf(setting, text, warn);
   if (!Number.isSafeInteger(number) || number < min || number > max) throw new RangeError('out of range');
   return number;
 }
 
-function choiceOf(choices: readonly unknown[], raw: unknown): number {
-  const at = choices.indexOf(raw);
-  if (at < 0) throw new RangeError('none of the choices');
-  return at;
+function choiceOf(choices: readonly string[], text: string): string {
+  const choice = text.trim().toLowerCase();
+  if (!choices.includes(choice)) throw new RangeError('none of the choices');
+  return choice;
 }
 
-function countOf(text: string): number {
-  return /^\d+$/.test(text) ? Number(text) : Number.NaN;
+function numberOf({ key, kind }: Setting, text: string, warn: Warn): number {
+  if (kind === 'size') return parseSizeOrBytes(text, warn);
+  if (kind === 'duration') return NEEDS_UNIT.has(key) ? parseDuration(text) : parseDurationOrMs(text, warn);
+  return /^\d+$/.test(text.trim()) ? Number(text) : Number.NaN;
 }
 
+/** A JSON number counts as its digits, as it does in YAML. */
 function textOf(raw: unknown): string {
+  if (typeof raw === 'number') return String(raw);
   if (typeof raw !== 'string') throw new RangeError('no text');
   return raw;
 }

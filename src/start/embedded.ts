@@ -6,12 +6,16 @@ import { startSidecar } from '../sidecar.ts';
 
 /** client/serve.ts tells what it does. */
 export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar> {
-  const settings = settingsOf({ listen: '127.0.0.1:0', logLevel: 'warn', ...options });
+  const doubts: string[] = [];
+  const given = { listen: '127.0.0.1:0', logLevel: 'warn', ...options };
+  const settings = settingsOf(given, (doubt) => doubts.push(doubt));
   const write = (line: string): boolean => {
     process.stderr.write(line);
     return true;
   };
-  const sidecar = await startSidecar(settings, createLogger(write, settings.logFormat === 'json' ? 'json' : 'pretty', settings.logLevel));
+  const logger = createLogger(write, settings.logFormat === 'json' ? 'json' : 'pretty', settings.logLevel);
+  for (const reason of doubts) logger.log('warn', 'check this setting', { reason });
+  const sidecar = await startSidecar(settings, logger);
   return {
     address: sidecar.ready.address,
     async stop() {

@@ -1,4 +1,5 @@
 // Text files as editors save them: with or without a byte order mark, in UTF-8 or UTF-16, with any line ends.
+import { printable } from './printable.ts';
 
 export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be' | 'utf-32';
 
@@ -10,7 +11,7 @@ export interface Line {
 }
 
 /** Characters of a user's text that a message repeats. */
-const EXCERPT_SIZE_MAX = 200;
+const EXCERPT_SIZE_MAX = 256;
 
 /** The encoding that a byte order mark at the start of `bytes` announces; null without one. */
 export function markedEncoding(bytes: Uint8Array): Encoding | null {
@@ -66,7 +67,8 @@ export function checkCharacters(text: string): void {
   const invisible = /[^\P{Cc}\t]|[\u200B\u2060\uFEFF]/u.exec(text)?.[0];
   if (invisible === '\0') throw new RangeError('it has zero bytes; save the file as plain text in UTF-8');
   if (invisible !== undefined) {
-    throw new RangeError(`it has the invisible character U+${hexOf(invisible).toUpperCase()}; remove it`);
+    const code = invisible.charCodeAt(0).toString(16).padStart(4, '0').toUpperCase();
+    throw new RangeError(`it has the invisible character U+${code}; remove it`);
   }
   if (/^[“”„‘’].*[“”‘’]$/.test(text)) {
     throw new RangeError('it has typographic quotes; use straight quotes or none');
@@ -75,11 +77,6 @@ export function checkCharacters(text: string): void {
 
 /** A user's text for a message of one line: shortened, and without characters that a terminal acts on. */
 export function excerpt(text: string): string {
-  const cut = text.length > EXCERPT_SIZE_MAX ? `${text.slice(0, EXCERPT_SIZE_MAX)}…` : text;
-  const escaped = cut.replace(/[^\P{Cc}\t]|[\p{Cf}\u2028\u2029]/gu, (found) => `\\u${hexOf(found)}`);
-  return escaped.length > 2 * EXCERPT_SIZE_MAX ? `${escaped.slice(0, EXCERPT_SIZE_MAX)}…` : escaped;
-}
-
-function hexOf(character: string): string {
-  return character.codePointAt(0)!.toString(16).padStart(4, '0');
+  const shown = printable(text.slice(0, EXCERPT_SIZE_MAX + 1).replaceAll('\t', ' '));
+  return shown.length > EXCERPT_SIZE_MAX ? `${shown.slice(0, EXCERPT_SIZE_MAX)}…` : shown;
 }

@@ -40,7 +40,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['produce', 'a', '--expect', '-1'], "Option '--expect' argument is ambiguous"],
     [['produce', 'a', '--expect', '1', '--producer', 'p'], '--expect and --producer do not go together'],
     [['produce', 'a', '--resume', 'r', '--batch', '9'], '--resume and --batch do not go together'],
-    [['produce', 'a', '--input', 'xml'], '--input: "xml" is not accepted; expected lines or json'],
+    [['produce', 'a', '--input', 'xml'], '--input: "xml" is not accepted; expected lines, text or json'],
     [['produce', 'a', '--compression', 'lz4'], '--compression: "lz4" is not accepted; expected none, gzip or zstd'],
     [['consume', 'a', '--format', 'xml'], '--format: "xml" is not accepted; expected value or json'],
     [['consume', 'a', '--from', 'here'], '--from: "here" is not accepted; expected N, earliest, next, time:ISO or position:NAME'],
@@ -55,9 +55,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'undelete', 'a'], '"a" is not a log_uid: it has 32 hex digits; see: sidelog log list --deleted'],
     [['log', 'trim', 'a', 'b'], '"b" is not an offset; expected a whole number, or end'],
     [['position', 'put', 'a', 'p', 'x'], '"x" is not an offset; expected a whole number, or end'],
-    [['consume', 'a', '--from', '127.0.0.1:8400'], '--from 127.0.0.1:8400: the server is given as --to HOST:PORT; --from says where to begin to read'],
     [['consume', 'a', '--from', '1', '--offset', '2'], '--offset is the old name of --from: give one of them'],
-    [['produce', 'a', '--from', '127.0.0.1:8400'], 'the server is given as --to HOST:PORT'],
     [['consume', 'a', '--to', 'nowhere'], '--to: address "nowhere" is not accepted; expected HOST:PORT, [IPV6]:PORT, unix:PATH or /PATH'],
     [['consume', 'a', '--tls-ca', '/nope'], "--tls-ca /nope: cannot be read: ENOENT: no such file or directory, open '/nope'"],
     [['consume', 'a', '--tls-cert', 'x'], '--tls-cert and --tls-key go together: give both'],
@@ -72,9 +70,6 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     assert.ok(stderr.startsWith(`sidelog: ${message}`), `${args.join(' ')}: ${stderr}`);
     assert.is(stdout, '');
   }
-  const { code, stderr } = await run(['log', 'list'], { env: { SIDELOG_FROM: NOWHERE } });
-  assert.is(code, 2);
-  assert.is(stderr, 'sidelog: SIDELOG_FROM: the server is given as SIDELOG_TO\n');
 });
 
 test('a token goes over plaintext to nobody but this host', async () => {
@@ -150,7 +145,7 @@ test('wrong JSON is named by its line; what came before it is stored', async () 
     ['[1]', /^sidelog: line 2: expected an object with "value"/],
     ['{"value":"\\ud83d"}', /^sidelog: line 2: "value" contains half of a surrogate pair/],
     ['{"key":"k"}', /^sidelog: line 2: "value" is missing/],
-    ['{"value":1}', /^sidelog: line 2: "value" must be a string, null or/],
+    ['{"value":1,"headers":{"a":null}}', /^sidelog: line 2: header "a" is null/],
     ['{"value":"v","vlaue":1}', /^sidelog: line 2: unknown field "vlaue"/],
     ['{"value":{"base64":"!!"}}', /^sidelog: line 2: "value" is not base64/],
     ['{"value":"v","headers":[["a"]]}', /^sidelog: line 2: each header must be a pair/],

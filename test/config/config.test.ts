@@ -16,9 +16,9 @@ const test = suite('config');
 const SAMPLES: Record<string, { good: [string, unknown][]; bad: string[] }> = {
   text: { good: [['some-name', 'some-name']], bad: ['with space', 'x'.repeat(201), 'ümlaut'] },
   path: { good: [['/some/where', '/some/where']], bad: [] },
-  flag: { good: [['true', true], ['0', false]], bad: ['yes', 'TRUE'] },
-  size: { good: [['1MiB', 1024 ** 2], ['2048KiB', 2 * 1024 ** 2]], bad: ['2097152', 'many', '-1', '1.5.5', '5 elephants'] },
-  duration: { good: [['9s', 9000], ['8000ms', 8000]], bad: ['8000', 'soon', '-1s', '1y'] },
+  flag: { good: [['true', true], ['0', false], ['TRUE', true], ['no', false]], bad: ['maybe', '2'] },
+  size: { good: [['1MiB', 1024 ** 2], ['2048KiB', 2 * 1024 ** 2]], bad: ['2,097,152', 'many', '-1', '1.5.5', '5 elephants'] },
+  duration: { good: [['9s', 9000], ['8000ms', 8000]], bad: ['8,000', 'soon', '-1s', '1y'] },
   count: { good: [['1', 1]], bad: ['1.5', '-1', 'one', '1e3'] },
   address: {
     good: [['127.0.0.1:9', { host: '127.0.0.1', port: 9 }], ['[::1]:9', { host: '::1', port: 9 }], [':9', { host: '127.0.0.1', port: 9 }]],
@@ -87,11 +87,10 @@ test('every setting refuses what it does not take, and says where it came from, 
       );
     }
     const file = join(temporaryFolder(), 'config.json');
-    // A number in the file has no unit either.
-    const written = [{ an: 'object' }, ...(['size', 'duration'].includes(setting.kind) ? [(setting.min ?? 0) + 1000] : [])];
-    for (const value of written) {
+    for (const value of [{ an: 'object' }, ...(['size', 'duration'].includes(setting.kind) ? [-1] : [])]) {
       writeFileSync(file, JSON.stringify({ [setting.key]: value }));
-      const message = `${file}: ${setting.key}: ${JSON.stringify(value)} is not accepted; expected ${accepted(setting)}`;
+      const given = `--config ${file}: line 1: ${setting.key}: ${JSON.stringify(value)}`;
+      const message = `${given} is not accepted; expected ${accepted(setting)}`;
       assert.throws(() => loadSettings({ config: file }, {}), (error: Error) => error instanceof SettingError && error.message === message, message);
     }
   }
@@ -121,9 +120,9 @@ test('a file that is no object of known settings is refused', () => {
   const file = join(temporaryFolder(), 'config.json');
   const wrong: [string, RegExp][] = [
     ['{', /^--config .*config\.json: /],
-    ['[]', /^--config .*config\.json: must be one JSON object of settings$/],
-    ['{"dataDri":"x"}', /^--config .*config\.json: unknown setting "dataDri"; did you mean dataDir\?$/],
-    ['{"colour":"x"}', /^--config .*config\.json: unknown setting "colour"; known are dataDir, listen, /],
+    ['[]', /^--config .*config\.json: line 1: must be one JSON object of settings$/],
+    ['{"dataDri":"x"}', /^--config .*config\.json: line 1: unknown setting "dataDri"; did you mean dataDir\?$/],
+    ['{"colour":"x"}', /^--config .*config\.json: line 1: unknown setting "colour"; see: sidelog serve --help/],
   ];
   for (const [text, message] of wrong) {
     writeFileSync(file, text);
@@ -157,11 +156,10 @@ test('a file may also be lines of settings, as a ConfigMap has them, and a wrong
   const wrong: [string, string][] = [
     ['idle: 7s\n\nidle: 8\n', 'line 3: idle is there twice'],
     ['# one\nidle: 8', 'line 2: idle: "8" is not accepted; expected a duration with its unit, such as 500ms, 30s or 1h (5s to 10m)'],
-    ['join:\n  - a:1\n', 'line 2: expected a setting and its value, such as "idle: 30s"'],
     ['idle:7s', 'line 1: expected a setting and its value, such as "idle: 30s"'],
     ['policy:\n', 'line 1: policy: "" is not accepted; expected a path'],
     ['dataDri: x', 'line 1: unknown setting "dataDri"; did you mean dataDir?'],
-    ['__proto__: x', `line 1: unknown setting "__proto__"; known are ${SETTINGS.map(({ key }) => key).join(', ')}`],
+    ['__proto__: x', 'line 1: unknown setting "__proto__"; see: sidelog serve --help'],
   ];
   for (const [text, message] of wrong) {
     assert.throws(() => load(text), (error: Error) => error instanceof SettingError && error.message === `--config ${path}: ${message}`, message);

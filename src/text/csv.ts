@@ -1,0 +1,89 @@
+// CSV as people type it and as spreadsheets save it: cells between commas, semicolons or tabs, with or
+// without quotes (RFC 4180), padded with spaces and empty cells. A row is one line, and lines that begin
+// with # are comments.
+//
+// The first cell of a row must hold no separator. It shows which one the row uses, so a line that a program
+// appends to a spreadsheet's file is read correctly too.
+import { checkCharacters, excerpt, linesOf } from './lines.ts';
+
+export interface Row {
+  /** Number of its line, from 1. */
+  readonly line: number;
+  /** The line, trimmed. */
+  readonly text: string;
+  /** Trimmed and unquoted, without the empty ones at both ends. */
+  readonly cells: readonly string[];
+}
+
+/** Characters of a line that is no comment. A spreadsheet pads a row to at most 16,384 cells. */
+export const ROW_SIZE_MAX = 65_536;
+
+/** `isHeader` is asked about the first row. Throws RangeError that names the line, without its content. */
+export function* csvRows(text: string, isHeader: (cells: readonly string[]) => boolean): Generator<Row> {
+  let isFirst = true;
+  for (const { number, text: whole } of linesOf(text)) {
+    const line = whole.trim();
+    // Excel names its separator in a line such as `sep=;`.
+    if (line === '' || /^[,;\s]*"?#|^"?sep=.?"?[,;\s]*$/i.test(line)) continue;
+    const cells = cellsAt(number, line);
+    if (cells.length === 0) continue;
+    const isSkipped = isFirst && isHeader(cells);
+    isFirst = false;
+    if (!isSkipped) yield { line: number, text: line, cells };
+  }
+}
+
+/** A mistake in a row that holds nothing secret. */
+export function rowError({ line, text }: Row, message: string): RangeError {
+  return new RangeError(`line ${line}: "${excerpt(text)}": ${message}`);
+}
+
+function cellsAt(number: number, line: string): string[] {
+  try {
+    if (line.length > ROW_SIZE_MAX) throw new RangeError(`it is longer than ${ROW_SIZE_MAX} characters`);
+    const found = cellsOf(line);
+    // A spreadsheet that expects another separator keeps each line in one cell.
+    const cells = found.length === 1 ? cellsOf(found[0]!) : found;
+    for (const cell of cells) checkCharacters(cell);
+    return cells;
+  } catch (error) {
+    throw new RangeError(`line ${number}: ${(error as Error).message}`);
+  }
+}
+
+function cellsOf(padded: string): string[] {
+  let end = padded.length;
+  while (end > 0 && /[,;\s]/.test(padded[end - 1]!)) end--;
+  const line = padded.slice(0, end).replace(/^[,;\s]+/, '');
+  const separator = separatorOf(line);
+  const cells = line.includes('"') ? splitQuoted(line, separator) : line.split(separator).map(bare);
+  while (cells.at(-1) === '') cells.pop();
+  // Typed columns are aligned with several tabs.
+  if (separator === '\t') return cells.filter((cell) => cell !== '');
+  return cells.slice(cells.findIndex((cell) => cell !== ''));
+}
+
+function separatorOf(line: string): string {
+  const at = line.search(/[,;\t|]/);
+  if (at < 0) return ',';
+  return /^\s*([,;|])/.exec(line.slice(at))?.[1] ?? '\t';
+}
+
+function splitQuoted(line: string, separator: string): string[] {
+  const space = separator === '\t' ? ' ' : '\\s';
+  const cell = new RegExp(`${space}*"((?:[^"]|"")*)"${space}*(?=[${separator}]|$)|[^${separator}]*`, 'y');
+  const cells: string[] = [];
+  for (; cell.lastIndex <= line.length; cell.lastIndex++) {
+    const [whole, quoted] = cell.exec(line)!;
+    if (quoted === undefined && whole.trimStart().startsWith('"')) {
+      throw new RangeError('a quote is not closed, or text follows the closing quote');
+    }
+    cells.push(quoted === undefined ? bare(whole) : quoted.replaceAll('""', '"').trim());
+  }
+  return cells;
+}
+
+function bare(cell: string): string {
+  const text = cell.trim();
+  return /^'.*'$/.test(text) ? text.slice(1, -1).trim() : text;
+}
