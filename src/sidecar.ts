@@ -9,8 +9,9 @@ import type { Server as HttpServer } from 'node:http';
 import { Access, openAccessFiles } from './access/access.ts';
 import { Audit } from './access/audit.ts';
 import { ACTIVE_VERSION_MAX } from './catalog/catalog.ts';
-import { ExpiryWatch, readClusterSecret, tlsPaths, tlsSource } from './access/certificate.ts';
+import { ExpiryWatch, tlsPaths, tlsSource } from './access/certificate.ts';
 import type { TlsFiles } from './access/certificate.ts';
+import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
 import type { Settings } from './start/config.ts';
 import { httpPorts, nodeConfig, POOL_RESERVED, quotasOf, sessionConfig, transportOf } from './start/from-settings.ts';
@@ -108,7 +109,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   const reach = { hasTls: tls !== null, knowsClients: files.tokens !== null || clients.length > 0, knowsNodes: nodes.length > 0, certified: tls?.value.nodeName ?? '' };
   checkReach(settings, reach);
   checkCluster(settings, reach);
-  const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile) };
+  const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -242,6 +243,7 @@ class RunningSidecar implements Sidecar {
   #address = '';
   #ticking: NodeJS.Timeout | undefined;
   #stopping = false;
+  #wasRetired = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -278,7 +280,7 @@ class RunningSidecar implements Sidecar {
         http: this.#http,
         createSession: (host, transport, refuse, sinceMs) => {
           const { identity, ...rules } = access.enter(host, transport);
-          const limits: SessionConfig = { ...sessionConfig(settings, config, transport, refuse), ...rules };
+          const limits: SessionConfig = { ...sessionConfig(settings, config, transport, refuse || this.#refusal), ...rules };
           const { peers } = parts;
           if (peers !== null) limits.takePeer = (plane, rest) => host.handOver(peers.accept(plane, host, this.channelOf(host)), rest);
           return requestLog.session(limits, service, host, identity, sinceMs, host.peer);
@@ -400,8 +402,21 @@ class RunningSidecar implements Sidecar {
     this.#parts.access.tick(nowMs);
     if (this.tls !== null) this.#expiry.tick(this.tls, this.#parts.logger);
     this.peers?.tick(nowMs);
-    this.#parts.gossip?.tick(nowMs);
+    const isRetired = this.node.cluster?.standing.isRetired === true;
+    if (isRetired && !this.#wasRetired) this.#retire();
+    if (!isRetired) this.#parts.gossip?.tick(nowMs);
     this.#parts.node.tick();
+  }
+
+  /** Clients that know further addresses move on only when they are not accepted. */
+  get #refusal(): ErrorCode | 0 {
+    return this.node.cluster?.standing.refusal ? ErrorCode.OVERLOADED : 0;
+  }
+
+  #retire(): void {
+    this.#wasRetired = true;
+    const message = this.node.cluster!.standing.refusal;
+    if (message !== '') this.listener.endSessions(() => ({ code: ErrorCode.SHUTTING_DOWN, message }));
   }
 
   get #notReady(): string | null {

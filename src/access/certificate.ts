@@ -26,6 +26,8 @@ export interface TlsFiles extends TlsIdentity {
   readonly trust: Trust;
   /** The node that the certificate names; '' when it names none. */
   readonly nodeName: string;
+  /** The id of the cluster that the certificate is bound to, if any. */
+  readonly nodeCluster: string | undefined;
   /** Whether there is a list of revoked certificates. */
   readonly hasRevocations: boolean;
 }
@@ -86,6 +88,7 @@ function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[]): TlsFiles {
   return {
     cert, key, beginsMs: Date.parse(certificate.validFrom), expiresMs: Date.parse(certificate.validTo),
     trust: new Trust(clients, nodes, revokedIn(paths.crl, crl, [...clients, ...nodes])),
+    nodeCluster: nodeUri.split('/')[2] || undefined,
     nodeName: nodeUri.slice(nodeUri.lastIndexOf('/') + 1), hasRevocations: crl.length > 0,
   };
 }

@@ -2,7 +2,8 @@
 // that exactly one does. All others join it. A pure state machine: joining.ts asks the addresses, and stores `record`
 // before anything that follows from it is said.
 //
-// The node with the lowest id proposes {cluster id, N node ids}. Each node promises itself to one proposal, on disk. The
+// The node that has logs proposes {cluster id, N node ids}, because it could not join; where all are empty, the one with
+// the lowest id does; where two have logs, nobody does. Each node promises itself to one proposal, on disk. The
 // proposer founds when it has the promises of all N, and withdraws when one of them was silent for a minute, which
 // frees the others.
 //
@@ -43,9 +44,9 @@ export type FoundingQuestion =
 
 export type FoundingAnswer =
   /** It belongs to a cluster, which can be joined there. */
-  | { readonly kind: 'member'; readonly clusterId: Id }
+  | { readonly kind: 'member'; readonly clusterId: Id; readonly hasLeader?: boolean }
   /** It is in no cluster either. `expect` 0 = it never founds one. */
-  | { readonly kind: 'waiting'; readonly nodeId: Id; readonly expect: number; readonly own: FoundingRecord['own'] }
+  | { readonly kind: 'waiting'; readonly nodeId: Id; readonly expect: number; readonly own: FoundingRecord['own']; readonly hasLogs?: boolean }
   | { readonly kind: 'promised'; readonly nodeId: Id; readonly clusterId: Id };
 
 export type FoundingStep =
@@ -54,7 +55,17 @@ export type FoundingStep =
   | { readonly kind: 'store'; readonly record: FoundingRecord }
   | { readonly kind: 'ask'; readonly questions: readonly { readonly address: string; readonly question: FoundingQuestion }[] };
 
+/** A cluster, and the member at whose address it answered last. */
+export interface HeardCluster {
+  readonly address: string;
+  readonly clusterId: Id;
+  readonly hasLeader: boolean;
+  readonly ms: number;
+}
+
 interface Heard {
+  readonly address: string;
+  readonly hasLogs: boolean;
   readonly nodeId: Id;
   readonly expect: number;
   readonly own: FoundingRecord['own'];
@@ -65,6 +76,8 @@ export interface FoundingOptions {
   readonly nodeId: Id;
   /** Nodes that found a cluster; 0 = this node only joins. */
   readonly expect: number;
+  /** Its directory has something that a join would refuse to forget. */
+  readonly hasLogs?: boolean;
   readonly addresses: readonly string[];
   readonly record: FoundingRecord;
   readonly newClusterId: () => Id;
@@ -83,6 +96,8 @@ export class Founding {
   readonly #promised = new Set<Id>();
   readonly #heardMs = new Map<Id, number>();
   readonly #answered = new Set<string>();
+  readonly #members = new Map<string, HeardCluster>();
+  /** Where a member has answered since the last attempt to join. */
   #member = '';
 
   constructor(options: FoundingOptions) {
@@ -93,16 +108,17 @@ export class Founding {
   }
 
   /** Another node that is in no cluster asks. What `record` is afterwards must be on disk before the answer leaves. */
-  answer(question: FoundingQuestion): FoundingAnswer {
-    const { nodeId, expect } = this.#options;
-    if (question.kind === 'promise' && this.#mayPromise(question.proposal)) {
+  answer(question: FoundingQuestion, nowMs: number): FoundingAnswer {
+    const { nodeId, expect, hasLogs = false } = this.#options;
+    if (question.kind === 'promise' && this.#mayPromise(question.proposal, nowMs)) {
       this.record = { ...this.record, promise: question.proposal };
       return { kind: 'promised', nodeId, clusterId: question.proposal.clusterId };
     }
-    return { kind: 'waiting', nodeId, expect, own: this.record.own };
+    return { kind: 'waiting', nodeId, expect, own: this.record.own, hasLogs };
   }
 
-  #mayPromise({ clusterId, nodes }: Proposal): boolean {
+  #mayPromise({ clusterId, nodes, proposer }: Proposal, nowMs: number): boolean {
+    if (this.#options.hasLogs === true || this.#withLogs(nowMs).some(({ nodeId }) => nodeId !== proposer)) return false;
     const { promise, own } = this.record;
     const isFree = promise === null || promise.clusterId === clusterId;
     return isFree && (own === null || own.state === 'withdrawn') && nodes.includes(this.#options.nodeId);
@@ -111,12 +127,16 @@ export class Founding {
   heard(address: string, answer: FoundingAnswer, nowMs: number): void {
     this.#answered.add(address);
     if (answer.kind === 'member') {
-      this.#member = address;
+      const { clusterId, hasLeader = true } = answer;
+      this.#members.set(address, { address, clusterId, hasLeader, ms: nowMs });
+      this.#heard.delete(address);
+      if (hasLeader) this.#member = address;
       return;
     }
+    this.#members.delete(address);
     if (answer.nodeId === this.#options.nodeId) return;
     this.#heardMs.set(answer.nodeId, nowMs);
-    if (answer.kind === 'waiting') this.#heard.set(address, { nodeId: answer.nodeId, expect: answer.expect, own: answer.own, ms: nowMs });
+    if (answer.kind === 'waiting') this.#heard.set(address, { hasLogs: false, ...answer, address, ms: nowMs });
     else if (answer.clusterId === this.record.own?.proposal.clusterId) this.#promised.add(answer.nodeId);
   }
 
@@ -130,6 +150,29 @@ export class Founding {
     return [...new Set(this.#recent(nowMs).map(({ nodeId }) => nodeId))];
   }
 
+  /** The clusters that answered lately, each once. */
+  clusters(nowMs: number): HeardCluster[] {
+    const recent = [...this.#members.values()].filter(({ ms }) => nowMs - ms < HEARD_MS);
+    // The last one of a cluster stays, so a member that knows of a leader speaks for it.
+    recent.sort((a, b) => Number(a.hasLeader) - Number(b.hasLeader));
+    return [...new Map(recent.map((member) => [member.clusterId, member])).values()];
+  }
+
+  /** Where a member answered, and nobody else since. Its silence does not mean that its cluster is gone. */
+  get formerMember(): string | undefined {
+    return this.addresses.find((address) => this.#members.has(address));
+  }
+
+  /** The addresses of other nodes that would found a cluster with their logs. */
+  foundersWithLogs(nowMs: number): string[] {
+    return this.#withLogs(nowMs).map(({ address }) => address);
+  }
+
+  #withLogs(nowMs: number): Heard[] {
+    const founders = this.#recent(nowMs).filter(({ hasLogs, expect }) => hasLogs && expect > 0);
+    return [...new Map(founders.map((founder) => [founder.nodeId, founder])).values()];
+  }
+
   #recent(nowMs: number): Heard[] {
     return [...this.#heard.values()].filter(({ ms }) => nowMs - ms < HEARD_MS);
   }
@@ -138,6 +181,8 @@ export class Founding {
   next(nowMs: number): FoundingStep {
     const { own } = this.record;
     if (own?.state === 'founded') return { kind: 'found', clusterId: own.proposal.clusterId };
+    const clusters = this.clusters(nowMs);
+    if (clusters.length > 1) this.#member = '';
     if (this.#member !== '') return { kind: 'join', address: this.#member };
     const changed = this.#changed(nowMs);
     if (changed !== null) {
@@ -150,24 +195,27 @@ export class Founding {
   /** The record that is to be stored next; null = it stays as it is. */
   #changed(nowMs: number): FoundingRecord | null {
     const { promise, own } = this.record;
-    const { nodeId, expect, newClusterId } = this.#options;
+    const { nodeId, expect, newClusterId, hasLogs = false } = this.#options;
+    const mustNotFound = this.#withLogs(nowMs).length > 0 || this.clusters(nowMs).length > 0 || this.formerMember !== undefined;
     if (own?.state === 'open') {
       const { proposal } = own;
       const others = proposal.nodes.filter((id) => id !== nodeId);
+      if (mustNotFound) return { ...this.record, own: { proposal, state: 'withdrawn' } };
       if (others.every((id) => this.#promised.has(id))) return { ...this.record, own: { proposal, state: 'founded' } };
       const isSilent = others.some((id) => nowMs - (this.#heardMs.get(id) ?? nowMs) >= SILENT_MS);
       // With more than N nodes two may propose at once, and each would wait for ever for a promise that the other has.
-      const hasRival = this.#recent(nowMs).some((other) => other.nodeId < nodeId && other.expect === expect && other.own?.state === 'open');
+      const hasRival = !hasLogs && this.#recent(nowMs).some((other) => other.nodeId < nodeId && other.expect === expect && other.own?.state === 'open');
       return isSilent || hasRival ? { ...this.record, own: { proposal, state: 'withdrawn' } } : null;
     }
     if (promise !== null) return this.#isFreed(promise) ? { ...this.record, promise: null } : null;
     const hasLooked = this.addresses.every((address) => this.#answered.has(address)) || nowMs - this.#options.nowMs >= FIRST_LOOK_MS;
-    if (expect === 0 || !hasLooked) return null;
+    if (expect === 0 || !hasLooked || mustNotFound) return null;
     // It may know no other address, but the nodes of a cluster dial a missing one again and again.
     if (expect === 1 && (this.isSought || nowMs - this.#options.nowMs < FIRST_LOOK_MS)) return null;
-    const nodes = [nodeId, ...this.#recent(nowMs).filter((other) => other.expect === expect).map((other) => other.nodeId)];
-    const chosen = [...new Set(nodes)].sort().slice(0, expect);
-    if (chosen.length < expect || chosen[0] !== nodeId) return null;
+    const others = this.#recent(nowMs).filter((other) => other.expect === expect).map((other) => other.nodeId);
+    const chosen = [nodeId, ...new Set(others.sort())].slice(0, expect).sort();
+    const isFirst = hasLogs || others.every((other) => nodeId < other);
+    if (chosen.length < expect || !isFirst) return null;
     this.#promised.clear();
     for (const id of chosen) this.#heardMs.set(id, nowMs);
     return { promise: null, own: { proposal: { clusterId: newClusterId(), proposer: nodeId, round: (own?.proposal.round ?? 0) + 1, nodes: chosen }, state: 'open' } };

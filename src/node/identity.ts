@@ -52,8 +52,12 @@ export interface NodeIdentity {
   readonly isRecovering?: boolean;
   /** The last start before `sidelog recover` was carried out here. */
   readonly recoveredAfterStart?: number;
+  /** The ids that this directory had before each `sidelog recover`. */
+  readonly formerNodeIds?: readonly string[];
   /** What the cluster that it joined has told it: its replica of the catalog, and where the other nodes were. */
   readonly joined?: { readonly replicaId: number; readonly nodes: readonly PeerNode[] };
+  /** The index of a catalog entry that lists it, as the cluster told when it joined. */
+  readonly joinedIndex?: number | undefined;
 }
 
 /**

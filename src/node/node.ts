@@ -31,6 +31,7 @@ import type { Clock } from './clock.ts';
 import type { NodeContext } from './context.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { ClusterPeers } from './cluster/ports.ts';
+import type { NodePast } from './cluster/standing.ts';
 import { LocalDirectory } from './directory.ts';
 import type { Directory } from './directory.ts';
 import { Expiry } from './expiry.ts';
@@ -86,6 +87,7 @@ export interface NodeConfig {
   readonly createDefault: boolean;
   /** What the cluster told this node when it joined; missing = it founds one. */
   readonly joined?: { readonly replicaId: number; readonly nodes: readonly PeerNode[] } | undefined;
+  readonly past?: NodePast;
   /** At the first start of a founder: the time that the founding nodes agreed on, in Unix milliseconds. */
   readonly foundedMs?: number | undefined;
   readonly plan?: PlanSettings;
@@ -164,7 +166,7 @@ export class Node {
     const keptMs = peers === null ? trashKeepMs : Infinity;
     this.replicas = new Replicas(context, { openLogsMax: Math.min(openLogsMax, openLogsLimit), openLogsLimit, unusedMs: config.unusedMs, trashKeepMs: keptMs });
     const local = peers === null ? new LocalDirectory(context, this.replicas, config.logsMax) : null;
-    this.cluster = peers === null ? null : new Cluster({ context, replicas: this.replicas, peers, self: () => factsOf(config), joined: config.joined ?? null, logsMax: config.logsMax, trashKeepMs, plan: config.plan });
+    this.cluster = peers === null ? null : new Cluster({ context, replicas: this.replicas, peers, self: () => factsOf(config), joined: config.joined ?? null, past: config.past ?? { starts: [] }, logsMax: config.logsMax, trashKeepMs, plan: config.plan });
     const directory = local ?? this.cluster!.directory;
     this.directory = directory;
     this.#owner = directory;
@@ -245,6 +247,7 @@ export class Node {
     const { directory } = this.cluster;
     directory.isGrowing = config.foundsWithOthers === true;
     await this.cluster.known();
+    if (this.cluster.standing.isRetired) return;
     await this.#createDefault(config);
     if (directory.isGrowing) await directory.grown();
   }
@@ -372,6 +375,7 @@ export class Node {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.cluster?.stop();
+    await this.cluster?.standing.stop();
     await this.#tending;
     await this.#scrub.close();
     await this.replicas.stop();

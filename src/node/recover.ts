@@ -16,7 +16,10 @@ import { IdentityError, keepIdentity, readIdentity } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { stateAt } from './offline.ts';
 import { FIRST_REPLICA } from './replicas.ts';
+import { keepStanding } from './standing-note.ts';
 import { forgetLogs } from './trash.ts';
+
+const FORMER_IDS_MAX = 16;
 
 export interface Recovery {
   /** Names of the logs that go on, with all that this node has of them. */
@@ -62,8 +65,10 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       }
       for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });
       await forgetLogs(disk, [catalogUid]);
-      const { isRecovering: _over, joined: _joined, ...kept } = identity;
-      await keepIdentity(disk, { ...kept, ...foundedAlone(newId), recoveredAfterStart: identity.startCount });
+      await keepStanding(disk, null);
+      const { isRecovering: _over, joined: _joined, joinedIndex: _index, ...kept } = identity;
+      const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
+      await keepIdentity(disk, { ...kept, ...foundedAlone(newId), formerNodeIds, recoveredAfterStart: identity.startCount });
     },
   };
 }

@@ -47,6 +47,8 @@ export interface Channel {
   readonly binding: Buffer;
   /** The URI in a certificate of the cluster's authority; '' = there is none. */
   readonly certificate: string;
+  /** The cluster that this node's own certificate is bound to, if any. */
+  readonly ownCluster?: string | undefined;
 }
 
 export interface LinkHost {

@@ -17,8 +17,10 @@ import { CallError } from './calls.ts';
 import { isBeatBetween, Lane, WINDOW_SIZE } from './lane.ts';
 import { PeerLink, SILENT } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
-import { Verdict } from './proof.ts';
+import { names, Verdict } from './proof.ts';
 import type { Introduction } from './proof.ts';
+import { askStranger } from './stranger.ts';
+import type { Asking } from './stranger.ts';
 import { Topic } from './topics.ts';
 
 /**
@@ -166,6 +168,9 @@ export class Peers implements Transport {
   #beats = 0;
   #tickBytes = 0;
   #closed = false;
+  #isWithdrawn = false;
+  readonly #askings = new Set<Asking>();
+  #askingCount = 0;
 
   constructor(options: PeersOptions, ports: PeersPorts) {
     this.#options = options;
@@ -173,7 +178,8 @@ export class Peers implements Transport {
   }
 
   /** Sets the other nodes of the cluster. Connections of nodes that are not among them any more are closed. */
-  setNodes(nodes: readonly PeerNode[]): void {
+  setNodes(named: readonly PeerNode[]): void {
+    const nodes = this.#isWithdrawn ? [] : named;
     const known = new Set(nodes.map(({ nodeId }) => nodeId));
     for (const [nodeId, peer] of this.#peers) {
       if (known.has(nodeId)) continue;
@@ -186,6 +192,30 @@ export class Peers implements Transport {
       else peer.node = node;
     }
     this.#ports.liveness?.expect(nodes);
+  }
+
+  /** This node is no member any more: from now on it dials nobody, and lets only strangers in. */
+  withdraw(): void {
+    this.#isWithdrawn = true;
+    this.setNodes([]);
+  }
+
+  /** The nodes from which nothing arrives. */
+  unheard(): PeerNode[] {
+    return [...this.#peers.values()].filter((peer) => !this.#isHeard(peer)).map(({ node }) => node);
+  }
+
+  /** Asks whoever answers at an address about joining, over a connection of its own. Rejects with CallError. */
+  async askAt(address: string, question: Buffer, timeoutMs: number): Promise<Buffer> {
+    const nonce = this.#ports.randomBytes(32);
+    const options = { ...this.#options, timeoutMs, nonce, nowMs: this.#nowMs };
+    const asking = askStranger(this.#ports.dial, address, this.#askingCount++, question, options);
+    this.#askings.add(asking);
+    try {
+      return await asking.answer;
+    } finally {
+      this.#askings.delete(asking);
+    }
   }
 
   /** This node has another certificate: it connects anew with it, one plane after the other. */
@@ -377,7 +407,10 @@ export class Peers implements Transport {
 
   #judge(link: PeerLink, { name, starts, activeVersionMax = 1 }: Introduction): Verdict {
     const { needsCertificate, clusterId } = this.#options;
-    if (needsCertificate && !names(link.options.channel.certificate, clusterId, name)) return Verdict.CERTIFICATE;
+    const { certificate, ownCluster = clusterId } = link.options.channel;
+    // A wiped or restored node has a new cluster id, and still the certificate of the cluster that calls it.
+    const isOfOwnCluster = link.isStranger && names(certificate, ownCluster, name);
+    if (needsCertificate && !names(certificate, clusterId, name) && !isOfOwnCluster) return Verdict.CERTIFICATE;
     if (link.isStranger) return Verdict.OK;
     const peer = this.#peers.get(link.peer!.nodeId);
     if (peer === undefined) return Verdict.UNKNOWN_NODE;
@@ -415,6 +448,7 @@ export class Peers implements Transport {
       if (link.gone) this.#links.delete(link);
       else link.tick(this.#nowMs);
     }
+    for (const asking of this.#askings) asking.tick(this.#nowMs);
   }
 
   #beatAll(): void {
@@ -461,12 +495,8 @@ export class Peers implements Transport {
   close(): void {
     this.#closed = true;
     for (const link of this.#links) link.close('this node stops');
+    for (const asking of this.#askings) asking.close();
   }
-}
-
-/** Whether a certificate's URI, `sidelog://[CLUSTER_ID]/node/NAME`, is of this node. */
-export function names(uri: string, clusterId: string, name: string): boolean {
-  return uri === `sidelog:///node/${name}` || uri === `sidelog://${clusterId}/node/${name}`;
 }
 
 function encodeBeat({ wallMs, monotonicMs, freeBytes, leads }: Beat): Buffer {

@@ -124,6 +124,11 @@ export function isSameProof(a: Buffer, b: Buffer): boolean {
   return timingSafeEqual(a, b);
 }
 
+/** Whether a certificate's URI, `sidelog://[CLUSTER_ID]/node/NAME`, is of this node. */
+export function names(uri: string, clusterId: string, name: string): boolean {
+  return uri === `sidelog:///node/${name}` || uri === `sidelog://${clusterId}/node/${name}`;
+}
+
 /** What a node says of itself once it has proved that it may. */
 export interface Introduction {
   readonly name: string;

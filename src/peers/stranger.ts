@@ -3,8 +3,7 @@
 import { CallError } from './calls.ts';
 import { PeerLink } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
-import { names } from './peers.ts';
-import { NOBODY, Verdict } from './proof.ts';
+import { names, NOBODY, Verdict } from './proof.ts';
 import type { Introduction } from './proof.ts';
 import { Topic } from './topics.ts';
 
@@ -26,17 +25,25 @@ export type Dial = (address: string, attempt: number, connected: (host: LinkHost
 export interface Asking {
   readonly answer: Promise<Buffer>;
   tick(nowMs: number): void;
+  close(): void;
 }
 
 /** `answer` rejects with CallError. `attempt` chooses among the addresses that a name has. */
 export function askStranger(dial: Dial, address: string, attempt: number, question: Buffer, options: StrangerOptions): Asking {
   let link: PeerLink | null = null;
   let { nowMs } = options;
+  let isClosed = false;
+  const close = (): void => {
+    isClosed = true;
+    link?.close('this node stops');
+  };
   const answer = new Promise<Buffer>((resolve, reject) => {
     const failed = (why: string): void => reject(new CallError(why, false));
     const events: LinkEvents = {
       judge: ({ peer, options: { channel } }, { name }) => {
-        return !options.needsCertificate || names(channel.certificate, peer!.clusterId, name) ? Verdict.OK : Verdict.CERTIFICATE;
+        const clusters = [peer!.clusterId, channel.ownCluster ?? ''];
+        const isNamed = clusters.some((clusterId) => names(channel.certificate, clusterId, name));
+        return !options.needsCertificate || isNamed ? Verdict.OK : Verdict.CERTIFICATE;
       },
       opened: (opened) => {
         opened.ask(Topic.JOIN, question, options.timeoutMs).then(resolve, reject).finally(() => opened.close('the question is answered'));
@@ -51,6 +58,7 @@ export function askStranger(dial: Dial, address: string, attempt: number, questi
       const { nodeId, introduction, secret, nonce } = options;
       const self = { clusterId: NOBODY, nodeId, nonce };
       link = new PeerLink({ role: 'dialer', plane: 'R'.charCodeAt(0), self, introduction, wanted: NOBODY, secret, channel }, host, events, nowMs);
+      if (isClosed) close();
       return link;
     }, failed);
   });
@@ -58,5 +66,5 @@ export function askStranger(dial: Dial, address: string, attempt: number, questi
     nowMs = now;
     link?.tick(now);
   };
-  return { answer, tick };
+  return { answer, tick, close };
 }

@@ -4,6 +4,7 @@
 //
 // Invariant: a request is judged in the order payload, permission, name, existence, log_uid, all else. The PRODUCEs of
 // a connection to a log reach it in the order in which they came.
+import type { Standing } from '../node/cluster/standing.ts';
 import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
 import type { Node } from '../node/node.ts';
@@ -27,6 +28,7 @@ import { OPEN_POLICY } from './policy.ts';
 import type { Action, Policy } from './policy.ts';
 import type { Excess, Quotas } from './quotas.ts';
 import { READS } from './reads.ts';
+import { refusalOf } from './retired.ts';
 import { STREAMS } from './streams.ts';
 import { DeadlineQueue, ProduceTask, ServiceTask } from './tasks.ts';
 import type { WithLog } from './tasks.ts';
@@ -70,6 +72,7 @@ export class NodeService implements Service {
   readonly forwarder = new Forwarder(this);
   readonly guests = new Guests(this);
   readonly #view = new ProduceView();
+  readonly #standing: Standing | null;
   /** The request being handled. */
   #payload = new Reader();
   #payloadStart = 0;
@@ -78,6 +81,7 @@ export class NodeService implements Service {
     const { context, directory, replicas: { opener } } = node;
     const deadlines = new DeadlineQueue(node.startedMs);
     this.parts = { context, directory, opener, deadlines, policy, judged, quotas, cluster, waitsMax };
+    this.#standing = node.cluster?.standing ?? null;
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);
@@ -115,6 +119,7 @@ export class NodeService implements Service {
       const wrongName = view.field === 'log' ? { field: 'log' } : view.nameFault();
       if (wrongName !== null) return client.fail(id, Op.PRODUCE, ErrorCode.INVALID_ARGUMENT, wrongName);
     }
+    if (!this.serves(client, Op.PRODUCE, id)) return;
     const { policy, judged, directory } = this.parts;
     const name = buffer.toString('latin1', view.logStart, view.logEnd);
     const allowed = policy.allows(client.session.identity, 'produce', name);
@@ -243,6 +248,7 @@ export class NodeService implements Service {
     const client = (session.attachment as Client | undefined) ?? this.#attach(session);
     const excess = this.#judge(client, op, payload.remaining);
     if (excess !== null) return client.fail(id, op, ErrorCode.OVERLOADED, excess);
+    if (!this.serves(client, op, id)) return;
     this.#payload = payload;
     this.#payloadStart = payload.position;
     const handle = HANDLERS[op];
@@ -269,6 +275,13 @@ export class NodeService implements Service {
     if (this.#mayPass(client)) this.forwarder.pass(client, op, id, place, this.#copyOfPayload());
     else client.fail(id, op, ErrorCode.NOT_LEADER, { leader: this.forwarder.hintOf(place) });
     return null;
+  }
+
+  /** False when the request was refused, because this node is out of service. */
+  serves(client: Client, op: Op, id: number): boolean {
+    const message = refusalOf(this.#standing, op);
+    if (message !== '') client.fail(id, op, ErrorCode.NO_LEADER, { message });
+    return message === '';
   }
 
   /** A request is passed on once, and only where there are others. */

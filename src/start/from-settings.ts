@@ -65,6 +65,7 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     createDefault: identity.fresh,
     incarnation: identity.startCount,
     joined: identity.joined,
+    past: identity,
     foundedMs: identity.fresh ? identity.foundedMs : undefined,
     role: settings.noReplicas ? ('forwarder' as const) : ('server' as const),
   };

@@ -14,8 +14,6 @@ import { checkLog, findLogs } from '../node/offline.ts';
 import { forgetLogs } from '../node/trash.ts';
 import { NOBODY } from '../peers/proof.ts';
 import { Peers } from '../peers/peers.ts';
-import { askStranger } from '../peers/stranger.ts';
-import type { Asking } from '../peers/stranger.ts';
 import { channelOf, dialer, needsCertificate } from './peering.ts';
 import type { PeerTrust } from './peering.ts';
 import type { OwnedDisk } from '../segment/ownership.ts';
@@ -54,7 +52,7 @@ export interface Joined {
 
 /** Resolves when the node belongs to a cluster, and that is on disk. Rejects with SettingError, with DiskError, or when it cannot listen. */
 export async function joinCluster(options: JoiningOptions): Promise<Joined> {
-  const room = new WaitingRoom(options);
+  const room = new WaitingRoom(options, await findKeptLog(options.disk));
   await room.open();
   try {
     return { identity: await room.wait(), address: room.address };
@@ -69,11 +67,9 @@ class WaitingRoom {
   readonly #joining: Joining;
   readonly #peers: Peers;
   readonly #listener: Listener;
-  readonly #asking = new Set<Asking>();
   #ticking: NodeJS.Timeout | undefined;
-  #attempt = 0;
 
-  constructor(options: JoiningOptions) {
+  constructor(options: JoiningOptions, keptLog: string) {
     const { settings, identity, disk, node, logger, monotonicMs, isMissing } = options;
     this.#options = options;
     this.address = settings.listen;
@@ -81,10 +77,11 @@ class WaitingRoom {
       disk, identity, monotonicMs, wallMs: Date.now, isMissing, expect: settings.bootstrapExpect ?? (settings.join.length > 0 ? 0 : 1),
       addresses: async () => (await Promise.all(settings.join.map(resolveAddress))).flat(),
       self: () => ({ ...node, address: formatAddress(settings.advertise ?? this.address) }),
-      forgetLogs: () => forgetEmptyDefault(disk, settings),
+      hasLogs: keptLog !== '',
+      forgetLogs: () => forgetEmptyDefault(disk, settings, keptLog),
       newId: () => randomBytes(16).toString('hex'),
       pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-      ask: (address, question, timeoutMs) => this.#ask(address, question, timeoutMs),
+      ask: (address, question, timeoutMs) => this.#peers.askAt(address, question, timeoutMs),
       logEvent: (level: LogLevel, event: string, fields?: LogFields) => logger.log(level, event, fields),
     });
     this.#peers = this.#createPeers();
@@ -138,7 +135,6 @@ class WaitingRoom {
       tls?.tick(nowMs);
       this.#listener.tick(nowMs);
       this.#peers.tick(nowMs);
-      for (const asking of this.#asking) asking.tick(nowMs);
     }, TICK_MS);
   }
 
@@ -151,34 +147,34 @@ class WaitingRoom {
   wait(): Promise<NodeIdentity> {
     return this.#joining.wait();
   }
-
-  async #ask(address: string, question: Buffer, timeoutMs: number): Promise<Buffer> {
-    const { trust, turn, identity, settings, monotonicMs } = this.#options;
-    const dial = dialer(trust, turn, (connection) => channelOf(trust, connection));
-    const asking = askStranger(dial, address, this.#attempt++, question, {
-      nodeId: identity.nodeId, introduction: { name: settings.nodeName, starts: identity.starts }, secret: trust.secret, timeoutMs,
-      nonce: randomBytes(32), needsCertificate: needsCertificate(trust), nowMs: monotonicMs(),
-    });
-    this.#asking.add(asking);
-    try {
-      return await asking.answer;
-    } finally {
-      this.#asking.delete(asking);
-    }
-  }
 }
 
 /**
- * Other nodes do not know the logs of a node that joins. The first start without `--join` made an empty `default`, which
- * nobody misses. Rejects with SettingError when there is more.
+ * The name of a log that the directory would lose by a join; '' = there is none. Other nodes do not know the logs of a node
+ * that joins. The first start without `--join` made an empty `default`, which nobody misses.
  */
-async function forgetEmptyDefault(disk: OwnedDisk, { dataDir }: Settings): Promise<void> {
+async function findKeptLog(disk: OwnedDisk): Promise<string> {
   const found = await disk.exists(LOGS) ? await findLogs(disk) : [];
+  const yieldTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   for (const log of found) {
-    const { name, report } = await checkLog(log, { disk, yieldTurn: () => new Promise((resolve) => setImmediate(resolve)), repairIndex: false, progress: () => {} });
-    if (name === 'default' && log.folder.startsWith(LOGS) && report?.nextOffset === 0) continue;
-    throw new SettingError(`--data-dir ${dataDir} has logs (${name || log.uid}), which would not be part of the cluster that --join names: to make them part of one, start this node first, with --bootstrap-expect 1, and let the others join it; or give a new --data-dir`);
+    const name = typeof log.descriptor === 'string' ? log.uid : log.descriptor.name;
+    if (name !== 'default' || !log.folder.startsWith(LOGS)) return name;
+    const { report } = await checkLog(log, { disk, yieldTurn, repairIndex: false, progress: () => {} });
+    if (report?.nextOffset !== 0) return name;
   }
+  return '';
+}
+
+/** Rejects with SettingError when the directory has more than an empty `default`. */
+async function forgetEmptyDefault(disk: OwnedDisk, { dataDir }: Settings, keptLog: string): Promise<void> {
+  if (keptLog !== '') {
+    throw new SettingError(
+      `--data-dir ${dataDir} has logs (${keptLog}), which would not be part of the cluster that --join names: ` +
+      'join it with a new --data-dir. To begin a cluster with these logs instead, stop the other nodes, and start ' +
+      'them with empty directories and the same --bootstrap-expect as this one',
+    );
+  }
+  const found = await disk.exists(LOGS) ? await findLogs(disk) : [];
   if (found.length > 0) await forgetLogs(disk, found.map(({ uid }) => uid));
 }
 

@@ -33,5 +33,6 @@ export function dialer({ tls }: PeerTrust, turn: Turn, channelOf: (connection: C
 
 /** What another node has proved by TLS. */
 export function channelOf({ tls }: PeerTrust, connection: Connection): Channel {
-  return { binding: connection.binding, certificate: tls?.value.trust.nodeUri(connection.shown) ?? '' };
+  const certificate = tls?.value.trust.nodeUri(connection.shown) ?? '';
+  return { binding: connection.binding, certificate, ownCluster: tls?.value.nodeCluster };
 }

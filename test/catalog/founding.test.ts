@@ -63,7 +63,7 @@ class World {
 
   #ask(place: Place, question: FoundingQuestion): FoundingAnswer | null {
     if (place.clusterId !== '') return { kind: 'member', clusterId: place.clusterId };
-    const answer = place.core?.answer(question) ?? null;
+    const answer = place.core?.answer(question, this.nowMs) ?? null;
     if (place.core !== null) place.record = place.core.record;
     return answer;
   }

@@ -32,10 +32,14 @@ import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
 import type { KnownNodes } from './renewal.ts';
 import { clusterStatus, tell } from './report.ts';
 import type { ClusterStatus, ReportOptions } from './report.ts';
+import { Standing } from './standing.ts';
+import type { NodePast } from './standing.ts';
 
 /** Logs that one command enters, so that it stays small. */
 const ADOPTED_MAX = 500;
 const BEGIN_MS = 30_000;
+/** Less than a joining node waits for its answer, so that it hears why there is none. */
+const ADMIT_MS = 5_000;
 
 export interface ClusterOptions {
   readonly context: NodeContext;
@@ -45,6 +49,7 @@ export interface ClusterOptions {
   readonly self: () => NodeFacts;
   /** What the cluster told it when it joined; null = it founds one. */
   readonly joined: { readonly replicaId: number; readonly nodes: readonly PeerNode[] } | null;
+  readonly past: NodePast;
   readonly logsMax: number;
   readonly trashKeepMs: number;
   readonly plan: PlanSettings | undefined;
@@ -54,6 +59,7 @@ export class Cluster {
   readonly own: OwnCatalog;
   readonly directory: ClusterDirectory;
   readonly leads: Leads;
+  readonly standing: Standing;
   readonly #options: ClusterOptions;
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
@@ -80,6 +86,8 @@ export class Cluster {
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs });
+    this.standing = new Standing(parts, options.self, options.past);
+    this.standing.onChange = () => this.directory.noteRefusal();
     this.#readiness = new Readiness(parts);
     this.#renewal = new Renewal({ context, replicas, own: this.own, keeper: this.#keeper, uid: ownUid(context.raft.clusterId) });
     this.own.onChange = () => {
@@ -105,6 +113,7 @@ export class Cluster {
     const descriptor = { uid, name: CLUSTER_LOG, createdMs: context.clock.nowMs(), settings: OWN_SETTINGS };
     const founding = { ...descriptor, replicaId: FIRST_REPLICA };
     const joining = { ...descriptor, replicaId: joined?.replicaId ?? FIRST_REPLICA, voters: [] };
+    await this.standing.begin();
     this.#kept = await readNodes(context.disk, clusterId);
     const { journal } = context;
     const isFirst = this.#kept === null && (joined === null || !journal.mayMissReplicas) && journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
@@ -126,7 +135,7 @@ export class Cluster {
   /** Its replica of the catalog is gone or damaged, and it never founds a second one. Another node may have a copy. */
   #beginLost(uid: Id): void {
     this.#setNodes();
-    if (this.#options.peers.list().length > 0) return;
+    if (this.#options.peers.list().length > 0 || this.standing.isRetired) return;
     throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `logs/${uid} is missing or damaged, and no other node is known: put it back from a backup` });
   }
 
@@ -162,15 +171,17 @@ export class Cluster {
 
   /** Why probes are told that this node is not ready; null = it is. It takes requests all the same. */
   get notReady(): string | null {
+    if (this.standing.writeRefusal !== '') return this.standing.writeRefusal;
     const standing = this.own.catalog.nodes.get(this.#options.context.raft.nodeId)?.standing;
     if (standing === 'leaving') return 'it was leaving its cluster: if the others do not list it any more, start it with an empty --data-dir';
     if (this.directory.isGrowing) return 'the other nodes of its new cluster have no copies yet';
     return this.#options.peers.doubt || (this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet');
   }
 
-  /** Resolves when `isReady`. */
+  /** Resolves when `isReady` and a restored directory has listened for callers, or when the node is retired. */
   async known(): Promise<void> {
-    await this.own.until(() => this.isReady, Infinity);
+    const { standing } = this;
+    await this.own.until(() => standing.isRetired || (this.isReady && !standing.isListening), Infinity);
   }
 
   /** Null while this node has the only vote and fewer than two other servers, so that nobody could outvote its clock. */
@@ -186,7 +197,10 @@ export class Cluster {
 
   tick(nowMs: number): void {
     this.directory.noteDoubt(this.#options.peers.doubt);
+    this.standing.tick(nowMs);
     this.own.tick();
+    // Alone, it would take its former peers for dead, and move or delete replicas.
+    if (this.standing.isRetired) return;
     this.#leader.tick(nowMs);
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());
     this.#keeper.tick(nowMs);
@@ -199,6 +213,7 @@ export class Cluster {
   /** Resolves when the node may stop: its replicas are elsewhere, or the log says why they cannot be. */
   async leave(): Promise<void> {
     const { context: { logEvent }, self } = this.#options;
+    if (this.standing.isRetired) return;
     this.#leaves = true;
     logEvent('info', 'leaving the cluster');
     const reason = await leave(this.#reportOptions, this.#readiness, self());
@@ -267,7 +282,7 @@ export class Cluster {
 
   /** For people; resolves within about a second. */
   status(): Promise<ClusterStatus> {
-    return clusterStatus(this.#reportOptions);
+    return clusterStatus(this.#reportOptions).then((status) => ({ ...status, doubt: this.standing.writeRefusal || status.doubt }));
   }
 
   get #reportOptions(): ReportOptions {
@@ -293,17 +308,22 @@ export class Cluster {
   async #admit({ nodeId, name }: Pick<PeerNode, 'nodeId' | 'name'>, asked: JoinQuestion): Promise<Buffer> {
     const { context, self } = this.#options;
     const { clusterId } = context.raft;
+    if (this.standing.isRetired) return asJson({ kind: 'waiting', nodeId: context.raft.nodeId, expect: 0, own: null });
+    if (asked.kind === 'call') return asJson(this.standing.answer({ nodeId, name }, asked));
     if (!this.isReady) throw new Error('this node does not know its cluster yet');
-    if (asked.kind !== 'join') return asJson({ kind: 'member', clusterId });
+    if (asked.kind !== 'join') return asJson({ kind: 'member', clusterId, hasLeader: this.own.leaderNode !== '' });
+    // With a second voter it could not give way any more.
+    if (this.standing.isListening) throw new Error(this.standing.refusal);
     // It is in no cluster, so its version may be any: what nobody here can read would stop the catalog on every node.
     const node = readNodeFacts(new Fields(asked.node));
     if (node.nodeId !== nodeId || node.name !== name) throw new Error('a node can join only as the one that it has proved to be');
     try {
-      const { log } = await this.own.ask({ ask: 'join', node }, context.clock.monotonicMs() + BEGIN_MS / 3);
+      const { log } = await this.own.ask({ ask: 'join', node }, context.clock.monotonicMs() + ADMIT_MS);
       const member = log?.members.find((one) => one.nodeId === nodeId);
       if (member === undefined) return asJson({ kind: 'refused', reason: 'the cluster gave it no place' } satisfies JoinAnswer);
       const nodes = [...this.own.catalog.nodes.values(), self()].map(({ nodeId, name, address }) => ({ nodeId, name, address }));
-      return asJson({ kind: 'joined', clusterId, replicaId: member.replicaId, nodes } satisfies JoinAnswer);
+      const index = this.own.catalog.nodes.get(nodeId)?.generation;
+      return asJson({ kind: 'joined', clusterId, replicaId: member.replicaId, nodes, index } satisfies JoinAnswer);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return asJson({ kind: 'refused', reason: error.message } satisfies JoinAnswer);

@@ -70,6 +70,11 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
     this.#doubt = doubt;
   }
 
+  /** The node begins or ends to refuse requests, so what connections remember of their logs does not hold. */
+  noteRefusal(): void {
+    this.#changes++;
+  }
+
   /** A log needs no other node where this one has the only vote. So a copied or replaced node would begin a second history of it. */
   #isInDoubt(log: CatalogLog | null): boolean {
     return this.#doubt !== '' && log !== null && isOnlyVoter(log, this.#context.raft.nodeId);

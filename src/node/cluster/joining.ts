@@ -23,6 +23,7 @@ const JOIN_MS = 10_000;
 const SAY_FIRST_MS = 10_000;
 const SAY_EVERY_MS = 60_000;
 const SAY_SOUGHT_MS = 1_000;
+const SAY_OBSTACLE_MS = 2_000;
 
 /** True when the node joined or founded a cluster before. Rejects with DiskError. */
 export async function isMember(disk: Disk, { joined, founding, clusterId }: NodeIdentity): Promise<boolean> {
@@ -38,6 +39,8 @@ export interface JoiningOptions {
   readonly expect: number;
   /** What this node says of itself. */
   readonly self: () => NodeFacts;
+  /** Its directory has logs that `forgetLogs` would refuse to forget. */
+  readonly hasLogs: boolean;
   /** Forgets logs that nobody misses. Rejects when there are others, which would be in no cluster. */
   readonly forgetLogs: () => Promise<void>;
   readonly monotonicMs: () => number;
@@ -63,14 +66,15 @@ export class Joining {
   readonly #clocks = new Map<Id, number>();
   /** Why the cluster does not let this node in; '' = it was not asked, or gave no answer. */
   #refusal = '';
+  #lastObstacle = '';
 
   constructor(options: JoiningOptions) {
-    const { identity, expect, newId, monotonicMs } = options;
+    const { identity, expect, hasLogs, newId, monotonicMs } = options;
     const nowMs = monotonicMs();
     this.#options = options;
     this.#identity = identity;
     this.#saidMs = nowMs + SAY_FIRST_MS - SAY_EVERY_MS;
-    this.#founding = new Founding({ nodeId: identity.nodeId, expect, addresses: [], record: identity.founding ?? NO_RECORD, newClusterId: newId, nowMs });
+    this.#founding = new Founding({ nodeId: identity.nodeId, expect, hasLogs, addresses: [], record: identity.founding ?? NO_RECORD, newClusterId: newId, nowMs });
   }
 
   /** Resolves when the node belongs to a cluster, and that is on disk. Rejects with DiskError, or with what `forgetLogs` says. */
@@ -78,7 +82,8 @@ export class Joining {
     for (;;) {
       this.#founding.addresses = await this.#options.addresses();
       const step = this.#founding.next(this.#options.monotonicMs());
-      if (step.kind === 'found') return this.#keep({ clusterId: step.clusterId });
+      // A node with logs keeps the cluster id that its clients know.
+      if (step.kind === 'found') return this.#keep(this.#options.hasLogs ? {} : { clusterId: step.clusterId });
       if (step.kind === 'store') {
         await this.#keep({ founding: step.record, ...this.#foundingTime() });
         continue;
@@ -130,12 +135,13 @@ export class Joining {
       // It hardly passes by itself, so people hear of it at once.
       if (this.#refusal !== answer.reason) this.#saidMs = -Infinity;
       this.#refusal = answer.reason;
+      this.#founding.unheard();
       return null;
     }
-    const { clusterId, replicaId, nodes } = answer;
+    const { clusterId, replicaId, nodes, index } = answer;
     logEvent('info', 'joined a cluster', { clusterId, through: address });
     // The logs of a member come from the catalog, `default` too.
-    return this.#keep({ clusterId, joined: { replicaId, nodes }, fresh: false });
+    return this.#keep({ clusterId, joined: { replicaId, nodes }, joinedIndex: index, fresh: false });
   }
 
   async #ask(address: string, question: JoinQuestion, timeoutMs: number): Promise<unknown> {
@@ -161,16 +167,39 @@ export class Joining {
   async answer(question: Buffer): Promise<Buffer> {
     const asked = JSON.parse(question.toString('utf8')) as JoinQuestion;
     if (asked.kind === 'join') throw new Error('this node is in no cluster yet');
+    if (asked.kind === 'call') this.sought();
     const before = this.#founding.record;
-    const answer = this.#founding.answer(asked);
+    const answer = this.#founding.answer(asked.kind === 'call' ? { kind: 'look' } : asked, this.#options.monotonicMs());
     if (this.#founding.record !== before) await this.#keep({ founding: this.#founding.record });
     return Buffer.from(JSON.stringify({ ...answer, wallMs: this.#options.wallMs() }));
+  }
+
+  /** What other nodes have, and only a person can get out of the way; '' = nothing. */
+  #obstacle(nowMs: number): string {
+    const founding = this.#founding;
+    const clusters = founding.clusters(nowMs);
+    if (clusters.length > 1) {
+      const named = clusters.map(({ clusterId, address }) => `${clusterId} at ${address}`).join(' and ');
+      return `--join leads to different clusters, ${named}, so it joins none: ` +
+        'stop the nodes of the wrong one, or leave their addresses out';
+    }
+    const member = clusters[0]?.address ?? founding.formerMember;
+    if (member !== undefined && clusters[0]?.hasLeader !== true) {
+      return `a cluster exists at ${member}, but without a leader it cannot let this node in. ` +
+        'Start a majority of its nodes. If their disks are lost, do not wipe the rest: see sidelog recover';
+    }
+    const founders = [...(this.#options.hasLogs ? ['this node'] : []), ...founding.foundersWithLogs(nowMs)];
+    if (member !== undefined || founders.length < 2) return '';
+    return `${founders.join(' and ')} have logs of their own, and a cluster can begin with those of only one: ` +
+      'start the others with an empty --data-dir';
   }
 
   #missing(nowMs: number): string {
     const { expect } = this.#options;
     const { promise } = this.#founding.record;
     const others = this.#founding.waiting(nowMs);
+    const obstacle = this.#obstacle(nowMs);
+    if (obstacle !== '') return obstacle;
     if (this.#refusal !== '') return `the cluster does not let this node in: ${this.#refusal}`;
     if (promise !== null && !others.includes(promise.proposer)) return 'the node that began to found it is silent: if it is gone for good, stop this one and run sidelog cluster abandon';
     if (expect === 1 && this.#founding.isSought) return 'a cluster expects one of its nodes at this address, so no new one is begun: start this node with --join and the addresses of the others';
@@ -181,6 +210,10 @@ export class Joining {
   #sayWhatIsMissing(): void {
     const { monotonicMs, logEvent } = this.#options;
     const nowMs = monotonicMs();
+    const obstacle = this.#obstacle(nowMs);
+    // People hear of it soon, unless it was only an election.
+    if (obstacle !== this.#lastObstacle) this.#saidMs = nowMs + SAY_OBSTACLE_MS - SAY_EVERY_MS;
+    this.#lastObstacle = obstacle;
     if (nowMs - this.#saidMs < SAY_EVERY_MS) return;
     this.#saidMs = nowMs;
     const missing = this.#missing(nowMs);

@@ -1,6 +1,7 @@
 // What a node needs from the other nodes of its cluster, and what is said between them about the catalog.
 import type { Command, Outcome } from '../../catalog/commands.ts';
 import type { FoundingQuestion } from '../../catalog/founding.ts';
+import type { Call } from '../../catalog/meeting.ts';
 import type { Id, NodeFacts } from '../../catalog/types.ts';
 import type { PeerNode, PeerView } from '../../peers/peers.ts';
 import type { Transport } from '../../raft/driver/ports.ts';
@@ -15,6 +16,10 @@ export interface ClusterPeers extends Transport {
   startOf(nodeId: Id): string | undefined;
   stateOf(nodeId: Id): NodeState;
   list(): PeerView[];
+  unheard(): PeerNode[];
+  withdraw(): void;
+  /** Rejects with CallError. */
+  askAt(address: string, question: Buffer, timeoutMs: number): Promise<Buffer>;
   /** Rejects with CallError. */
   ask(nodeId: Id, topic: number, question: Buffer, timeoutMs: number): Promise<Buffer>;
 }
@@ -61,10 +66,17 @@ export function decodeAnswer(bytes: Buffer): CatalogAnswer {
   return { index, outcome: { ...outcome, options: { ...outcome.options, logUid } } };
 }
 
-/** What a node that is in no cluster asks a member; as JSON. Of the first two it only hears that this is a member. */
-export type JoinQuestion = FoundingQuestion | { readonly kind: 'join'; readonly node: NodeFacts };
+/** What strangers ask each other; as JSON. To a founding question a member only says that it is one. */
+export type JoinQuestion = FoundingQuestion | Call | { readonly kind: 'join'; readonly node: NodeFacts };
 
 export type JoinAnswer =
-  | { readonly kind: 'joined'; readonly clusterId: Id; readonly replicaId: number; readonly nodes: readonly PeerNode[] }
+  | {
+    readonly kind: 'joined';
+    readonly clusterId: Id;
+    readonly replicaId: number;
+    readonly nodes: readonly PeerNode[];
+    /** Of a catalog entry that lists the new node; older builds do not say it. */
+    readonly index?: number | undefined;
+  }
   /** It may ask again: the reason may pass. */
   | { readonly kind: 'refused'; readonly reason: string };

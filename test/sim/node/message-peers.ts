@@ -9,6 +9,7 @@ import { NodeState } from '../../../src/wire/ops.ts';
 import { ask } from '../net/calls.ts';
 import type { MessageNet } from '../net/messages.ts';
 import type { SimProcess } from './process.ts';
+import { addressOf } from './sim-peers.ts';
 import type { PeerWorld } from './sim-peers.ts';
 import type { SimNode } from './sim-node.ts';
 
@@ -21,7 +22,7 @@ interface Known {
   said: Load | null;
 }
 
-export class MessagePeers implements ClusterPeers {
+export class MessagePeers implements Omit<ClusterPeers, 'askAt'> {
   /** Single messages have no handshake in which a node could be refused. */
   readonly doubt = '';
   readonly #world: PeerWorld;
@@ -30,6 +31,7 @@ export class MessagePeers implements ClusterPeers {
   readonly #process: SimProcess;
   readonly #known = new Map<string, Known>();
   #beatMs = -Infinity;
+  #isWithdrawn = false;
 
   constructor(world: PeerWorld, net: MessageNet<Buffer>, self: SimNode, process: SimProcess) {
     this.#world = world;
@@ -41,7 +43,17 @@ export class MessagePeers implements ClusterPeers {
   setNodes(nodes: readonly PeerNode[]): void {
     const before = new Map(this.#known);
     this.#known.clear();
+    if (this.#isWithdrawn) return;
     for (const node of nodes) this.#known.set(node.nodeId, { heardMs: -Infinity, said: null, ...before.get(node.nodeId), node });
+  }
+
+  withdraw(): void {
+    this.#isWithdrawn = true;
+    this.setNodes([]);
+  }
+
+  unheard(): PeerNode[] {
+    return [...this.#known.values()].map(({ node }) => node).filter(({ nodeId }) => !this.isAlive(nodeId));
   }
 
   startOf(): undefined {
@@ -99,7 +111,7 @@ export class MessagePeers implements ClusterPeers {
     const known = this.#known.get(nodeId);
     // In the place of the gossip, which names members that an old catalog lacks.
     const stranger = known === undefined ? this.#world.nodes.find((node) => node.nodeId === nodeId) : undefined;
-    if (stranger !== undefined) this.#self.node?.cluster?.meet({ nodeId, name: stranger.name, address: stranger.name });
+    if (stranger !== undefined) this.#self.node?.cluster?.meet({ nodeId, name: stranger.name, address: addressOf(stranger) });
     if (known !== undefined) Object.assign(known, { heardMs: this.#self.clock.monotonicMs(), said });
   }
 }

@@ -199,6 +199,7 @@ export class SimNode {
     const { name, disk, clock } = this;
     this.#joining = new Joining({
       isMissing: () => {},
+      hasLogs: false,
       disk, identity, logEvent, expect: world.expectOf(this), addresses: async () => world.nodes.filter((node) => node !== this).map(addressOf),
       self: () => factsOf(this.#nodeConfig(identity)),
       forgetLogs: () => Promise.resolve(),
@@ -232,6 +233,9 @@ export class SimNode {
       startOf: (nodeId) => others.startOf(nodeId),
       stateOf: (nodeId) => others.stateOf(nodeId),
       list: () => others.list(),
+      unheard: () => others.unheard(),
+      withdraw: () => others.withdraw(),
+      askAt: (address, question, timeoutMs) => ask(world.network, process, this, nodeAt(world, address), Topic.JOIN, question, timeoutMs),
       ask: (nodeId, topic, question, timeoutMs) => others.ask(nodeId, topic, question, timeoutMs),
       turn: (nodeId) => (others instanceof Peers ? others.turn(nodeId) : null),
       send: (nodeId, message) => {
@@ -261,6 +265,7 @@ export class SimNode {
       version: 'sim',
       createDefault: fresh,
       joined,
+      past: this.#identity,
       foundedMs: fresh ? foundedMs : undefined,
     };
   }
