@@ -12,6 +12,7 @@ interface Place {
   nodeId: string;
   record: FoundingRecord;
   core: Founding | null;
+  hasLogs?: boolean;
   /** The cluster that it founded or joined. */
   clusterId: string;
 }
@@ -36,7 +37,7 @@ class World {
 
   start(place: Place): void {
     place.core = new Founding({
-      nodeId: place.nodeId, expect: this.#expect, addresses: this.places.map(({ address }) => address), record: place.record,
+      nodeId: place.nodeId, expect: this.#expect, hasLogs: place.hasLogs === true, addresses: this.places.map(({ address }) => address), record: place.record,
       newClusterId: () => this.#newId(), nowMs: this.nowMs,
     });
   }
@@ -147,6 +148,30 @@ test('two that propose at once do not wait for each other for ever', () => {
     world.settle();
     assert.is(world.founded.length, 1, `seed ${seed}`);
   }
+});
+
+test('the node with logs founds, whatever its id; with two of them nobody does', () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    for (const withLogs of [1, 2]) {
+      const world = new World(new Prng(seed), 3, 3);
+      for (const place of world.places.slice(0, withLogs)) {
+        place.hasLogs = true;
+        world.start(place);
+      }
+      for (let i = 0; i < 30; i++) world.step(world.places[(seed * i) % 3]!, 0.3);
+      world.settle();
+      const founders = world.places.filter(({ record }) => record.own?.state === 'founded');
+      assert.equal(founders.map(({ address }) => address), withLogs === 1 ? ['n0:1'] : [], `seed ${seed}`);
+    }
+  }
+});
+
+test('nobody founds beside a member that has no leader, or has fallen silent', () => {
+  const core = new Founding({ nodeId: 'a', expect: 1, addresses: ['m:1'], record: NO_RECORD, newClusterId: () => 'c', nowMs: 0 });
+  core.heard('m:1', { kind: 'member', clusterId: 'x', hasLeader: false }, 0);
+  assert.equal([core.next(5_000).kind, core.next(500_000).kind], ['ask', 'ask']);
+  core.heard('m:1', { kind: 'waiting', nodeId: 'b', expect: 0, own: null }, 500_000);
+  assert.is(core.next(500_000).kind, 'store');
 });
 
 test.run();

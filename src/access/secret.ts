@@ -1,0 +1,59 @@
+// The shared secret of a cluster.
+//
+// Invariant: the secret is the bytes of its file, less white space at both ends. Every release derives its
+// keys from exactly these bytes, so what an editor has added is reported and never removed: otherwise an
+// upgraded node would be locked out by the others, which read the same file.
+import { isUtf8 } from 'node:buffer';
+import { SettingError } from '../start/config.ts';
+import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
+import { encodingOf, markedEncoding } from '../text/lines.ts';
+import type { Logger } from '../text/logger.ts';
+
+/** Shorter ones can be guessed. */
+export const SECRET_SIZE_MIN = 32;
+const FLAG = '--cluster-secret-file';
+
+/** Empty when no file is set. Rejects with SettingError. */
+export async function readClusterSecret(path: string | null, logger: Logger): Promise<Buffer> {
+  if (path === null) return Buffer.alloc(0);
+  const content = await readInputFile(path, FILE_SIZE_MAX.secret).catch((error: Error) => {
+    throw new SettingError(`${FLAG} ${path}: cannot be read: ${error.message}`, { cause: error });
+  });
+  const secret = Buffer.from(content.toString('latin1').trim(), 'latin1');
+  if (secret.length < SECRET_SIZE_MIN) {
+    const fault = `has ${secret.length} characters, and needs ${SECRET_SIZE_MIN}`;
+    throw new SettingError(`${FLAG} ${path}: ${fault}; make one with: openssl rand -hex 32`);
+  }
+  const reason = additionIn(secret);
+  if (reason !== null) {
+    logger.log('warn', 'cluster secret includes formatting', {
+      file: path,
+      reason,
+      effect: 'that is part of the secret: only nodes with the same bytes in their file accept this one',
+    });
+  }
+  return secret;
+}
+
+/** What makes this secret differ from one that looks the same in an editor; null if nothing does. */
+function additionIn(secret: Buffer): string | null {
+  const encoding = encodingOf(secret);
+  if (encoding !== 'utf-8') return `line 1: the file is in ${encoding.toUpperCase()}, not in UTF-8`;
+  if (markedEncoding(secret) !== null) return 'line 1 begins with a byte order mark (BOM)';
+  // Random bytes are a good secret, and may contain anything.
+  if (!isUtf8(secret)) return null;
+  const text = secret.toString('utf8');
+  const lineOf = (at: number): number => text.slice(0, at).split('\n').length;
+  const suspects: readonly (readonly [RegExp, string])[] = [
+    [/\r/, 'ends with a carriage return (CRLF)'],
+    [/^#|[ \t]#/m, 'has a comment'],
+    [/^["'“‘].*["'”’]$/s, 'has quotes around the secret'],
+    [/[ \t]\n/, 'ends with a space'],
+    [/[^\P{Cc}\t\n]|\p{Cf}/u, 'has an invisible character'],
+  ];
+  for (const [pattern, what] of suspects) {
+    const at = text.search(pattern);
+    if (at >= 0) return `line ${lineOf(at)} ${what}`;
+  }
+  return null;
+}
