@@ -32,6 +32,7 @@ import type { NodeIdentity } from './node/identity.ts';
 import { factsOf, Node } from './node/node.ts';
 import { channelOf, dialer, needsCertificate } from './start/peering.ts';
 import type { PeerTrust } from './start/peering.ts';
+import { checkPlatform } from './start/platform.ts';
 import type { Channel } from './peers/link.ts';
 import { Peers } from './peers/peers.ts';
 import type { PeerNode } from './peers/peers.ts';
@@ -44,7 +45,8 @@ import { LockWatch, OwnedDisk } from './segment/ownership.ts';
 import { RequestLog } from './serve/request-log.ts';
 import { NodeService } from './serve/service.ts';
 import {
-  checkCluster, checkReach, checkReserve, connectionsWithin, descriptorLimit, filesLimit, listenError, makeDataDirectory, openLogsWithin, threadPoolSize,
+  checkCluster, checkReach, checkReserve, connectionsWithin, descriptorLimit, filesLimit, listenError, makeDataDirectory, openLogsWithin,
+  StartError, threadPoolSize,
 } from './start/start-checks.ts';
 import type { Connection } from './tls/connection.ts';
 import { Listener } from './tls/listener.ts';
@@ -101,6 +103,7 @@ type Lock = Awaited<ReturnType<typeof lockDirectory>>;
 
 /** Starts a sidecar. Rejects with an error whose message is for the operator. */
 export async function startSidecar(given: Settings, logger: Logger): Promise<Sidecar> {
+  checkPlatform();
   const paths = tlsPaths(given);
   const tls = paths === null ? null : await Watched.open(tlsSource(paths), logger);
   const settings = withNodeName(given, tls?.value.nodeName ?? '');
@@ -176,7 +179,7 @@ async function openProbes(probes: ProbePort, { metricsListen }: Settings): Promi
   try {
     await probes.listen(metricsListen.host, metricsListen.port);
   } catch (error) {
-    throw new SettingError(`--metrics-listen ${formatAddress(metricsListen)}: ${(error as Error).message}`, { cause: error });
+    throw new StartError(`--metrics-listen ${formatAddress(metricsListen)}: ${(error as Error).message}`, { cause: error });
   }
 }
 

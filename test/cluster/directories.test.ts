@@ -93,7 +93,7 @@ test('a node that was restored from a backup is refused, because it has promised
   await endAll();
 });
 
-for (const [what, said] of [['an old copy of its directory', /copied data directory/], ['a directory whose place a newcomer has taken', /removed or replaced/]] as const) {
+for (const [what, said] of [['an old copy of its directory', /copied data directory/], ['a directory whose place a newcomer has taken', /was removed from its cluster, or replaced/]] as const) {
   test(`a node with ${what} acks nothing, not even for a log that only it has`, async () => {
     const cluster = await TestCluster.start(3);
     await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 1 }));

@@ -8,8 +8,10 @@ import { DiskError } from '../../index/disk.ts';
 import { IdentityError } from '../../node/identity.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { lockDirectory } from '../../segment/lock.ts';
+import type { DirectoryLock } from '../../segment/lock.ts';
 import { CannotLockError, DirectoryInUseError } from '../../segment/lock-holds.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
+import { LockWatch } from '../../segment/ownership.ts';
 import { CliError, Exit } from '../command.ts';
 import type { OptionSpec, OptionValues } from '../command.ts';
 
@@ -34,9 +36,12 @@ export async function withDataDirectory<T>(values: OptionValues, use: (disk: Nod
   const path = existingDataDir(values);
   try {
     const lock = await lockUnlessReadOnly(path);
+    // A server that starts on another host of a shared file system asks whether the holder is alive.
+    const watch = lock && new LockWatch(lock, () => undefined);
     try {
       return await use(new NodeDisk(path, 'mirror'));
     } finally {
+      await watch?.close();
       await lock?.release();
     }
   } catch (error) {
@@ -48,7 +53,7 @@ export async function withDataDirectory<T>(values: OptionValues, use: (disk: Nod
 }
 
 /** No server can run on a read-only file system, so there no lock is needed. */
-async function lockUnlessReadOnly(path: string): Promise<{ release(): Promise<void> } | null> {
+async function lockUnlessReadOnly(path: string): Promise<DirectoryLock | null> {
   try {
     return await lockDirectory(path);
   } catch (error) {
