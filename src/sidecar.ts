@@ -44,10 +44,9 @@ import { Descriptors } from './segment/node-disk-descriptors.ts';
 import { LockWatch, OwnedDisk } from './segment/ownership.ts';
 import { RequestLog } from './serve/request-log.ts';
 import { NodeService } from './serve/service.ts';
-import {
-  checkCluster, checkReach, checkReserve, connectionsWithin, descriptorLimit, filesLimit, listenError, makeDataDirectory, openLogsWithin,
-  StartError, threadPoolSize,
-} from './start/start-checks.ts';
+import { checkCluster, checkReach, checkReserve, listenError, makeDataDirectory, StartError, threadPoolSize } from './start/start-checks.ts';
+import { shareDescriptors } from './start/descriptor-shares.ts';
+import type { DescriptorShares } from './start/descriptor-shares.ts';
 import type { Connection } from './tls/connection.ts';
 import { Listener } from './tls/listener.ts';
 import { Turn } from './tls/turn.ts';
@@ -135,7 +134,8 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
 
 async function bringUp(settings: Settings, logger: Logger, trust: PeerTrust, access: Access, probes: ProbePort, lock: Lock, watch: LockWatch): Promise<Sidecar> {
   let running: RunningSidecar | null = null;
-  const nodeDisk = openDisk(settings, lock, filesLimit(() => running?.listener.connectionCount ?? 0));
+  const room = shareDescriptors(settings, logger);
+  const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.listener.connectionCount ?? 0));
   const disk = new OwnedDisk(nodeDisk, watch);
   const mayBootstrap = isLoopback(settings.listen.host) || settings.bootstrapExpect !== null || settings.join.length > 0;
   let isCounted = true;
@@ -145,7 +145,6 @@ async function bringUp(settings: Settings, logger: Logger, trust: PeerTrust, acc
   });
   if (opened.recoveredAfterStart === opened.startCount - 1) logger.log('warn', 'recovered with loss', { effect: 'this is a new cluster; what only the other nodes had is lost' });
   const turn = new Turn();
-  const room = descriptorsFor(settings, logger);
   const { identity, listen } = await belong(settings, logger, trust, disk, opened, turn, room.openLogs);
   const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
   if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
@@ -166,7 +165,7 @@ async function bringUp(settings: Settings, logger: Logger, trust: PeerTrust, acc
     config,
   );
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
-  running = new RunningSidecar({ settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch, disk: nodeDisk, identity, turn, threadPool, config, node, service, connectionsMax: room.connections });
+  running = new RunningSidecar({ settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch, disk: nodeDisk, identity, turn, threadPool, config, node, service, room });
   await running.listen();
   await node.settleIn(config);
   if (identity.fresh) await settleIdentity(disk, identity);
@@ -227,7 +226,7 @@ interface Parts {
   readonly threadPool: number;
   /** Shared with the node; `address` is set when the port is known. */
   readonly config: ReturnType<typeof nodeConfig>;
-  readonly connectionsMax: number;
+  readonly room: DescriptorShares;
   readonly node: Node;
   readonly service: NodeService;
 }
@@ -276,7 +275,7 @@ class RunningSidecar implements Sidecar {
     this.#httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     const requestLog = new RequestLog(logger);
     this.listener = new Listener(
-      { address: settings.listen, unixSocket: settings.unixSocket, tls: tls?.value ?? null, connectionsMax: parts.connectionsMax },
+      { address: settings.listen, unixSocket: settings.unixSocket, tls: tls?.value ?? null, connectionsMax: parts.room.connections, spareSocketsMax: parts.room.spareSockets },
       {
         turn,
         monotonicMs,
@@ -489,16 +488,6 @@ function createHttp(ports: HttpPorts): HttpServer {
   const http = createHttpServer({ maxHeaderSize: HTTP_HEADER_SIZE_MAX, keepAliveTimeout: 5000, noDelay: true }, createHttpHandler(ports));
   http.on('connect', (_request, socket) => refuseConnect(socket));
   return http;
-}
-
-/** Divides the file descriptors between connections and logs; warns when they are too few for the settings. */
-function descriptorsFor(settings: Settings, logger: Logger): { connections: number; openLogs: number } {
-  const openFilesLimit = descriptorLimit();
-  const connections = connectionsWithin(settings.maxConnections, openFilesLimit);
-  const openLogs = openLogsWithin(connections, openFilesLimit);
-  if (connections < settings.maxConnections) logger.log('warn', 'fewer connections than --max-connections', { connections, openFilesLimit });
-  if (openLogs < settings.maxLogs) logger.log('warn', 'fewer logs open at once than --max-logs', { openLogs, openFilesLimit });
-  return { connections, openLogs };
 }
 
 /** Resolves with true when `work` is done, or with false after `ms`. */
