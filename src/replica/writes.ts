@@ -26,6 +26,10 @@ import type { LogReplica } from './replica.ts';
 import { judgeStream } from './streams.ts';
 import type { LogFigures } from './settings.ts';
 
+const CLOSED_MESSAGE =
+  'the log was closed for good: it takes no more records under this log_uid. ' +
+  'An administrator reopens it with `sidelog log delete`, then `sidelog log undelete`';
+
 /** Bytes of an entry besides its position updates: batch header, type, flags and count. */
 const ENTRY_OVERHEAD_SIZE = 128;
 
@@ -358,8 +362,15 @@ export function answerWrite(replica: LogReplica, ring: PendingRing<Session>, slo
       return onceSynced(replica, session, id, op, (w) => fenceResponse.write(w, answer));
     }
     case PendingKind.STREAM: {
-      const producer = { epoch: ring.nexts[slot]!, seq: ring.attributes[slot]! };
-      const answer = { outcome: ring.codes[slot]!, closed: ring.extras[slot] as number, nextOffset: value, ...producer, logUid: replica.uid };
+      const answer = {
+        outcome: ring.codes[slot]!,
+        closed: ring.extras[slot] as number,
+        nextOffset: value,
+        epoch: ring.nexts[slot]!,
+        seq: ring.attributes[slot]!,
+        logUid: replica.uid,
+      };
+      if (session.streamAck !== undefined) return session.streamAck(id, answer);
       return session.reply(id, op, (w) => appendStreamResponse.write(w, answer));
     }
     case PendingKind.BUFFER:
@@ -425,7 +436,7 @@ function writeErrorOptions(replica: LogReplica, code: number, detail: number, fi
       // Of a client that takes too much, with the message in the place of the field.
       return field === null ? {} : { retryAfterMs: detail || 1000, message: field };
     case ErrorCode.LOG_STOPPED:
-      return { message: replica.condition.message || 'the log was closed for good: it takes no more records' };
+      return { message: replica.condition.message || CLOSED_MESSAGE };
     case ErrorCode.LOG_NOT_FOUND:
     case ErrorCode.NO_LEADER:
     case ErrorCode.NOT_LEADER:

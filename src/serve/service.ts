@@ -15,9 +15,11 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { TIMEOUT_MS_DEFAULT, WAITS_DEFAULT } from '../wire/limits.ts';
 import { Op, opName, PRODUCE_NO_FORWARD } from '../wire/ops.ts';
 import { ProduceView } from '../wire/produce-view.ts';
+import type { Logs, LogService } from '../wire/session/logs.ts';
 import type { Identity, Service, Session } from '../wire/session/ports.ts';
 import { ADMIN } from './admin.ts';
 import type { ClusterView } from './admin.ts';
+import { Caller } from './caller.ts';
 import { Client, Errand, LogUse } from './client.ts';
 import type { Held } from './client.ts';
 import { Forwarder } from './forward.ts';
@@ -51,8 +53,8 @@ export interface ServiceOptions {
   readonly waitsMax?: number;
 }
 
-/** `log` is '' when no log is concerned. */
-export type Judged = (identity: Identity, op: Op, log: string, isAllowed: boolean) => void;
+/** `log` is '' when no log is concerned. `effect` says what the op does where its name does not. */
+export type Judged = (identity: Identity, op: Op, log: string, isAllowed: boolean, effect?: string) => void;
 
 interface ServiceParts {
   readonly context: NodeContext;
@@ -66,7 +68,7 @@ interface ServiceParts {
   readonly waitsMax: number;
 }
 
-export class NodeService implements Service {
+export class NodeService implements Service, LogService {
   readonly parts: ServiceParts;
   /** Requests for other nodes, and from them. */
   readonly forwarder = new Forwarder(this);
@@ -87,6 +89,11 @@ export class NodeService implements Service {
       this.forwarder.tick(nowMs);
       deadlines.tick(nowMs);
     };
+  }
+
+  /** The typed service for one identity. */
+  open(identity: Identity): Logs {
+    return new Caller(this, identity);
   }
 
   produce(session: Session, id: number, buffer: Buffer, start: number, end: number): void {

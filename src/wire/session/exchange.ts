@@ -4,8 +4,8 @@
 //
 // Invariant: each call is settled once, unless the exchange was ended; then its answers are dropped.
 import { Reader, Writer } from '../bytes.ts';
-import type { ErrorCode, ErrorOptions } from '../errors.ts';
-import { ProtocolError } from '../errors.ts';
+import type { ErrorOptions } from '../errors.ts';
+import { ErrorCode, ProtocolError } from '../errors.ts';
 import { FRAME_SIZE_MAX } from '../limits.ts';
 import type { Op } from '../ops.ts';
 import type { Identity, Service, Session } from './ports.ts';
@@ -14,14 +14,18 @@ import type { Identity, Service, Session } from './ports.ts';
 export interface Answer {
   readonly payload: Reader;
   readonly data: readonly Buffer[];
+  /** The pages of a list before the last one. */
+  readonly earlier: readonly Reader[];
 }
 
 interface Call {
-  resolve(answer: Answer): void;
+  resolve(result: unknown): void;
   reject(error: ProtocolError): void;
+  earlier: readonly Reader[];
 }
 
 const NO_DATA: readonly Buffer[] = [];
+const NO_PAGES: readonly Reader[] = [];
 
 export class Exchange implements Session {
   attachment: unknown = undefined;
@@ -46,18 +50,35 @@ export class Exchange implements Session {
 
   /** Makes a request whose payload `write` appends. Rejects with the ProtocolError that was answered. */
   ask(op: Op, write: (w: Writer) => void): Promise<Answer> {
-    return new Promise((resolve, reject) => {
-      const id = ++this.#lastId;
-      this.#calls.set(id, { resolve, reject });
+    return this.call((id) => {
       const w = new Writer();
       write(w);
+      this.#service.request(this, op, id, new Reader(w.buffer, 0, w.length));
+    });
+  }
+
+  /** Opens a call, which `begin` hands to the service. It ends with an answer, an error or `settle`. */
+  protected call<T>(begin: (id: number) => void): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const id = ++this.#lastId;
+      this.#calls.set(id, { resolve: resolve as Call['resolve'], reject, earlier: NO_PAGES });
       try {
-        this.#service.request(this, op, id, new Reader(w.buffer, 0, w.length));
+        begin(id);
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
         this.#take(id)?.reject(error);
       }
     });
+  }
+
+  protected settle(id: number, result: unknown): void {
+    this.#take(id)?.resolve(result);
+  }
+
+  /** Rejects the open calls with CANCELED. */
+  protected cancelAll(): void {
+    if (this.#calls.size === 0) return;
+    for (const id of this.#calls.keys()) this.#take(id)!.reject(new ProtocolError(ErrorCode.CANCELED));
   }
 
   /** The node stops: waiting reads are answered with what there is. */
@@ -70,7 +91,7 @@ export class Exchange implements Session {
   /** Ends it: what waits is dropped. Call once, when the HTTP request is answered or its client is gone. */
   end(): void {
     this.dead = true;
-    this.#calls.clear();
+    if (this.#calls.size > 0) this.#calls.clear();
     this.#service.closed(this);
   }
 
@@ -80,14 +101,18 @@ export class Exchange implements Session {
     // HTTP appends with an op of its own.
   }
 
-  reply(id: number, _op: Op, write: ((w: Writer) => void) | null): void {
-    this.replyWithData(id, _op, write ?? ((w) => w.u16(0)), NO_DATA);
+  reply(id: number, op: Op, write: ((w: Writer) => void) | null, more = false): void {
+    this.replyWithData(id, op, write ?? ((w) => w.u16(0)), NO_DATA, more);
   }
 
-  replyWithData(id: number, _op: Op, head: (w: Writer) => void, data: readonly Buffer[]): void {
+  replyWithData(id: number, _op: Op, head: (w: Writer) => void, data: readonly Buffer[], more = false): void {
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
     const w = new Writer();
     head(w);
-    this.#take(id)?.resolve({ payload: new Reader(w.buffer, 0, w.length), data });
+    const payload = new Reader(w.buffer, 0, w.length);
+    if (more) call.earlier = [...call.earlier, payload];
+    else this.settle(id, { payload, data, earlier: call.earlier } satisfies Answer);
   }
 
   error(id: number, _op: Op, code: ErrorCode, options: ErrorOptions = {}): void {

@@ -5,6 +5,7 @@
 import type { Reader, Writer } from '../bytes.ts';
 import type { ErrorCode, ErrorOptions } from '../errors.ts';
 import type { Op } from '../ops.ts';
+import type { AppendStreamResponse } from '../stream.ts';
 
 /** Who is at the other end, as far as it was proved. */
 export interface Identity {
@@ -149,6 +150,8 @@ export interface Session {
     id: number, baseOffset: number, nextOffset: number, appendTime: number, term: number,
     durability: number, copies: number, flags: number, logUid: Uint8Array | null,
   ): void;
+  /** OK to an APPEND_STREAM, for a session that takes it without encoding. */
+  streamAck?(id: number, answer: AppendStreamResponse): void;
   /** OK with the payload that `write` appends; null = an empty ext. */
   reply(id: number, op: Op, write: ((w: Writer) => void) | null, more?: boolean): void;
   /** An error answer; one whose class says fatal becomes a GOAWAY and ends the connection. */

@@ -1,0 +1,121 @@
+// The typed service: logs for callers inside the process, such as the HTTP API. Types only; serve/caller.ts
+// implements them.
+//
+// Every call is made for one identity. Permissions, quotas, forwarding to the leader and read-your-writes lie
+// below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
+import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
+import type { From } from '../ops.ts';
+import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
+import type { Identity } from './ports.ts';
+
+export interface LogService {
+  /** The caller must `end` what it gets. Until then it counts as one connection of that identity. */
+  open(identity: Identity): Logs;
+}
+
+/** A log by its name. With `logUid`, another log of that name is refused with LOG_CHANGED. */
+export interface LogRef {
+  readonly log: string;
+  readonly logUid?: Buffer | undefined;
+}
+
+/** A log's state. `contentType` is empty unless it was created as a stream. */
+export interface LogState extends StreamProperties {
+  readonly log: string;
+  readonly logUid: Buffer;
+  readonly logStart: number;
+  readonly nextOffset: number;
+  /** Of its segments. */
+  readonly bytes: number;
+  readonly rules: BufferRules;
+  /** It takes no more records. */
+  readonly closed: boolean;
+}
+
+/** As in CREATE_LOG: 0 is the default of each. */
+export type NewSettings = Omit<CreateLogRequest, 'log' | 'restoreUid'>;
+
+/** What is left out stays as it is. */
+export interface SettingsChange {
+  readonly retainBytes?: number | undefined;
+  readonly retainMs?: number | undefined;
+  readonly compressions?: number | undefined;
+  readonly budgetBytes?: number | undefined;
+  readonly dropRead?: boolean | undefined;
+}
+
+export interface ListedLog {
+  readonly log: string;
+  readonly logUid: Buffer;
+  /** Unix ms. */
+  readonly created: number;
+}
+
+export interface Append {
+  /** One batch, which carries the note; or empty, and then only the note is stored. It must not change. */
+  readonly batch: Buffer;
+  readonly note: StreamNote;
+  /** NONE = any. */
+  readonly expectedOffset: number;
+}
+
+export interface ReadStart {
+  readonly from: From;
+  /** The offset or time, where `from` takes one. */
+  readonly value?: number;
+  readonly positionName?: string;
+}
+
+export interface ReadLimits {
+  /** Of batches; the first may exceed it. */
+  readonly maxBytes: number;
+  /** How long to wait at the end of the log for a record. */
+  readonly waitMs: number;
+}
+
+export interface ReadResult {
+  /** The first batch may begin before this offset. */
+  readonly startOffset: number;
+  readonly logStart: number;
+  readonly committedEnd: number;
+  /** The log takes no more records. */
+  readonly closed: boolean;
+  /** Runs of whole batches, uncopied. */
+  readonly batches: readonly Buffer[];
+  /** The leader has vouched for `committedEnd`. If not, records may follow that this node lacks. */
+  readonly isConfirmed: boolean;
+}
+
+export interface Logs {
+  /**
+   * A log as this node knows it, which may lag. Its identity and content type are good for an append or
+   * a read, since these are checked against the log itself.
+   */
+  state(ref: LogRef): Promise<LogState>;
+  /** The same with all that was acknowledged before the call, anywhere. A final refusal rests on this. */
+  confirmedState(ref: LogRef): Promise<LogState>;
+  /** Settings, leader and replicas. */
+  describe(ref: LogRef): Promise<LogInfo>;
+  /** At most `limit` logs whose names sort after `after`, of those that the identity may see. */
+  list(prefix: string, after: string, limit: number): ListedLog[];
+  /** Resolves with the log_uid. */
+  create(log: string, settings: NewSettings): Promise<Buffer>;
+  alter(ref: LogRef, change: SettingsChange): Promise<void>;
+  delete(ref: LogRef): Promise<void>;
+
+  /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
+  append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
+  /** A node that is out of touch with the leader serves the records that it has, and fails at their end. */
+  read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult>;
+
+  positions(ref: LogRef): Promise<PositionInfo[]>;
+  position(ref: LogRef, name: string): Promise<number>;
+  /** `offset` NONE deletes it. `expected` NONE = any; a position that does not exist compares as 0. */
+  putPosition(ref: LogRef, name: string, offset: number, expected: number): Promise<void>;
+
+  /** Reads stop waiting, now and from now on, because the node stops. */
+  goAway(): void;
+  readonly draining: boolean;
+  /** Calls that are open, and later ones, reject with CANCELED. A write may still have its effect. */
+  end(): void;
+}
