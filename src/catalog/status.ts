@@ -1,11 +1,15 @@
-// The cluster as a person wants to read it at 3 a.m.: for each log who leads, who lags, whether it has fewer copies than
-// wished and why, and what the cluster is doing about it.
+// The verdict on each log: how many whole replicas it has, whether it can be written, and what is wrong.
+// Probes, `cluster status`, the dashboard, the metrics and `cluster remove` all ask here; none judges by
+// itself. The wording is in diagnosis.ts, and what follows for a node that comes or goes in safety.ts.
+//
+// Invariant: what is not known counts against a replica. One whose node has not answered is not whole.
 import type { Catalog } from './catalog.ts';
-import { holdersOf, memberOn } from './members.ts';
-import { pickServers, replicationShown, serversOf } from './placement.ts';
+import { diagnose } from './diagnosis.ts';
+import { holdersOf } from './members.ts';
+import { replicationShown } from './placement.ts';
 import type { Health } from './placement.ts';
 import type { CatalogLog, Id } from './types.ts';
-import { hasMajority, isAlive } from './wishes.ts';
+import { isAlive } from './wishes.ts';
 
 /** What the leader of a log says of it. */
 export interface LogReport {
@@ -15,13 +19,39 @@ export interface LogReport {
   readonly learners: readonly number[];
   /** How many committed entries each replica lacks; one that is missing here is not heard. */
   readonly behind: ReadonlyMap<number, number>;
+  /** Replicas that lack what was committed a few seconds ago. The previous release does not say. */
+  readonly lagging?: readonly number[] | undefined;
+  /** Why the leader would refuse a record now, apart from its disk and the log's own rules. */
+  readonly refusal?: string | undefined;
+}
+
+/** What a node has found wrong with one of its replicas. */
+export interface ReplicaFault {
+  readonly uid: Id;
+  readonly replicaId: number;
+  /** A damaged replica still takes entries; a stopped one does not. */
+  readonly kind: 'damaged' | 'stopped';
+  readonly detail: string;
+  /** First and last index of each damaged stretch. */
+  readonly ranges: readonly (readonly [number, number])[];
+}
+
+/** A disk without room. As a leader its node refuses records. */
+export interface FullDisk {
+  readonly reason: string;
+  /** Even the reserve is used up, so it takes no entries as a follower either. */
+  readonly isExhausted: boolean;
 }
 
 export interface StatusSight {
   readonly health: Health;
   /** By uid; a log without one has no leader that could be asked. */
   readonly reports: ReadonlyMap<Id, LogReport>;
-  /** For how long a node has been silent, and after which silence it is replaced, in milliseconds (`Planner`). */
+  /** By the uid of the log. */
+  readonly faults?: ReadonlyMap<Id, readonly ReplicaFault[]>;
+  /** By node. */
+  readonly fullDisks?: ReadonlyMap<Id, FullDisk>;
+  /** For how long a node has been silent, and after which silence it is replaced (`Planner`). */
   silentMs(nodeId: Id): number;
   patienceMs(nodeId: Id): number;
 }
@@ -35,6 +65,10 @@ export interface ReplicaStatus {
   readonly isRemoved: boolean;
   /** Committed entries that it lacks; null = unknown. */
   readonly behind: number | null;
+  /** It has what was committed a few seconds ago. */
+  readonly isCurrent: boolean;
+  /** Why it is not whole even when it is current; '' = nothing is known. */
+  readonly fault: '' | 'damaged' | 'stopped' | 'disk full';
 }
 
 export interface LogStatus {
@@ -42,106 +76,118 @@ export interface LogStatus {
   /** Name of the node that leads it; "" = none. */
   readonly leader: string;
   readonly replicas: readonly ReplicaStatus[];
-  /** Replicas that vote, are alive and lack little. */
+  /** Whole replicas: they vote, are current and have no fault. */
   readonly copies: number;
   readonly copiesWished: number;
-  /** Can it be written? */
+  /** Would its leader take a record now? A used-up budget or a closed stream does not count. */
   readonly isServed: boolean;
   /** It is listed only because its end is uncertain. */
   readonly isDeleted: boolean;
-  /** What is not as it should be; "" = all is well. */
+  /** What stops writes, or what waiting or the cluster can mend; "" = all is well. */
   readonly problem: string;
   /** What the cluster does about it, or what a person can do. */
   readonly remedy: string;
+  /** What is worth knowing, and no reason to wait. */
+  readonly note: string;
 }
 
-/** A replica that lacks more entries than this is no copy yet. */
+/** A replica with the facts from which its status follows. */
+export interface JudgedReplica extends ReplicaStatus {
+  readonly nodeId: Id;
+  readonly found: ReplicaFault | undefined;
+  readonly disk: FullDisk | undefined;
+}
+
+/** A log before its state is put into words. */
+export interface JudgedLog {
+  readonly log: CatalogLog;
+  readonly report: LogReport | undefined;
+  readonly replicas: readonly JudgedReplica[];
+  readonly copies: number;
+  readonly copiesWished: number;
+}
+
+/** Where the leader does not say who lags, a replica that lacks more entries than this does. */
 const BEHIND_MAX = 1000;
 
 /** `$cluster` and all logs that are not deleted, by name; and those deleted without a seal. */
 export function statusOf(catalog: Catalog, sight: StatusSight): LogStatus[] {
-  const logs = [...catalog.logs.values()].filter((log) => log.phase !== 'gone' && (log.phase !== 'deleted' || log.deletion!.sealedBy.length === 0));
-  return logs.sort((a, b) => (a.name < b.name ? -1 : 1)).map((log) => logStatus(catalog, sight, log));
+  const listed = [...catalog.logs.values()].filter(isListed);
+  listed.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return listed.map((log) => logStatus(catalog, sight, log));
+}
+
+function isListed({ phase, deletion }: CatalogLog): boolean {
+  return phase === 'deleted' ? deletion?.sealedBy.length === 0 : phase !== 'gone';
 }
 
 function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogStatus {
+  const judged = judgeLog(catalog, sight, log);
+  const { report, replicas, copies, copiesWished } = judged;
+  const { problem, remedy, note, stopsWrites } = diagnose(catalog, sight, judged);
+  return {
+    name: log.name,
+    leader: report === undefined ? '' : nameOf(catalog, report.leader),
+    replicas: replicas.map(({ nodeId: _nodeId, found: _found, disk: _disk, ...shown }) => shown),
+    copies,
+    copiesWished,
+    isServed: log.phase === 'live' && !stopsWrites,
+    isDeleted: log.phase === 'deleted',
+    problem,
+    remedy,
+    note,
+  };
+}
+
+export function judgeLog(catalog: Catalog, sight: StatusSight, log: CatalogLog): JudgedLog {
   const report = sight.reports.get(log.uid);
   const voters = report?.voters ?? log.configured.voters;
-  const replicas = holdersOf(log)
-    .filter(({ replicaId }) => voters.includes(replicaId) || log.members.some((member) => member.replicaId === replicaId))
-    .map(({ replicaId, nodeId }) => ({
-      node: nameOf(catalog, nodeId), votes: voters.includes(replicaId), isAlive: isAlive(sight.health, nodeId), behind: report?.behind.get(replicaId) ?? null,
+  const faults = sight.faults?.get(log.uid) ?? [];
+  const counts = (replicaId: number): boolean =>
+    voters.includes(replicaId) || log.members.some((member) => member.replicaId === replicaId);
+  const holders = holdersOf(log).filter(({ replicaId }) => counts(replicaId));
+  const replicas = holders.map(({ replicaId, nodeId }): JudgedReplica => {
+    const behind = report?.behind.get(replicaId) ?? null;
+    const isHeard = behind !== null && isAlive(sight.health, nodeId);
+    const found = faults.find((fault) => fault.replicaId === replicaId);
+    const disk = sight.fullDisks?.get(nodeId);
+    const isMendable = found !== undefined && (found.kind === 'stopped' || canRepair(found, voters, faults));
+    return {
+      node: nameOf(catalog, nodeId),
+      votes: voters.includes(replicaId),
+      isAlive: isAlive(sight.health, nodeId),
+      behind,
       isRemoved: catalog.nodes.get(nodeId)?.standing === 'removed',
-    }));
-  const isWhole = (one: ReplicaStatus): boolean => one.votes && one.isAlive && one.behind !== null && one.behind <= BEHIND_MAX;
-  const copies = replicas.filter(isWhole).length;
+      isCurrent: isHeard && !(report?.lagging?.includes(replicaId) ?? behind > BEHIND_MAX),
+      fault: isMendable ? found.kind : disk === undefined ? '' : 'disk full',
+      nodeId,
+      found,
+      disk,
+    };
+  });
   const votersWished = log.members.filter(({ votes }) => votes).length;
-  const copiesWished = log.uid === catalog.logUid ? votersWished : Math.max(votersWished, replicationShown(catalog, log.settings));
-  const [problem, remedy] = explain(catalog, sight, log, { replicas, copies, copiesWished, isLed: report !== undefined });
-  return {
-    name: log.name, leader: report === undefined ? '' : nameOf(catalog, report.leader), replicas, copies, copiesWished,
-    isServed: report !== undefined && log.phase === 'live', isDeleted: log.phase === 'deleted', problem, remedy,
-  };
+  const asked = log.uid === catalog.logUid ? 0 : replicationShown(catalog, log.settings);
+  const copies = replicas.filter(isWhole).length;
+  return { log, report, replicas, copies, copiesWished: Math.max(votersWished, asked) };
+}
+
+/** Whether some damaged stretch may be intact on another voter. If none is, no replica can be better. */
+function canRepair(fault: ReplicaFault, voters: readonly number[], all: readonly ReplicaFault[]): boolean {
+  const rangesOf = (replicaId: number) => all.find((one) => one.replicaId === replicaId)?.ranges ?? [];
+  return fault.ranges.some(([first, last]) =>
+    voters.some((voter) => rangesOf(voter).every(([from, to]) => to < first || from > last)),
+  );
+}
+
+export function isWhole({ votes, isCurrent, fault }: ReplicaStatus): boolean {
+  return votes && isCurrent && fault === '';
+}
+
+/** It has all records that can be had, even if its disk has no room for more. */
+export function hasRecords({ isCurrent, fault }: ReplicaStatus): boolean {
+  return isCurrent && (fault === '' || fault === 'disk full');
 }
 
 function nameOf(catalog: Catalog, nodeId: Id): string {
   return catalog.nodes.get(nodeId)?.name ?? nodeId.slice(0, 8);
-}
-
-interface Figures {
-  readonly replicas: readonly ReplicaStatus[];
-  readonly copies: number;
-  readonly copiesWished: number;
-  readonly isLed: boolean;
-}
-
-/** The first thing that is wrong, and what helps. */
-function explain(catalog: Catalog, sight: StatusSight, log: CatalogLog, figures: Figures): [string, string] {
-  const { replicas, copies, copiesWished, isLed } = figures;
-  const voters = replicas.filter(({ votes }) => votes);
-  const gone = voters.filter((one) => !one.isAlive);
-  if (log.phase === 'deleted') return ['it was deleted without its leader: where it ends is uncertain', 'until it expires it can be restored, perhaps without its last records'];
-  if (log.phase === 'founding') return ['it is being founded', `${names(voters)} begin it; living servers are tried next`];
-  if (gone.length * 2 >= voters.length) {
-    const wait = gone.every(({ isRemoved }) => isRemoved) ? 'a removed or replaced node cannot come back' : `bring ${gone.length === 1 ? 'it' : 'one of them'} back; if that is impossible`;
-    const remedy = `${wait}: sidelog ${log !== catalog.own && hasMajority(sight.health, catalog.own) ? `cluster recover ${log.name}` : 'recover'}`;
-    return [`no majority: ${names(gone)} silent, ${voters.length - gone.length} of ${voters.length} voters left`, remedy];
-  }
-  if (!isLed) return ['no leader is known', `an election takes about a second; if this stays, read the messages of ${names(voters)}`];
-  if (log.phase === 'deleting') return ['it is being deleted', 'its leader writes the last entry'];
-  if (voters.length > 1 && copiesWished === 1) return ['it is going down to one copy', 'the one that stays is read and repaired first'];
-  if (copies >= copiesWished && voters.length === 2) return [`it stops without either of ${names(voters)}`, 'another server gets a copy as soon as it joins'];
-  if (copies >= copiesWished) return ['', ''];
-  const silent = log.members.find(({ nodeId }) => !isAlive(sight.health, nodeId));
-  if (silent !== undefined) return [`${nameOf(catalog, silent.nodeId)} is silent for ${span(sight.silentMs(silent.nodeId))}`, replacement(catalog, sight, log, silent.nodeId)];
-  const slow = replicas.filter((one) => !one.isRemoved && (one.behind === null || one.behind > (one.votes ? BEHIND_MAX : 0)));
-  const unheard = slow.filter(({ behind }) => behind === null);
-  if (unheard.length > 0) return [`its leader does not hear ${names(unheard)}`, `if this stays, read the messages of ${names(unheard)}`];
-  if (slow.length > 0) return [`${names(slow)} lacks ${slow[0]!.behind} entries`, 'it is catching up'];
-  if (serversOf(catalog).length < copiesWished) {
-    return [`${copiesWished} copies need ${copiesWished} servers, there are ${serversOf(catalog).length}`, 'another server gets a copy as soon as it joins'];
-  }
-  return ['its voters are being changed', `if this takes more than seconds, read the messages of ${names(voters)}`];
-}
-
-/** What becomes of the replica on a silent node. */
-function replacement(catalog: Catalog, sight: StatusSight, log: CatalogLog, nodeId: Id): string {
-  const name = nameOf(catalog, nodeId);
-  const anew = `a server that joins as ${name} with an empty disk takes its place at once`;
-  if (memberOn(log, nodeId) === null) return anew;
-  const spare = pickServers(catalog, sight.health, new Map(), 1, log.members.map((member) => member.nodeId));
-  if (spare.length === 0) return `no other server is free; ${anew}`;
-  return `another server takes its place in ${span(Math.max(0, sight.patienceMs(nodeId) - sight.silentMs(nodeId)))}; ${anew}`;
-}
-
-/** Their nodes, for people. */
-export function names(replicas: readonly ReplicaStatus[]): string {
-  return replicas.map(({ node, isRemoved }) => (isRemoved ? `the former ${node}` : node)).join(', ');
-}
-
-/** Rounded down to the largest unit. */
-function span(ms: number): string {
-  const minutes = Math.floor(ms / 60_000);
-  if (minutes >= 120) return `${Math.floor(minutes / 60)} h`;
-  return minutes >= 1 ? `${minutes} min` : `${Math.floor(ms / 1000)} s`;
 }

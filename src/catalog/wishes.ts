@@ -86,7 +86,11 @@ function withVotes(members: readonly MemberWish[], count: number, mayVote: (memb
 function shrink({ health, loads }: Sight, log: CatalogLog): readonly MemberWish[] | null {
   const copies = copiesAsked(log.settings);
   if (log.members.length <= copies) return null;
-  const rank = ({ nodeId, votes }: Member): number => (isAlive(health, nodeId) ? 0 : 2e9) + (votes ? 0 : 1e9) + (loads.get(nodeId) ?? 0);
+  // The lowest stay: the living, then those with room, then voters, then those on the emptiest servers.
+  const rank = ({ nodeId, votes }: Member): number => {
+    const state = !isAlive(health, nodeId) ? 4e9 : health.get(nodeId)?.freeBytes === 0 ? 2e9 : 0;
+    return state + (votes ? 0 : 1e9) + (loads.get(nodeId) ?? 0);
+  };
   const kept = [...log.members].sort((a, b) => rank(a) - rank(b)).slice(0, copies);
   const voters = votersOfCopies(copies);
   return kept.map((member, i) => ({ ...member, votes: i < voters }));
@@ -96,6 +100,11 @@ export const OWN_VOTERS = 3;
 /** From this many servers on, `$cluster` has as many voters. */
 const OWN_VOTERS_MANY = 5;
 
+/** How many voters `$cluster` should have with so many servers. */
+export function ownVotersWished(servers: number): number {
+  return servers >= OWN_VOTERS_MANY ? OWN_VOTERS_MANY : votersOfCopies(Math.min(servers, OWN_VOTERS));
+}
+
 /**
  * Who votes in `$cluster`: every node has its records anyway, so a voter that `isOut` is replaced without moving data.
  * Null = nothing to change.
@@ -103,8 +112,7 @@ const OWN_VOTERS_MANY = 5;
 export function nextOwnVoters(sight: Sight, isOut: (nodeId: Id) => boolean): readonly MemberWish[] | null {
   const { catalog, health } = sight;
   const { own } = catalog;
-  const servers = serversOf(catalog).length;
-  const wished = servers >= OWN_VOTERS_MANY ? OWN_VOTERS_MANY : votersOfCopies(Math.min(servers, OWN_VOTERS));
+  const wished = ownVotersWished(serversOf(catalog).length);
   const mayVote = ({ nodeId }: MemberWish): boolean => isAlive(health, nodeId) && takesReplicas(catalog.nodes.get(nodeId));
   // Learners of zones without a voter come first.
   const zoneOf = ({ nodeId }: Member): string => catalog.nodes.get(nodeId)?.zone ?? '';

@@ -1,15 +1,13 @@
-// `sidelog cluster …`, `members` and `keyring …`: what a person wants to know of a cluster at 3 a.m., and the few things that
-// it does not do by itself.
-import type { Client } from '../client/client.ts';
-import { names } from '../catalog/status.ts';
-import type { LogStatus } from '../catalog/status.ts';
+// `sidelog cluster …`, `members` and `keyring …`: the few things that a cluster does not do by itself.
+import { names } from '../catalog/diagnosis.ts';
 import type { MemberView } from '../start/gossiping.ts';
 import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
 import type { ClusterStatus } from '../node/cluster/report.ts';
-import { formatSize } from '../text/units.ts';
+import { clusterRemoveCommand } from './cluster-remove.ts';
+import { clusterStatusCommand } from './cluster-status.ts';
 import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode } from './command.ts';
+import type { Command, ExitCode } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { confirm } from './log.ts';
 import { abandonCommand } from './offline/abandon.ts';
@@ -18,88 +16,17 @@ import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
 const WATCH_MS = 1_000;
-const CLEAR_SCREEN = '\x1b[H\x1b[J';
 
-const statusCommand: Command = {
-  name: 'cluster status',
-  summary: 'show the nodes and logs of a cluster, and what it repairs',
-  options: {
-    watch: { type: 'boolean', short: 'w', help: 'show it anew every second' },
-    json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },
-    ...CONNECTION_OPTIONS,
-  },
-  details: 'Any node can be asked. Exits 1 when a log cannot be written.',
-  async run({ values }): Promise<ExitCode> {
-    const isTable = values['json'] !== true && process.stdout.isTTY;
-    for (;;) {
-      const status = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
-      if (isTable) await writeStdout((values['watch'] === true ? CLEAR_SCREEN : '') + describe(status));
-      else printJson(status);
-      if (values['watch'] !== true) return status.logs.length > 0 && status.logs.every(({ isServed, isDeleted }) => isServed || isDeleted) ? Exit.ok : Exit.failed;
-      await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
-    }
+const transferCommand: Command = {
+  name: 'cluster transfer', operands: 'LOG [NODE]', arity: [1, 2],
+  summary: 'hand the lead of a log to another node', options: CONNECTION_OPTIONS,
+  async run({ values, operands: [log, node] }) {
+    await withClient(values, async (client) => {
+      printJson({ log, ...(await client.logs.transferLeader(log!, node)) });
+    });
+    return Exit.ok;
   },
 };
-
-export function describe({ catalogLeader, doubt, nodes, logs }: ClusterStatus): string {
-  if (doubt) return `Ask another node: ${doubt}\n`;
-  if (logs.length === 0) return 'This node has just joined, and does not know the cluster yet: ask again.\n';
-  const nodeRows = nodes.map(({ node, address, state, leads, freeBytes, version }) => {
-    const name = node === catalogLeader ? `${node} *` : node;
-    return [name, address, state === 'alive' ? state : state.toUpperCase(), String(leads ?? '?'), freeBytes === null ? '?' : formatSize(freeBytes), version];
-  });
-  const logRows = logs.map((log) => [titleOf(log), log.leader || 'NONE', `${log.copies} of ${log.copiesWished}`, log.replicas.map(replicaText).join(', ')]);
-  const problems = logs.filter(({ problem }) => problem !== '').map((log) => `${titleOf(log)}: ${log.problem}\n  ${log.remedy}\n`);
-  for (const { node, freeBytes } of nodes) if (freeBytes === 0) problems.push(`${node}: it has no room for records\n  free some on its disk\n`);
-  const foot = catalogLeader === '' ? 'Nobody decides about nodes and logs now: a majority of the voters of $cluster is missing.\n' : '* decides about nodes and logs\n';
-  return [
-    formatTable([['NODE', 'ADDRESS', 'STATE', 'LEADS', 'FREE', 'VERSION'], ...nodeRows]), foot,
-    '\n', formatTable([['LOG', 'LEADER', 'COPIES', 'REPLICAS (entries behind)'], ...logRows]),
-    ...(problems.length === 0 ? ['\nAll is well.\n'] : ['\n', ...problems]),
-  ].join('');
-}
-
-/** A living log may have the name of a deleted one. */
-function titleOf({ name, isDeleted }: LogStatus): string {
-  return isDeleted ? `${name} (deleted)` : name;
-}
-
-function replicaText({ node, votes, isAlive, isRemoved, behind }: LogStatus['replicas'][number]): string {
-  const state = isRemoved ? ' REMOVED' : !isAlive ? ' DEAD' : behind === null ? ' (?)' : behind > 0 ? ` (${behind})` : '';
-  return `${node}${votes ? '' : ' no vote'}${state}`;
-}
-
-interface ClientCommand extends Omit<Command, 'run'> {
-  act(client: Client, input: CommandInput): Promise<void>;
-}
-
-const CLIENT_COMMANDS: readonly ClientCommand[] = [
-  {
-    name: 'cluster transfer', operands: 'LOG [NODE]', arity: [1, 2],
-    summary: 'hand the lead of a log to another node', options: CONNECTION_OPTIONS,
-    async act(client, { operands: [log, node] }) {
-      printJson({ log, ...(await client.logs.transferLeader(log!, node)) });
-    },
-  },
-  {
-    name: 'cluster remove', operands: 'NODE', arity: [1, 1],
-    summary: 'take a node that was stopped out of the cluster for good',
-    options: {
-      force: { type: 'boolean', help: 'although a log then has fewer copies than a majority, or only one' },
-      yes: { type: 'boolean', help: 'with --force: no question if it may be alive' },
-      ...CONNECTION_OPTIONS,
-    },
-    details: 'Its replicas are made anew on other nodes. Without --force it is refused while it is alive, or where a log would keep too few copies.',
-    async act(client, { values, operands: [node] }) {
-      const force = values['force'] === true;
-      // Whoever needs --force for a dead node is one key away from the name of a living one.
-      const living = force && (await client.describeCluster()).nodes.find((one) => one.node === node && (one.state === 'alive' || one.state === 'suspect'));
-      if (living) await confirm(values, `${node} ${living.state === 'alive' ? 'is' : 'may be'} alive, and would be out of the cluster for good`);
-      await client.removeNode(node!, { force });
-      printJson({ node, removed: true });
-    },
-  },
-];
 
 const membersCommand: Command = {
   name: 'members',
@@ -184,17 +111,12 @@ const upgradeCommand: Command = {
 };
 
 export const clusterCommands: readonly Command[] = [
-  statusCommand,
+  clusterStatusCommand,
   upgradeCommand,
   recoverCommand,
   abandonCommand,
-  ...CLIENT_COMMANDS.map(({ act, ...command }): Command => ({
-    ...command,
-    async run(input) {
-      await withClient(input.values, (client) => act(client, input));
-      return Exit.ok;
-    },
-  })),
+  transferCommand,
+  clusterRemoveCommand,
   membersCommand,
   keyringCommand,
 ];

@@ -12,6 +12,9 @@ export interface NodeSight {
   /** Null = it was not heard. */
   readonly leads: number | null;
   readonly freeBytes: number | null;
+  readonly problem?: string;
+  readonly remedy?: string;
+  readonly note?: string;
 }
 
 export interface LogSight {
@@ -22,6 +25,7 @@ export interface LogSight {
   readonly copiesWished: number;
   readonly problem?: string;
   readonly remedy?: string;
+  readonly note?: string;
   /** Missing while neither this node nor a leader knows them. */
   readonly figures?: { readonly logStart: number; readonly committedEnd: number; readonly bytes: number } | undefined;
 }
@@ -37,6 +41,8 @@ export interface Sight {
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];
     readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
   };
+  /** The verdict of the cluster; missing on a single node. */
+  readonly isWell?: boolean | undefined;
   readonly catalogLeader: string | undefined;
   readonly nodes: readonly NodeSight[];
   /** Those with a problem first; `logCount` says how many there are in all. */

@@ -92,17 +92,33 @@ function timingTile(title: string, key: 'fsync' | 'loop'): Element {
   return tile(title, trend(means, (ms) => `${number(ms)} ms`), slow > 0 ? badge('warn', `${slow} over 100 ms`) : small('none over 100 ms'));
 }
 
-/** Logs that have the same problem share a line. */
-function showProblems({ status, logs, nodes }: Sight): void {
+/** Nodes and logs that have the same problem share a line. */
+function showProblems({ status, logs, nodes, isWell }: Sight): void {
   const problems = new Map<string, string[]>();
-  const add = (who: string, what: string | false | null | undefined): unknown => what && problems.set(what, [...(problems.get(what) ?? []), who]);
-  for (const what of [status.notReady, status.storageReason, status.clockSuspect && 'its clock has jumped']) add(status.node, what);
-  for (const { node, state, freeBytes } of nodes) add(node, state !== 'alive' ? state : freeBytes === 0 && 'it has no room for records');
-  for (const { log, reason } of status.stopped) add(log, reason);
-  for (const { name, problem, remedy } of logs) add(name, problem && `${problem} → ${remedy}`);
-  const lines = [...problems].map(([what, who]) => element('p', {}, element('b', {}, who.join(', ')), `: ${what}`));
-  show('problems', ...(lines.length > 0 ? [element('h2', {}, 'Problems and repairs'), ...lines] : []));
-  show('state', lines.length > 0 ? badge('warn', 'Needs a look') : badge('good', 'All is well'));
+  const notes = new Map<string, string[]>();
+  const add = (to: typeof notes, who: string, what: string | false | null | undefined): void => {
+    if (what) to.set(what, [...(to.get(what) ?? []), who]);
+  };
+  const subjects = [...nodes.map((one) => ({ ...one, name: one.node })), ...logs];
+  for (const { name, problem, remedy, note } of subjects) {
+    add(problems, name, problem && `${problem} → ${remedy}`);
+    add(notes, name, note);
+  }
+  // A cluster's verdict covers this node, too, except while it stops or has lost its directory.
+  if (problems.size === 0) {
+    for (const what of [status.notReady, status.storageReason]) add(problems, status.node, what);
+    for (const { log, reason } of status.stopped) add(problems, log, reason);
+  }
+  add(notes, status.node, status.clockSuspect && 'its clock has jumped');
+  const section = (title: string, found: typeof notes): Element[] => {
+    const lines = [...found].map(([what, who]) => {
+      return element('p', {}, element('b', {}, who.join(', ')), `: ${what}`);
+    });
+    return lines.length > 0 ? [element('h2', {}, title), ...lines] : [];
+  };
+  show('problems', ...section('Problems and repairs', problems), ...section('Notes', notes));
+  const isGood = problems.size === 0 && isWell !== false;
+  show('state', isGood ? badge('good', 'All is well') : badge('warn', 'Needs a look'));
 }
 
 /** A string says why there are none to see. */

@@ -34,6 +34,8 @@ const PAUSE_MAX_MS = 1_000;
 const DIAL_MS = 500;
 /** A node counts as heard for so long; its connections may still stand after it. */
 const HEARD_MS = 1_000;
+/** After so long without connections both ways, a node is out of reach whatever gossip says. */
+const APART_MS = 5_000;
 /** The same failure with the same node is logged once in this time. */
 const SAY_EVERY_MS = 60_000;
 /** Connections that have not proved anything yet. With this many, the oldest is closed for a new one. */
@@ -80,6 +82,8 @@ export interface PeerView {
   readonly freeBytes: number | null;
   /** Its wall clock less this node's, in ms, with the time that the beat was under way; null while it is not heard. */
   readonly clockAheadMs: number | null;
+  /** Why this node cannot connect to it; '' = it can, or has not tried yet. */
+  readonly unreachable?: string;
 }
 
 export interface PeersOptions {
@@ -140,10 +144,19 @@ class Peer {
   refusal: string | null = null;
   /** What the log said last. */
   saidAlive = false;
+  /** Why the last attempt to connect to it failed. */
+  failure = '';
+  /** When connections stood both ways last, or it became known. */
+  inTouchMs: number;
 
-  constructor(node: PeerNode) {
+  constructor(node: PeerNode, nowMs: number) {
+    this.inTouchMs = nowMs;
     this.node = node;
     this.start = node.start ?? '';
+  }
+
+  get isDialed(): boolean {
+    return this.lanes[Plane.CONTROL].link !== null && this.lanes[Plane.ENTRIES].link !== null;
   }
 
   links(): PeerLink[] {
@@ -188,7 +201,7 @@ export class Peers implements Transport {
     }
     for (const node of nodes) {
       const peer = this.#peers.get(node.nodeId);
-      if (peer === undefined) this.#peers.set(node.nodeId, new Peer(node));
+      if (peer === undefined) this.#peers.set(node.nodeId, new Peer(node, this.#nowMs));
       else peer.node = node;
     }
     this.#ports.liveness?.expect(nodes);
@@ -254,6 +267,15 @@ export class Peers implements Transport {
     return this.stateOf(nodeId) === NodeState.ALIVE;
   }
 
+  /** Why no entries have passed between this node and that one for seconds, for people; '' = they do. */
+  whyApart(nodeId: NodeId): string {
+    const peer = this.#peers.get(nodeId);
+    if (peer === undefined || this.#nowMs - peer.inTouchMs < APART_MS) return '';
+    const { name } = peer.node;
+    if (!peer.isDialed) return `it cannot connect to ${name}: ${peer.failure || 'there is no answer'}`;
+    return `${name} does not reach it: check its advertised address and the firewall`;
+  }
+
   #isHeard({ incoming, heardMs }: Peer): boolean {
     return incoming.size > 0 && this.#nowMs - heardMs < HEARD_MS;
   }
@@ -262,7 +284,11 @@ export class Peers implements Transport {
   list(): PeerView[] {
     return [...this.#peers.values()].map((peer) => {
       const { leads = null, freeBytes = null } = peer.said ?? {};
-      return { nodeId: peer.node.nodeId, node: peer.node.name, address: peer.node.address, alive: this.isAlive(peer.node.nodeId), leads, freeBytes, clockAheadMs: this.#isHeard(peer) ? peer.clockAheadMs : null };
+      const { nodeId, name, address } = peer.node;
+      const alive = this.isAlive(nodeId);
+      const clockAheadMs = this.#isHeard(peer) ? peer.clockAheadMs : null;
+      const unreachable = peer.isDialed ? '' : peer.failure;
+      return { nodeId, node: name, address, alive, leads, freeBytes, clockAheadMs, unreachable };
     });
   }
 
@@ -307,6 +333,7 @@ export class Peers implements Transport {
       if (lane.dialing !== attempt) return;
       lane.dialing = null;
       peer.refusal ??= '';
+      peer.failure = why;
       this.#pause(lane);
       if (!this.#closed) this.#complain(node.name, address, why);
     };
@@ -317,6 +344,7 @@ export class Peers implements Transport {
         if (lane.link !== null && !lane.isOld) return link.close('there is another connection');
         lane.dialing = null;
         peer.refusal = '';
+        peer.failure = '';
         lane.former = lane.link;
         lane.isOld = false;
         lane.link = link;
@@ -442,6 +470,7 @@ export class Peers implements Transport {
         const isDue = link === null || (isOld && Object.values(peer.lanes).every((lane) => lane.link !== null && lane.dialing === null && lane.former === null));
         if (isDue && dialing === null && this.#nowMs >= nextMs && !this.#closed) this.#dial(peer, plane);
       }
+      if (peer.isDialed && this.#isHeard(peer)) peer.inTouchMs = this.#nowMs;
       this.#sayAlive(peer);
     }
     for (const link of this.#links) {

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describe } from '../../src/cli/cluster.ts';
+import { describe } from '../../src/cli/cluster-status.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
@@ -15,7 +15,7 @@ test.after(endAll);
 
 test('a node that has just joined, and knows no log yet, does not say that all is well', async () => {
   // A real node answers so for a fraction of a second.
-  const status = { clusterId: '', catalogLeader: '', doubt: '', activeVersion: 1, newestVersion: 1, nodes: [], logs: [] };
+  const status = { clusterId: '', isWell: false, catalogLeader: '', doubt: '', activeVersion: 1, newestVersion: 1, nodes: [], logs: [] };
   const server = createServer((_request, response) => response.end(JSON.stringify(status))).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { code } = await run(['cluster', 'status', '--to', `127.0.0.1:${(server.address() as AddressInfo).port}`]);

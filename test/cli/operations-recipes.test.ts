@@ -12,10 +12,15 @@ const TIMEOUT_MS = 220_000;
 
 test('upgrade, replace, move, make room, back up, restore and recover lose nothing', async () => {
   const section = readFileSync('docs/operating/recipes.md', 'utf8');
-  const [whole, upgrade, replace, move, room, backup, restore, recover, ...more] = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block!);
+  const blocks = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block!);
+  // A chain of && that fails does not end the shell by itself.
+  const checked = blocks.map((block) => `${block}test $? = 0\n`);
+  const [restart, upgrade, replace, rename, move, room, backup, restore, look, recover, ...more] = checked;
   assert.equal(more, []);
-  const { nodes, secret } = await TestCluster.prepare(3);
-  const steps = ['', upgrade, replace, move, room, `${backup}${restore}`, `kill -9 $(cat n2.pid n3.pid); wait $(cat n2.pid n3.pid) || true; rm -r n2 n3\n${recover}`];
+  const { nodes, secret } = await TestCluster.prepare(4);
+  const lose = 'kill -9 $(cat n2.pid n3.pid); wait $(cat n2.pid n3.pid) || true; rm -r n2 n3\n';
+  const recovery = `${lose}${look}${recover}`;
+  const steps = ['', `${restart}${upgrade}`, replace, move, room, `${backup}${restore}`, recovery, rename];
   const script = `
     sidelog() { "$NODE" "$BUILT" "$@"; }
     launch() {
@@ -30,12 +35,12 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
       seq $1 | sidelog produce default --resume test --timeout 2m | grep '"records":1,'
       until [ "$(sidelog consume default --to $n1)" = "$(seq $1)" ]; do sleep 0.2; done
     }
-    ${whole}
-    mkdir larger-disk; launch n1; launch n2; start n3; whole
+    mkdir larger-disk; launch n1; launch n2; start n3; sidelog cluster status --wait
     ${steps.map((step, i) => `${step}holds ${i + 1}`).join('\n')}
     test -L n2.before`;
   const addresses = Object.fromEntries(nodes.map(({ name, address }) => [name, address]));
-  const env = cleanEnvironment({ ...addresses, BUILT, NODE: process.execPath, SIDELOG_TO: Object.values(addresses).join() });
+  const SIDELOG_TO = Object.values(addresses).slice(0, 3).join();
+  const env = cleanEnvironment({ ...addresses, BUILT, NODE: process.execPath, SIDELOG_TO });
   const shell = spawn('sh', ['-ec', script], { cwd: temporaryFolder(), env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
   for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()));

@@ -5,9 +5,11 @@ import type { Command } from '../../catalog/commands.ts';
 import { Fields, readNodeFacts } from '../../catalog/fields.ts';
 import { OWN_SETTINGS } from '../../catalog/log-rules.ts';
 import { faultOfBuild } from '../../catalog/node-rules.ts';
+import { isOnlyVoter } from '../../catalog/members.ts';
+import { PLAN_DEFAULTS } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
-import type { CatalogNode, Id, NodeFacts } from '../../catalog/types.ts';
+import type { CatalogLog, CatalogNode, Id, NodeFacts } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { Topic } from '../../peers/topics.ts';
 import type { PeerNode } from '../../peers/peers.ts';
@@ -22,18 +24,24 @@ import type { Replicas } from '../replicas.ts';
 import { CatalogLeader } from './catalog-leader.ts';
 import { ClusterDirectory } from './directory.ts';
 import { ClusterFacts } from './facts.ts';
+import { Filling } from './filling.ts';
+import { Inspector } from './inspector.ts';
 import { Keeper } from './keeper.ts';
 import { Leads } from './leads.ts';
 import { leave } from './leaving.ts';
+import { encodeReport } from './node-report.ts';
 import { OwnCatalog } from './own-catalog.ts';
+import type { ClusterParts } from './own-catalog.ts';
 import type { ClusterPeers, JoinAnswer, JoinQuestion } from './ports.ts';
 import { Readiness } from './readiness.ts';
 import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
 import type { KnownNodes } from './renewal.ts';
-import { clusterStatus, tell } from './report.ts';
-import type { ClusterStatus, ReportOptions } from './report.ts';
+import { clusterStatus } from './report.ts';
+import type { ClusterStatus } from './report.ts';
+import { SettingsWatch } from './shared-settings.ts';
 import { Standing } from './standing.ts';
 import type { NodePast } from './standing.ts';
+import { survey } from './survey.ts';
 
 /** Logs that one command enters, so that it stays small. */
 const ADOPTED_MAX = 500;
@@ -64,7 +72,11 @@ export class Cluster {
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
   readonly #keeper: Keeper;
+  readonly #parts: ClusterParts;
+  readonly #inspector: Inspector;
+  readonly #filling: Filling;
   readonly #readiness: Readiness;
+  readonly #settingsWatch: SettingsWatch;
   readonly #renewal: Renewal;
   /** Nodes that the catalog here does not name. */
   readonly #met = new Map<Id, PeerNode>();
@@ -81,14 +93,30 @@ export class Cluster {
     this.#options = options;
     this.own = new OwnCatalog(context, peers);
     const parts = { context, replicas, own: this.own, peers };
+    this.#parts = parts;
     this.leads = new Leads(parts);
-    this.#facts = new ClusterFacts(context, this.own, peers, this.leads);
+    this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status());
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs });
     this.standing = new Standing(parts, options.self, options.past);
     this.standing.onChange = () => this.directory.noteRefusal();
-    this.#readiness = new Readiness(parts);
+    const settings = {
+      '--max-batch (bytes)': context.maxBatchBytes,
+      '--max-logs': logsMax,
+      '--trash-after (ms)': trashKeepMs,
+      '--dead-server-after (ms)': (plan ?? PLAN_DEFAULTS).deadServerAfterMs,
+    };
+    this.#inspector = new Inspector({
+      ...parts,
+      settings,
+      silences: () => this.#leader.silences(),
+      notReady: () => this.notReady,
+      withholds: (log) => this.#withholds(log),
+    });
+    this.#filling = new Filling(parts, this.#inspector);
+    this.#readiness = new Readiness(parts, this.#filling);
+    this.#settingsWatch = new SettingsWatch(parts, settings);
     this.#renewal = new Renewal({ context, replicas, own: this.own, keeper: this.#keeper, uid: ownUid(context.raft.clusterId) });
     this.own.onChange = () => {
       this.#leader.hurry();
@@ -117,6 +145,7 @@ export class Cluster {
     this.#kept = await readNodes(context.disk, clusterId);
     const { journal } = context;
     const isFirst = this.#kept === null && (joined === null || !journal.mayMissReplicas) && journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
+    await this.#filling.begin(isFirst && joined !== null);
     const slot = replicas.get(uid) ?? (isFirst ? await replicas.make(joined === null ? founding : joining) : null);
     this.own.slot = slot;
     if (slot === null) return this.#beginLost(uid);
@@ -178,6 +207,14 @@ export class Cluster {
     return this.#options.peers.doubt || (this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet');
   }
 
+  /** Why the directory hides a log that this node leads; '' = it does not. */
+  #withholds(log: CatalogLog): string {
+    const { peers, context } = this.#options;
+    if (this.standing.writeRefusal !== '') return this.standing.writeRefusal;
+    if (this.directory.isGrowing) return 'the other nodes of the new cluster have no replicas yet';
+    return isOnlyVoter(log, context.raft.nodeId) ? peers.doubt : '';
+  }
+
   /** Resolves when `isReady` and a restored directory has listened for callers, or when the node is retired. */
   async known(): Promise<void> {
     const { standing } = this;
@@ -205,7 +242,9 @@ export class Cluster {
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());
     this.#keeper.tick(nowMs);
     this.leads.tick(nowMs);
-    this.#readiness.tick();
+    this.#inspector.tick(nowMs);
+    this.#readiness.tick(nowMs);
+    this.#settingsWatch.tick(nowMs);
     this.#tellSelf();
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
   }
@@ -216,7 +255,7 @@ export class Cluster {
     if (this.standing.isRetired) return;
     this.#leaves = true;
     logEvent('info', 'leaving the cluster');
-    const reason = await leave(this.#reportOptions, this.#readiness, self());
+    const reason = await leave(this.#parts, this.#readiness, self());
     if (reason === '') logEvent('info', 'left the cluster');
     else logEvent('warn', 'cannot leave the cluster', { reason, effect: 'it stays a member: start it again, or see sidelog cluster remove' });
   }
@@ -280,14 +319,11 @@ export class Cluster {
     });
   }
 
-  /** For people; resolves within about a second. */
-  status(): Promise<ClusterStatus> {
-    return clusterStatus(this.#reportOptions).then((status) => ({ ...status, doubt: this.standing.writeRefusal || status.doubt }));
-  }
-
-  get #reportOptions(): ReportOptions {
-    const { context, replicas, peers } = this.#options;
-    return { context, replicas, peers, own: this.own, facts: this.#facts, leader: this.#leader };
+  /** The verdict on the whole cluster; resolves within about a second. */
+  async status(): Promise<ClusterStatus> {
+    const found = await survey(this.#parts, this.#inspector);
+    const doubt = this.standing.writeRefusal || this.#parts.peers.doubt;
+    return clusterStatus(this.#parts, this.#facts, found, doubt);
   }
 
   /** Answers another node, or one that wants to join. Rejects with an error whose message the asker gets. */
@@ -300,7 +336,7 @@ export class Cluster {
       this.#options.replicas.get(question.toString())?.replica?.countRead(0);
       return Promise.resolve(Buffer.alloc(0));
     }
-    if (topic === Topic.STATUS) return Promise.resolve(tell(this.#reportOptions));
+    if (topic === Topic.STATUS) return Promise.resolve(encodeReport(this.#inspector.report()));
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));
   }

@@ -2,6 +2,7 @@
 // a log and who leads it; leads are passed on, and nodes removed.
 import { votingNodes } from '../../catalog/members.ts';
 import { replicationShown } from '../../catalog/placement.ts';
+import { remainders } from '../../catalog/safety.ts';
 import type { CatalogLog, CatalogNode, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
@@ -14,11 +15,15 @@ import type { Place } from '../directory.ts';
 import type { Leads } from './leads.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
+import type { ClusterStatus } from './report.ts';
 
 const TRANSFER_MS = 5_000;
 const UPGRADE_MS = 5_000;
 const TELL_MS = 3_000;
 const REMOVE_MS = 25_000;
+/** The stop of a node is followed by elections, which a removal waits for before it is refused. */
+const SETTLE_MS = 3_000;
+const SETTLE_STEP_MS = 250;
 
 export interface NodeFigures {
   readonly node: string;
@@ -44,8 +49,16 @@ export class ClusterFacts {
   readonly #own: OwnCatalog;
   readonly #peers: ClusterPeers;
   readonly #leads: Leads;
+  readonly #status: () => Promise<ClusterStatus>;
 
-  constructor(context: NodeContext, own: OwnCatalog, peers: ClusterPeers, leads: Leads) {
+  constructor(
+    context: NodeContext,
+    own: OwnCatalog,
+    peers: ClusterPeers,
+    leads: Leads,
+    status: () => Promise<ClusterStatus>,
+  ) {
+    this.#status = status;
     this.#leads = leads;
     this.#context = context;
     this.#own = own;
@@ -162,15 +175,47 @@ export class ClusterFacts {
   async remove(node: string, force: boolean, acceptOneCopy = force): Promise<void> {
     const nodeId = this.#own.catalog.nodeNamed(node)?.nodeId;
     const deadlineMs = this.#context.clock.monotonicMs() + REMOVE_MS;
+    if (!force) await this.#checkRemoval(node, deadlineMs);
     await this.#own.ask({ ask: 'remove', node, force, acceptOneCopy }, deadlineMs);
     // A log that it has ended can change nothing any more.
     if (!force) await this.#own.until((catalog) => ![...catalog.logs.values()].some((log) => votesOf(log).some((voter) => voter === nodeId)), deadlineMs);
+  }
+
+  /** The catalog knows who votes and who is alive, but not which replicas are whole. */
+  async #checkRemoval(node: string, deadlineMs: number): Promise<void> {
+    const { clock } = this.#context;
+    await this.#own.refresh(deadlineMs);
+    const lastMs = clock.monotonicMs() + SETTLE_MS;
+    for (;;) {
+      const status = await this.#status();
+      const message = refusalOfRemoval(status, node);
+      const nowMs = clock.monotonicMs();
+      // A node that has just stopped still counts as alive for a moment, and the catalog would refuse.
+      const isFading = status.nodes.some((one) => one.node === node && one.state === 'alive' && one.leads === null);
+      if (message === '' && (!isFading || nowMs >= lastMs)) return;
+      if (nowMs >= lastMs) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message });
+      await this.#own.until(() => clock.monotonicMs() >= nowMs + SETTLE_STEP_MS, Infinity);
+    }
   }
 
   /** Raises the version of the cluster. Rejects with ProtocolError, which names a node that is too old. */
   async upgrade(activeVersion: number): Promise<void> {
     await this.#own.ask({ ask: 'command', command: { kind: 'upgrade', activeVersion } }, this.#context.clock.monotonicMs() + UPGRADE_MS);
   }
+}
+
+/** '' = the logs can do without that node. */
+function refusalOfRemoval({ logs, nodes }: ClusterStatus, node: string): string {
+  const dangers = remainders(logs, node).filter(({ danger }) => danger !== '');
+  const [first] = dangers;
+  if (first === undefined) return '';
+  const more = dangers.length > 1 ? ` (and ${dangers.length - 1} more logs)` : '';
+  const isAlive = nodes.some((one) => one.node === node && one.state === 'alive');
+  const advice = isAlive
+    ? `${node} is alive: keep it running, and see sidelog cluster status`
+    : `start ${node} again, or wait until sidelog cluster status shows the other replicas as whole; ` +
+      `if it is lost: sidelog cluster recover ${first.log}, or --force`;
+  return `${first.danger}${more}; ${advice}`;
 }
 
 /** Node ids of those that vote by the last configuration that the log's leader has told. */

@@ -15,6 +15,8 @@ export interface ClusterPeers extends Transport {
   isAlive(nodeId: Id): boolean;
   startOf(nodeId: Id): string | undefined;
   stateOf(nodeId: Id): NodeState;
+  /** Why no entries have passed between this node and that one for seconds; '' = they do. */
+  whyApart?(nodeId: Id): string;
   list(): PeerView[];
   unheard(): PeerNode[];
   withdraw(): void;

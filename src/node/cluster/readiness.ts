@@ -1,5 +1,5 @@
-// Whether a node of a cluster is ready: it has caught up since its start, and is not cut off. That tells an orchestrator when
-// the next node may be restarted.
+// Whether a node of a cluster is ready: it has caught up since its start, the logs have their replicas
+// (filling.ts), and it is not cut off. That tells an orchestrator when the next node may go.
 //
 // Invariant: this is only told. Nothing in the cluster waits for it, so nodes that start together never wait for each other.
 import { memberOn, votingNodes } from '../../catalog/members.ts';
@@ -7,26 +7,33 @@ import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { confirmed } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { NodeState } from '../../wire/ops.ts';
+import type { Filling } from './filling.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
 /** For so long after the start a log without a leader is waited for. One broken log must not keep all nodes unready. */
 const LEADERLESS_MS = 60_000;
+/** Between two questions whether the only voter of a log that is behind here is damaged. */
+const SOURCES_EVERY_MS = 3_000;
 
 export class Readiness {
   readonly #parts: ClusterParts;
+  readonly #filling: Filling;
   readonly #startedMs: number;
   /** Logs that have shown here all that was committed at some moment since the start. */
   readonly #caughtUp = new Set<Id>();
   readonly #asking = new WeakSet<LogReplica>();
   /** The logs that were behind when the catalog had caught up; null before that. A later replica makes no node unready. */
   #owed: Id[] | null = null;
+  #sourcesAskedMs: number;
 
-  constructor(parts: ClusterParts) {
+  constructor(parts: ClusterParts, filling: Filling) {
     this.#parts = parts;
+    this.#filling = filling;
     this.#startedMs = parts.context.clock.monotonicMs();
+    this.#sourcesAskedMs = this.#startedMs;
   }
 
-  tick(): void {
+  tick(nowMs: number): void {
     const { own: { catalog }, replicas } = this.#parts;
     const behind = this.#behind().map(({ uid }) => uid);
     if (this.#caughtUp.has(catalog.logUid)) this.#owed = behind;
@@ -38,14 +45,50 @@ export class Readiness {
       this.#asking.add(replica);
       confirmed(replica).then(() => this.#caughtUp.add(uid), () => this.#asking.delete(replica));
     }
+    if (behind.some((uid) => catalog.logs.get(uid)?.configured.voters.length === 1)) this.#askSources(nowMs);
+    if (this.#filling.reason === null || !catalog.logs.has(catalog.logUid) || this.#ownReason !== null) return;
+    this.#filling.tick(nowMs, (nodeId) => this.isThere(nodeId));
+  }
+
+  /** A log that cannot be copied is not waited for. */
+  #askSources(nowMs: number): void {
+    if (nowMs - this.#sourcesAskedMs < SOURCES_EVERY_MS) return;
+    this.#sourcesAskedMs = nowMs;
+    void this.#filling.damagedSources().then((uids) => {
+      for (const uid of uids) this.#caughtUp.add(uid);
+    });
   }
 
   /** Why the node is not ready, for people; null = it is. */
   get whyNot(): string | null {
+    return this.#ownReason ?? this.#filling.reason;
+  }
+
+  get #ownReason(): string | null {
     const logs = [...this.#parts.own.catalog.logs.values()];
-    if (!logs.some((log) => log.phase === 'live' && this.hasMajority(log))) return 'too few nodes of its cluster are there to write any log';
+    if (!logs.some((log) => log.phase === 'live' && this.hasMajority(log))) {
+      const peer = this.#parts.peers.list().find(({ unreachable }) => unreachable);
+      const cause = peer === undefined ? '' : `; it cannot connect to ${peer.node}: ${peer.unreachable}`;
+      return `too few nodes of its cluster are there to write any log${cause}`;
+    }
+    const cutOff = this.#cutOff(logs);
+    if (cutOff !== null) return cutOff;
     const log = this.#behind().find((one) => this.#canCatchUp(one));
     return log === undefined ? null : `it has not caught up with ${log.name} yet`;
+  }
+
+  /** Gossip may find a way to a node at which no entry arrives. */
+  #cutOff(logs: readonly CatalogLog[]): string | null {
+    const { peers } = this.#parts;
+    const apartOf = (nodeId: Id): string => peers.whyApart?.(nodeId) ?? '';
+    const isInTouch = (nodeId: Id): boolean => this.isThere(nodeId) && apartOf(nodeId) === '';
+    const canWrite = (log: CatalogLog): boolean => {
+      const voters = votingNodes(log);
+      return log.phase === 'live' && voters.filter(isInTouch).length * 2 > voters.length;
+    };
+    if (logs.some(canWrite)) return null;
+    const reasons = peers.list().map(({ nodeId }) => (this.isThere(nodeId) ? apartOf(nodeId) : ''));
+    return `it is cut off from its cluster: ${reasons.find((reason) => reason !== '')}`;
   }
 
   hasMajority(log: CatalogLog): boolean {

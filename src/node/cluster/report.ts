@@ -1,25 +1,28 @@
-// The state of the whole cluster for people (catalog/status.ts). Only the leader of a log knows how far its other
-// replicas are, and only the catalog's leader for how long a node has been silent; so every node is asked.
-import { statusOf } from '../../catalog/status.ts';
-import type { LogReport, LogStatus } from '../../catalog/status.ts';
-import type { Id } from '../../catalog/types.ts';
-import { Topic } from '../../peers/topics.ts';
-import type { LogReplica } from '../../replica/replica.ts';
+// The state of the whole cluster, as /cluster, the dashboard and the metrics show it: the verdict on each log
+// (catalog/status.ts), and beside it what is wrong with each node.
+import { MAKE_ROOM, NO_FINDING } from '../../catalog/diagnosis.ts';
+import type { Finding } from '../../catalog/diagnosis.ts';
+import { judgeLog, statusOf } from '../../catalog/status.ts';
+import type { LogStatus } from '../../catalog/status.ts';
+import type { CatalogNode, Id } from '../../catalog/types.ts';
 import type { LogFigures } from '../../replica/settings.ts';
 import { NodeState } from '../../wire/ops.ts';
-import type { NodeContext } from '../context.ts';
-import type { Replicas } from '../replicas.ts';
-import type { CatalogLeader } from './catalog-leader.ts';
-import type { ClusterFacts } from './facts.ts';
-import type { OwnCatalog } from './own-catalog.ts';
-import type { ClusterPeers } from './ports.ts';
+import type { ClusterFacts, NodeFigures } from './facts.ts';
+import type { ClusterParts } from './own-catalog.ts';
+import { differences } from './shared-settings.ts';
+import type { Survey } from './survey.ts';
 
-/** A node that takes longer is left out: the page is most needed when something is wrong. */
-const ASK_MS = 1_000;
+export type { Silences } from './inspector.ts';
+
 /** For people. */
-export const STATE_NAMES = { [NodeState.ALIVE]: 'alive', [NodeState.SUSPECT]: 'suspect', [NodeState.DEAD]: 'dead', [NodeState.LEFT]: 'left' } as const;
+export const STATE_NAMES = {
+  [NodeState.ALIVE]: 'alive',
+  [NodeState.SUSPECT]: 'suspect',
+  [NodeState.DEAD]: 'dead',
+  [NodeState.LEFT]: 'left',
+} as const;
 
-export interface NodeStatus {
+export interface NodeStatus extends Finding {
   readonly node: string;
   readonly address: string;
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
@@ -30,94 +33,89 @@ export interface NodeStatus {
   /** Logs that it leads, and free bytes of its disk; null = it was not heard. */
   readonly leads: number | null;
   readonly freeBytes: number | null;
+  /** What is worth knowing, and no reason to wait. */
+  readonly note: string;
 }
 
 /** The answer of /cluster. */
 export interface ClusterStatus {
   readonly clusterId: Id;
+  /** No log and no node has a problem, so any one node may be restarted. */
+  readonly isWell: boolean;
   /** The version that the cluster writes, and the highest one that the build of any node understands. */
   readonly activeVersion: number;
   readonly newestVersion: number;
   /** Who decides about nodes and logs; '' = nobody does now. */
   readonly catalogLeader: string;
-  /** Why the node that answers may see the cluster wrongly, as one that was removed does; '' = no reason is known. */
+  /** Why the node that answers may see the cluster wrongly, as one that was removed does; '' = none. */
   readonly doubt: string;
   readonly nodes: readonly NodeStatus[];
   /** `figures`: as the leader has them. */
   readonly logs: readonly (LogStatus & { readonly figures?: LogFigures | undefined })[];
 }
 
-/** What one node says to another that makes a page. */
-interface Told {
-  readonly logs: readonly {
-    readonly uid: Id; readonly figures: LogFigures | undefined; readonly voters: readonly number[]; readonly learners: readonly number[]; readonly behind: readonly (readonly [number, number])[];
-  }[];
-  readonly silences: Silences | null;
+export function clusterStatus(parts: ClusterParts, facts: ClusterFacts, survey: Survey, doubt: string): ClusterStatus {
+  const { catalog, sight, figures } = survey;
+  const { clusterId, nodeId } = parts.context.raft;
+  const byName = new Map([...figures].map(([uid, told]) => [catalog.logs.get(uid)?.name, told]));
+  const logs = statusOf(catalog, sight).map((log) => ({ ...log, figures: byName.get(log.name) }));
+  const described = facts.describe();
+  const nodes = described.nodes.map((node) => nodeStatus(survey, node, nodeId));
+  const isWell = doubt === '' && logs.length > 0 && [...logs, ...nodes].every(({ problem }) => !problem);
+  const { activeVersion, newestVersion } = catalog;
+  const { catalogLeader } = described;
+  return { clusterId, isWell, catalogLeader, doubt, activeVersion, newestVersion, logs, nodes };
 }
 
-/** For how long nodes have been silent, and how long that is tolerated, in milliseconds. */
-export type Silences = Readonly<Record<Id, { readonly silentMs: number; readonly patienceMs: number }>>;
-
-export interface ReportOptions {
-  readonly context: NodeContext;
-  readonly replicas: Replicas;
-  readonly own: OwnCatalog;
-  readonly facts: ClusterFacts;
-  readonly leader: CatalogLeader;
-  readonly peers: ClusterPeers;
-}
-
-/** What this node knows, for another one that makes a page. */
-export function tell({ replicas, leader, own }: ReportOptions): Buffer {
-  const logs = replicas.slots().flatMap(({ uid, replica, failure, figures, descriptor: { replicaId } }): Told['logs'] => {
-    if (replica !== null) return replica.group.office === 'leading' ? [{ uid, ...sightOf(replica) }] : [];
-    // The only copy is closed while nobody uses it, and leads as soon as it is opened.
-    const { voters = [] } = own.catalog.logs.get(uid)?.configured ?? {};
-    return failure === '' && voters.join() === `${replicaId}` ? [{ uid, figures: figures ?? undefined, voters, learners: [], behind: [[replicaId, 0]] }] : [];
+function nodeStatus(survey: Survey, figures: NodeFigures, asker: Id): NodeStatus {
+  const { catalog, sight, answers } = survey;
+  const { node, address, state, zone, version } = figures;
+  const nodeId = figures.nodeId.toString('hex');
+  const known = catalog.nodes.get(nodeId);
+  const answer = answers.get(nodeId);
+  const leads = [...sight.reports.values()].filter(({ leader }) => leader === nodeId).length;
+  const finding = known === undefined ? NO_FINDING : findingOf(survey, known, state);
+  // No log depends on a forwarder, or on a server whose replicas have been moved.
+  const isSpare = known?.role === 'forwarder' || known?.standing === 'replaced';
+  const notes = differences(answer?.settings, answers.get(asker)?.settings).map((difference) => {
+    return `${difference} on ${catalog.nodes.get(asker)?.name}`;
   });
-  const told: Told = { logs, silences: leader.silences() };
-  return Buffer.from(JSON.stringify(told));
-}
-
-/** Resolves within about a second, whoever is silent. */
-export async function clusterStatus(options: ReportOptions): Promise<ClusterStatus> {
-  const { own, facts, peers, context } = options;
-  const { nodeId, clusterId } = context.raft;
-  const alive = peers.list().filter((peer) => peer.alive);
-  const answers = await Promise.all(alive.map((peer) => peers.ask(peer.nodeId, Topic.STATUS, Buffer.alloc(0), ASK_MS).then((bytes) => [peer.nodeId, bytes] as const, () => null)));
-  const told = [[nodeId, tell(options)] as const, ...answers.filter((answer) => answer !== null)].map(([from, bytes]) => ({ from, ...(JSON.parse(bytes.toString()) as Told) }));
-  const answered = new Set(told.map(({ from }) => from));
-  const reports = new Map<Id, LogReport>();
-  for (const { from, logs } of told) {
-    for (const { uid, voters, learners, behind } of logs) {
-      const heard = new Map(behind);
-      // Who has not answered is no copy: gossip takes seconds to call it dead, and whoever asks may stop the next node by then.
-      for (const member of own.catalog.logs.get(uid)?.members ?? []) if (!answered.has(member.nodeId)) heard.delete(member.replicaId);
-      reports.set(uid, { leader: from, voters, learners, behind: heard });
-    }
-  }
-  const silences = told.find((one) => one.silences !== null)?.silences ?? {};
-  const health = new Map([[nodeId, { isAlive: true, freeBytes: context.space.full ? 0 : context.space.freeBytes }]]);
-  for (const peer of peers.list()) health.set(peer.nodeId, { isAlive: peer.alive, freeBytes: peer.freeBytes ?? 0 });
-  const logs = statusOf(own.catalog, {
-    health, reports, silentMs: (id) => silences[id]?.silentMs ?? 0, patienceMs: (id) => silences[id]?.patienceMs ?? Infinity,
-  });
-  const { catalogLeader, nodes } = facts.describe();
-  const leads = (id: Id): number => [...reports.values()].filter(({ leader }) => leader === id).length;
-  const byName = new Map(told.flatMap((one) => one.logs).map(({ uid, figures }) => [own.catalog.logs.get(uid)?.name, figures]));
+  if (isSpare && finding.problem !== '') notes.push(finding.problem);
   return {
-    clusterId, catalogLeader, doubt: peers.doubt, activeVersion: own.catalog.activeVersion, newestVersion: own.catalog.newestVersion,
-    logs: logs.map((log) => ({ ...log, figures: byName.get(log.name) })),
-    nodes: nodes.map(({ node, nodeId: id, address, state, zone, version }) => {
-      const known = health.get(id.toString('hex'));
-      const figures = known?.isAlive === true && answered.has(id.toString('hex')) ? { leads: leads(id.toString('hex')), freeBytes: known.freeBytes } : { leads: null, freeBytes: null };
-      return { node, address, state: STATE_NAMES[state], role: own.catalog.nodes.get(id.toString('hex'))?.role ?? '', zone, version, ...figures };
-    }),
+    node,
+    address,
+    state: STATE_NAMES[state],
+    role: known?.role ?? '',
+    zone,
+    version,
+    leads: answer === undefined ? null : leads,
+    freeBytes: answer === undefined ? null : (sight.health.get(nodeId)?.freeBytes ?? null),
+    ...(isSpare ? NO_FINDING : finding),
+    note: notes.join('; '),
   };
 }
 
-function sightOf({ group: { core }, descriptor, figures }: LogReplica): Omit<Told['logs'][number], 'uid'> {
-  const { voters, learners } = core.committedConfig.config;
-  const behind = core.peers.filter(({ alive }) => alive).map(({ replicaId, match }) => [replicaId, Math.max(0, core.commitIndex - match)] as const);
-  return { figures, voters: voters.map(({ replicaId }) => replicaId), learners: learners.map(({ replicaId }) => replicaId), behind: [[descriptor.replicaId, 0], ...behind] };
+function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, state: NodeState): Finding {
+  const { catalog, sight, answers } = survey;
+  const readLog = `if this stays, read the log of ${name}`;
+  if (standing === 'leaving') {
+    return { problem: 'it is leaving the cluster', remedy: 'its replicas are being moved' };
+  }
+  const answer = answers.get(nodeId);
+  const cut = [...answers].find(([, { unreached }]) => unreached?.[nodeId] !== undefined);
+  const cause = cut && `${catalog.nodes.get(cut[0])?.name} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
+  if (answer === undefined && state !== NodeState.ALIVE) {
+    const remedy = `start it; if it is gone for good: sidelog cluster remove ${name}`;
+    return { problem: cause ? `it is down; ${cause}` : 'it is down', remedy };
+  }
+  if (cause) return { problem: cause, remedy: 'check its address and the network between the two' };
+  if (answer === undefined) return { problem: 'it does not answer', remedy: readLog };
+  const disk = sight.fullDisks?.get(nodeId);
+  if (disk !== undefined) return { problem: `it has no room for records: ${disk.reason}`, remedy: MAKE_ROOM };
+  if (answer.notReady) return { problem: `it is not ready: ${answer.notReady}`, remedy: readLog };
+  // With an old catalog the node that answers would leave out new logs and nodes.
+  const { report, replicas } = judgeLog(catalog, sight, catalog.own);
+  const isBehind = replicas.some((replica) => replica.nodeId === nodeId && !replica.isCurrent);
+  if (report === undefined || !isBehind) return NO_FINDING;
+  return { problem: 'it has not caught up with $cluster yet', remedy: readLog };
 }

@@ -1,0 +1,185 @@
+// Says what is wrong with a log (status.ts) and what helps. The first cause that applies is told: those that
+// stop writes, then those that leave the log with too few whole replicas.
+//
+// A problem is what stops writes, or what waiting or the cluster can mend; scripts wait for it to go. All
+// else is a note, or a rolling upgrade would wait for ever.
+import type { Catalog } from './catalog.ts';
+import { memberOn } from './members.ts';
+import { pickServers, serversOf } from './placement.ts';
+import type { JudgedLog, JudgedReplica, ReplicaStatus, StatusSight } from './status.ts';
+import type { CatalogLog } from './types.ts';
+import { hasMajority } from './wishes.ts';
+
+export interface Finding {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+export interface Diagnosis extends Finding {
+  readonly note: string;
+  readonly stopsWrites: boolean;
+}
+
+export const NO_FINDING: Finding = { problem: '', remedy: '' };
+export const MAKE_ROOM = 'free some space there, or trim or delete logs';
+
+const DELETED_NOTE =
+  'it was deleted without its leader: until it expires it can be restored, perhaps without its last records';
+
+export function diagnose(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Diagnosis {
+  if (judged.log.phase === 'deleted') return { ...NO_FINDING, note: DELETED_NOTE, stopsWrites: true };
+  const outage = outageOf(catalog, sight, judged);
+  const finding = outage ?? weaknessOf(catalog, sight, judged) ?? NO_FINDING;
+  return { ...finding, note: lastingDamage(judged.replicas), stopsWrites: outage !== null };
+}
+
+/** Why the log takes no record. */
+function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Finding | null {
+  const { log, report, replicas } = judged;
+  const voters = replicas.filter(({ votes }) => votes);
+  const isMajorityLost = (lost: readonly JudgedReplica[]): boolean => lost.length * 2 >= voters.length;
+  if (log.phase === 'founding') {
+    const remedy = `${names(voters)} create it; if they do not answer, other servers are tried`;
+    return { problem: 'it is being created', remedy };
+  }
+  const down = voters.filter(({ isAlive }) => !isAlive);
+  if (isMajorityLost(down)) {
+    const left = `${voters.length - down.length} of ${voters.length} voters left`;
+    const remedy = wayBack(catalog, sight, log, down);
+    return { problem: `no majority: ${names(down)} down, ${left}`, remedy };
+  }
+  const stuck = voters.filter(({ fault, disk }) => fault === 'stopped' || disk?.isExhausted === true);
+  if (stuck[0] !== undefined && isMajorityLost([...new Set([...down, ...stuck])])) return faultOf(stuck[0]);
+  if (report === undefined) {
+    const remedy = `an election takes about a second; if this stays, read the logs of ${names(voters)}`;
+    const faulty = voters.find(({ fault }) => fault !== '');
+    const cause = faulty === undefined ? '' : `; ${faultOf(faulty).problem}`;
+    return { problem: `no leader is known${cause}`, remedy };
+  }
+  if (log.phase === 'deleting') {
+    return { problem: 'it is being deleted', remedy: 'its leader writes the last entry' };
+  }
+  const leader = replicas.find(({ nodeId }) => nodeId === report.leader);
+  if (report.refusal) {
+    const remedy = `if this stays, read the log of ${leader?.node ?? 'its leader'}`;
+    return { problem: `its leader takes no records: ${report.refusal}`, remedy };
+  }
+  // The catalog's entries are small, and may use the reserve.
+  if (leader?.disk !== undefined && log !== catalog.own) {
+    return { problem: `its leader ${leader.node} refuses records: ${leader.disk.reason}`, remedy: MAKE_ROOM };
+  }
+  return null;
+}
+
+function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: JudgedReplica[]): string {
+  const isCatalogUp = log !== catalog.own && hasMajority(sight.health, catalog.own);
+  const command = isCatalogUp ? `sidelog cluster recover ${log.name}` : 'sidelog recover';
+  if (down.every(({ isRemoved }) => isRemoved)) {
+    return `a removed or replaced node cannot come back: ${command}`;
+  }
+  return `bring ${down.length === 1 ? 'it' : 'one of them'} back; if that is impossible: ${command}`;
+}
+
+/** Why a log that takes records can lose fewer nodes than it should. */
+function weaknessOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Finding | null {
+  const { log, replicas, copies, copiesWished } = judged;
+  const voters = replicas.filter(({ votes }) => votes);
+  const joins = 'start another server: it gets a replica as soon as it joins';
+  if (voters.length > 1 && copiesWished === 1) {
+    const remedy = 'the one that stays is read and repaired first';
+    return { problem: 'it is going down to one replica', remedy };
+  }
+  if (copies >= copiesWished && copies === voters.length) {
+    if (voters.length !== 2) return null;
+    return { problem: `it stops without either of ${names(voters)}`, remedy: joins };
+  }
+  const present = replicas.filter(({ isRemoved }) => !isRemoved);
+  // Every node has a replica of the catalog, but only its voters matter.
+  const needed = present.filter(({ votes, nodeId }) => {
+    return votes || log !== catalog.own || memberOn(log, nodeId)?.votes === true;
+  });
+  const down = needed.find(({ isAlive }) => !isAlive);
+  if (down !== undefined) {
+    const problem = `${down.node} has been down for ${span(sight.silentMs(down.nodeId))}`;
+    return { problem, remedy: replacement(catalog, sight, judged, down) };
+  }
+  const faulty = needed.find(({ fault }) => fault !== '');
+  if (faulty !== undefined) return faultOf(faulty);
+  const lag = lagOf(needed);
+  if (lag !== null) return lag;
+  const servers = serversOf(catalog).length;
+  if (servers < copiesWished) {
+    const problem = `${copiesWished} replicas need ${copiesWished} servers, there are ${servers}`;
+    return { problem, remedy: joins };
+  }
+  const remedy = `if this takes more than seconds, read the logs of ${names(voters)}`;
+  return { problem: 'its voters are being changed', remedy };
+}
+
+function faultOf({ node, fault, found, disk }: JudgedReplica): Finding {
+  if (fault === 'damaged') {
+    const remedy = 'it is being repaired from another replica';
+    return { problem: `the replica on ${node} is damaged: ${found?.detail}`, remedy };
+  }
+  if (fault === 'stopped') {
+    const remedy = `if this stays, read the log of ${node}`;
+    return { problem: `the replica on ${node} takes no entries: ${found?.detail}`, remedy };
+  }
+  return { problem: `${node} has no room for records: ${disk?.reason}`, remedy: MAKE_ROOM };
+}
+
+function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
+  const unheard = replicas.filter(({ behind }) => behind === null);
+  const lagging = replicas.filter(({ isCurrent }) => !isCurrent);
+  const [first] = lagging;
+  if (first === undefined) return null;
+  const source = replicas.find(hasLastingDamage);
+  if (source !== undefined && lagging.every(({ votes }) => !votes)) {
+    return {
+      problem: `${names(lagging)} cannot be filled past the damage on ${source.node}: ${source.found?.detail}`,
+      remedy: 'if this stays, trim the log past the damage: sidelog log trim',
+    };
+  }
+  if (unheard.length > 0) {
+    const remedy = `if this stays, read the log of ${names(unheard)}`;
+    return { problem: `its leader does not hear ${names(unheard)}`, remedy };
+  }
+  return { problem: `${first.node} lacks ${first.behind} entries`, remedy: 'it is catching up' };
+}
+
+/** Its damage is in every voter, so it stays. */
+export function hasLastingDamage({ found, fault }: JudgedReplica): boolean {
+  return found?.kind === 'damaged' && fault !== 'damaged';
+}
+
+function lastingDamage(replicas: readonly JudgedReplica[]): string {
+  const damaged = replicas.filter(hasLastingDamage);
+  if (damaged.length === 0) return '';
+  return `damage on ${names(damaged)} that no replica can repair: ${damaged[0]?.found?.detail}`;
+}
+
+/** What becomes of the replica on a node that is down. */
+function replacement(catalog: Catalog, sight: StatusSight, judged: JudgedLog, down: JudgedReplica): string {
+  const { log, copies, copiesWished } = judged;
+  const { node, nodeId } = down;
+  const state = `writes continue on ${copies} of ${copiesWished} replicas`;
+  const advice = `${state}; restart ${node}, or start an empty node under that name`;
+  if (memberOn(log, nodeId) === null) return advice;
+  const taken = log.members.map((member) => member.nodeId);
+  const hasSpare = pickServers(catalog, sight.health, new Map(), 1, taken).length > 0;
+  const leftMs = Math.max(0, sight.patienceMs(nodeId) - sight.silentMs(nodeId));
+  if (!hasSpare || leftMs === Infinity) return advice;
+  return `${advice}; another server takes over in ${span(leftMs)}, or after "sidelog cluster remove ${node}"`;
+}
+
+/** Their nodes, for people. */
+export function names(replicas: readonly ReplicaStatus[]): string {
+  return replicas.map(({ node, isRemoved }) => (isRemoved ? `the former ${node}` : node)).join(', ');
+}
+
+/** Rounded down to the largest unit. */
+function span(ms: number): string {
+  const minutes = Math.floor(ms / 60_000);
+  if (minutes >= 120) return `${Math.floor(minutes / 60)} h`;
+  return minutes >= 1 ? `${minutes} min` : `${Math.floor(ms / 1000)} s`;
+}

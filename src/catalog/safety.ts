@@ -1,0 +1,90 @@
+// What the verdict (status.ts) means for nodes that come and go: what a new server waits for before it is
+// ready, and what the removal of a node would leave of each log.
+import type { Catalog } from './catalog.ts';
+import { hasLastingDamage, names } from './diagnosis.ts';
+import { memberOn } from './members.ts';
+import { copiesAsked, countReplicas, isFull, serversOf, votersOfCopies } from './placement.ts';
+import { hasRecords, judgeLog } from './status.ts';
+import type { JudgedLog, LogStatus, StatusSight } from './status.ts';
+import type { CatalogLog, Id } from './types.ts';
+import { ownVotersWished } from './wishes.ts';
+
+/** A log that has fewer whole replicas than it could have. */
+export interface Shortfall {
+  readonly log: CatalogLog;
+  /** For people. */
+  readonly reason: string;
+  /** Why waiting may be in vain; null = the missing replicas can be filled. */
+  readonly obstacle: 'no majority' | 'no leader' | 'damaged source' | null;
+}
+
+/**
+ * The logs that have fewer whole replicas than are wanted and possible, wherever they lie. `self` is the
+ * server that asks, and `isThere` tells the nodes that are not known to be down.
+ */
+export function shortfalls(
+  catalog: Catalog,
+  sight: StatusSight,
+  self: Id,
+  isThere: (nodeId: Id) => boolean,
+): Shortfall[] {
+  const loads = countReplicas(catalog);
+  const servers = serversOf(catalog).filter(({ nodeId }) => isThere(nodeId));
+  return [...catalog.logs.values()].flatMap((log) => {
+    if (log.phase !== 'live') return [];
+    const judged = judgeLog(catalog, sight, log);
+    const hosts = servers.filter((node) => memberOn(log, node.nodeId) !== null || !isFull(node, loads));
+    const wanted = log === catalog.own ? ownVotersWished(hosts.length) : copiesAsked(log.settings);
+    // Nothing moves a replica off a full disk. The asker's own disk is no excuse: it is to replace a node.
+    const stuck = judged.replicas.filter(({ nodeId, disk, isCurrent }) => {
+      return disk !== undefined && !isCurrent && nodeId !== self;
+    });
+    const possible = Math.min(wanted, hosts.length) - stuck.length;
+    const filled = judged.replicas.filter(hasRecords);
+    // A learner that has caught up counts, unless the log needs its vote to survive the loss of a node.
+    const voting = filled.filter(({ votes }) => votes);
+    if (filled.length >= possible && voting.length >= votersOfCopies(possible)) return [];
+    const count = filled.length < possible ? filled.length : voting.length;
+    const reason = `${log.name} has ${count} of ${possible} whole replicas`;
+    return [{ log, reason, obstacle: obstacleOf(judged, isThere) }];
+  });
+}
+
+function obstacleOf({ report, replicas }: JudgedLog, isThere: (id: Id) => boolean): Shortfall['obstacle'] {
+  const voters = replicas.filter(({ votes }) => votes);
+  if (report !== undefined) return voters.some(hasLastingDamage) ? 'damaged source' : null;
+  const there = voters.filter(({ nodeId, isRemoved }) => !isRemoved && isThere(nodeId));
+  return there.length * 2 > voters.length ? 'no leader' : 'no majority';
+}
+
+/** What a log would have without one node. */
+export interface Remainder {
+  readonly log: string;
+  /** The nodes whose replicas have all its records. */
+  readonly left: readonly string[];
+  /** Why it cannot do without that node; '' = it can. */
+  readonly danger: string;
+}
+
+/** For each log with a replica on the node of that name. */
+export function remainders(logs: readonly LogStatus[], node: string): Remainder[] {
+  return logs.flatMap(({ name, leader, replicas, isDeleted }) => {
+    const going = replicas.find((replica) => replica.node === node && !replica.isRemoved);
+    if (isDeleted || going === undefined) return [];
+    const others = replicas.filter((replica) => replica !== going);
+    const whole = others.filter(hasRecords);
+    const voters = others.filter(({ votes }) => votes);
+    const slow = voters.filter(({ isCurrent, fault }) => !isCurrent || fault === 'stopped');
+    let danger = '';
+    if (going.votes && voters.length === 0) {
+      danger = `${node} has the only vote of ${name}`;
+    } else if (leader === '') {
+      danger = `${name} has no leader, so nobody knows which of its replicas are whole`;
+    } else if (whole.length === 0) {
+      danger = `${name} would have no whole replica`;
+    } else if (going.votes && slow.length * 2 >= voters.length) {
+      danger = `${name} would have no majority, with ${names(slow)} down or behind`;
+    }
+    return [{ log: name, left: whole.map((replica) => replica.node), danger }];
+  });
+}

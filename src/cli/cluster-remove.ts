@@ -1,0 +1,88 @@
+// `sidelog cluster remove`: says what would be left of each log without a node, and then asks the cluster to
+// take it out. The server refuses by itself what would endanger a log (node/cluster/facts.ts).
+import { remainders } from '../catalog/safety.ts';
+import type { Remainder } from '../catalog/safety.ts';
+import type { LogStatus } from '../catalog/status.ts';
+import type { ClusterStatus } from '../node/cluster/report.ts';
+import { abridged } from './cluster-status.ts';
+import { CliError, Exit } from './command.ts';
+import type { Command, ExitCode, OptionValues } from './command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
+import { confirm } from './log.ts';
+import { fetchPage } from './page.ts';
+import { printJson } from './stdout.ts';
+
+export const clusterRemoveCommand: Command = {
+  name: 'cluster remove',
+  operands: 'NODE',
+  arity: [1, 1],
+  summary: 'take a node that was stopped out of the cluster for good',
+  options: {
+    'dry-run': { type: 'boolean', help: 'only say what would be left; exits 1 if a log needs the node' },
+    force: { type: 'boolean', help: 'although a log then has no whole replica, no majority, or one replica' },
+    yes: { type: 'boolean', help: 'with --force: no question if it may be alive' },
+    ...CONNECTION_OPTIONS,
+  },
+  details: `Says first which whole replicas would be left. Its replicas are made anew on other nodes.
+Without --force it is refused while the node is alive, or where a log cannot do without it.`,
+  async run({ values, operands: [node = ''] }): Promise<ExitCode> {
+    if (values['dry-run'] === true) return dryRun(values, node);
+    // An administrator may remove a node without the permission to see the cluster.
+    const left = await remaindersOf(values, node).catch((error: unknown) => {
+      if (!(error instanceof CliError)) throw error;
+      return [];
+    });
+    tell(node, left);
+    const force = values.force === true;
+    await withClient(values, async (client) => {
+      // Whoever needs --force for a dead node is one key away from the name of a living one.
+      const { state } =
+        (force && (await client.describeCluster()).nodes.find((one) => one.node === node)) || {};
+      if (state === 'alive' || state === 'suspect') {
+        const is = state === 'alive' ? 'is' : 'may be';
+        await confirm(values, `${node} ${is} alive, and would be out of the cluster for good`);
+      }
+      await client.removeNode(node, { force });
+    });
+    printJson({ node, removed: true });
+    return Exit.ok;
+  },
+};
+
+async function dryRun(values: OptionValues, node: string): Promise<ExitCode> {
+  const left = await remaindersOf(values, node);
+  tell(node, left);
+  const dangers = left.map(({ danger }) => danger).filter((danger) => danger !== '');
+  printJson({ node, removed: false, isSafe: dangers.length === 0, logs: left });
+  if (dangers.length > 0) throw new CliError(`${node} is needed: ${abridged(dangers)}`);
+  return Exit.ok;
+}
+
+/** Rejects with CliError. */
+async function remaindersOf(values: OptionValues, node: string): Promise<Remainder[]> {
+  const { doubt, nodes, logs } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+  if (doubt) throw new CliError(`ask another node: ${doubt}`);
+  const known = nodes.map((one) => one.node);
+  if (!known.includes(node)) throw new CliError(`no node has this name; there are ${abridged(known)}`);
+  return remainders(logs.map(withVerdict), node);
+}
+
+/** The previous release tells only how many entries a replica lacks. */
+function withVerdict(log: LogStatus): LogStatus {
+  const replicas = log.replicas.map((replica) => ({
+    ...replica,
+    isCurrent: replica.isCurrent ?? replica.behind === 0,
+    fault: replica.fault ?? '',
+  }));
+  return { ...log, replicas };
+}
+
+/** Logs that are left with the same replicas share a line. */
+function tell(node: string, remaining: readonly Remainder[]): void {
+  const logs = new Map<string, string[]>();
+  for (const { log, left } of remaining) {
+    const text = left.length === 0 ? 'no replica that is known to be whole' : `whole on ${left.join(', ')}`;
+    logs.set(text, [...(logs.get(text) ?? []), log]);
+  }
+  for (const [text, names] of logs) process.stderr.write(`without ${node}: ${abridged(names)}: ${text}\n`);
+}

@@ -1,0 +1,200 @@
+// `sidelog cluster status`: shows the verdict on the cluster, or waits until all is well.
+import { setTimeout as pause } from 'node:timers/promises';
+import type { LogStatus, ReplicaStatus } from '../catalog/status.ts';
+import type { Status } from '../http/status.ts';
+import type { ClusterStatus } from '../node/cluster/report.ts';
+import { formatSize, parseDuration } from '../text/units.ts';
+import { CliError, Exit } from './command.ts';
+import type { Command, ExitCode, OptionValues } from './command.ts';
+import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
+import type { ServerOptions } from './connection.ts';
+import { fetchPage } from './page.ts';
+import { printJson, writeStdout } from './stdout.ts';
+import { formatTable } from './terminal.ts';
+
+const WATCH_MS = 1_000;
+const WAIT_STEP_MS = 250;
+/** Between two lines on stderr about what is waited for. */
+const PROGRESS_MS = 5_000;
+const CLEAR_SCREEN = '\x1b[H\x1b[J';
+
+/** What is shown of a node that takes no peers. */
+interface SingleNode {
+  readonly node: string;
+  readonly isSingleNode: true;
+  readonly isWell: boolean;
+  /** '' = none. */
+  readonly problem: string;
+}
+
+type Shown = ClusterStatus | SingleNode;
+
+export const clusterStatusCommand: Command = {
+  name: 'cluster status',
+  summary: 'show the nodes and logs of a cluster, and what it repairs',
+  options: {
+    wait: {
+      type: 'string',
+      hint: '[DURATION]',
+      implied: 'forever',
+      help: 'wait until all is well, so that the next node may go; at most so long, such as 10m',
+    },
+    watch: { type: 'boolean', short: 'w', help: 'show it anew every second' },
+    json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },
+    ...CONNECTION_OPTIONS,
+  },
+  details:
+    'Any node can be asked. Exits 1 when a log cannot be written; with --wait, when a problem is left.',
+  async run({ values }): Promise<ExitCode> {
+    const server = connectOptions(values);
+    const waitMs = parsedOption(values, 'wait', (text) =>
+      text === 'forever' ? Infinity : parseDuration(text),
+    );
+    if (waitMs !== undefined && values.watch === true) {
+      throw new CliError('give either --wait or --watch', Exit.usage);
+    }
+    if (waitMs !== undefined) {
+      const status = await waitUntilWell(server, waitMs);
+      await show(status, values);
+      const [problem] = problemsOf(status);
+      if (problem !== undefined) throw new CliError(`not all is well after ${values.wait}: ${problem}`);
+      return Exit.ok;
+    }
+    for (;;) {
+      const status = await fetchStatus(server);
+      await show(status, values);
+      if (values.watch !== true) return isWritable(status) ? Exit.ok : Exit.failed;
+      await pause(WATCH_MS);
+    }
+  },
+};
+
+async function show(status: Shown, values: OptionValues): Promise<void> {
+  if (values.json === true || !process.stdout.isTTY) return printJson(status);
+  await writeStdout((values.watch === true ? CLEAR_SCREEN : '') + describe(status));
+}
+
+/** Rejects with CliError. */
+async function fetchStatus(server: ServerOptions): Promise<Shown> {
+  try {
+    return await fetchPage<ClusterStatus>(server, '/cluster', 'nodes');
+  } catch (error) {
+    if (!(error instanceof CliError && error.message.includes('404: this node runs alone'))) throw error;
+  }
+  const { node, notReady, storageReason, stopped } = await fetchPage<Status>(server, '/status', 'stopped');
+  const problems = [notReady, storageReason, ...stopped.map(({ log, reason }) => `${log}: ${reason}`)];
+  const problem = problems.filter(Boolean).join('; ');
+  return { node, isSingleNode: true, isWell: problem === '', problem };
+}
+
+/** The first status without a problem, or the last one. Rejects with CliError when no node gives one. */
+async function waitUntilWell(server: ServerOptions, waitMs: number): Promise<Shown> {
+  const untilMs = performance.now() + waitMs;
+  let saidMs = performance.now();
+  for (let turn = 0; ; turn++) {
+    // The nodes are asked in turn, because the first may be one that has not joined yet, or was removed.
+    const first = turn % server.address.length;
+    const address = [...server.address.slice(first), ...server.address.slice(0, first)];
+    const found = await fetchStatus({ ...server, address }).catch((error: unknown) => {
+      // Time does not mend a missing permission.
+      if (!(error instanceof CliError) || / answered 40[13]: /.test(error.message)) throw error;
+      return error;
+    });
+    const isLast = performance.now() >= untilMs;
+    if (found instanceof CliError && isLast) throw found;
+    const [problem] = found instanceof CliError ? [found.message] : problemsOf(found);
+    if (!(found instanceof CliError) && (problem === undefined || isLast)) return found;
+    if (performance.now() - saidMs >= PROGRESS_MS) {
+      saidMs = performance.now();
+      process.stderr.write(`waiting: ${problem?.split('\n', 1)[0]}\n`);
+    }
+    await pause(WAIT_STEP_MS);
+  }
+}
+
+function isWritable(status: Shown): boolean {
+  if ('isSingleNode' in status) return status.isWell;
+  return status.logs.length > 0 && status.logs.every(({ isServed, isDeleted }) => isServed || isDeleted);
+}
+
+/** Each with its remedy on a second line. Empty when all is well. */
+function problemsOf(status: Shown): string[] {
+  if ('isSingleNode' in status) return status.isWell ? [] : [`${status.node}: ${status.problem}`];
+  const { doubt, nodes, logs, isWell } = status;
+  if (doubt) return [`ask another node: ${doubt}`];
+  if (logs.length === 0) return ['this node has just joined, and does not know the cluster yet'];
+  const found = [
+    ...nodes.map(({ node, problem, remedy }) => [node, problem && `${problem}\n  ${remedy}`] as const),
+    ...logs.map((log) => [titleOf(log), log.problem && `${log.problem}\n  ${log.remedy}`] as const),
+  ];
+  if (isWell !== undefined) return grouped(found);
+  // The previous release gives no verdict on nodes.
+  const unheard = nodes.filter(({ freeBytes }) => !freeBytes);
+  const ofNodes = unheard.map(({ node }) => [node, 'it does not answer, or has no room'] as const);
+  return grouped([...ofNodes, ...found]);
+}
+
+/** One entry for each text that is not empty, after the first few names of those that it is about. */
+function grouped(found: readonly (readonly [string, string | undefined])[]): string[] {
+  const subjects = new Map<string, string[]>();
+  for (const [subject, text] of found) if (text) subjects.set(text, [...(subjects.get(text) ?? []), subject]);
+  return [...subjects].map(([text, all]) => `${abridged(all)}: ${text}`);
+}
+
+export function abridged(all: readonly string[]): string {
+  const shown = 5;
+  return all.slice(0, shown).join(', ') + (all.length > shown ? ` and ${all.length - shown} more` : '');
+}
+
+export function describe(status: Shown): string {
+  const problems = problemsOf(status);
+  const verdict = problems.length === 0 ? 'All is well.\n' : `${problems.join('\n')}\n`;
+  if ('isSingleNode' in status) {
+    const growth = 'To let others join, restart it with --cluster-secret-file or --tls-dir.';
+    return `${status.node} is a single node, with one replica of each log. ${growth}\n\n${verdict}`;
+  }
+  const { catalogLeader, doubt, nodes, logs } = status;
+  if (doubt) return `Ask another node: ${doubt}\n`;
+  if (logs.length === 0) return 'This node has just joined, and does not know the cluster yet: ask again.\n';
+  const nodeRows = nodes.map(({ node, address, state, leads, freeBytes, version }) => [
+    node === catalogLeader ? `${node} *` : node,
+    address,
+    state === 'alive' ? state : state.toUpperCase(),
+    String(leads ?? '?'),
+    freeBytes === null ? '?' : formatSize(freeBytes),
+    version,
+  ]);
+  const logRows = logs.map((log) => [
+    titleOf(log),
+    log.leader || 'NONE',
+    `${log.copies} of ${log.copiesWished}`,
+    log.replicas.map(replicaText).join(', '),
+  ]);
+  const notes = grouped([
+    ...nodes.map(({ node, note }) => [node, note] as const),
+    ...logs.map((log) => [titleOf(log), log.note] as const),
+  ]);
+  return [
+    formatTable([['NODE', 'ADDRESS', 'STATE', 'LEADS', 'FREE', 'VERSION'], ...nodeRows]),
+    catalogLeader === ''
+      ? 'Nobody decides about nodes and logs now: a majority of the voters of $cluster is missing.\n\n'
+      : '* decides about nodes and logs\n\n',
+    formatTable([['LOG', 'LEADER', 'COPIES', 'REPLICAS (entries behind)'], ...logRows]),
+    '\n',
+    ...notes.map((note) => `Note: ${note}\n`),
+    verdict,
+  ].join('');
+}
+
+/** A living log may have the name of a deleted one. */
+function titleOf({ name, isDeleted }: LogStatus): string {
+  return isDeleted ? `${name} (deleted)` : name;
+}
+
+function replicaText({ node, votes, isAlive, isRemoved, behind, fault }: ReplicaStatus): string {
+  const name = votes ? node : `${node} no vote`;
+  if (isRemoved) return `${name} REMOVED`;
+  if (!isAlive) return `${name} DEAD`;
+  const lag = behind === 0 ? '' : ` (${behind ?? '?'})`;
+  return `${name}${lag}${fault ? ` ${fault.toUpperCase()}` : ''}`;
+}
