@@ -88,6 +88,8 @@ export function isBeyondEnd(replica: LogReplica, offset: number, code: ErrorCode
   return code === ErrorCode.OFFSET_OUT_OF_RANGE && offset > replica.committedEnd;
 }
 
+export const OUT_OF_TOUCH = 'this node is not in touch with a leader of the log, which may have newer records';
+
 /** Range and message for an error of a read. */
 export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOptions {
   const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
@@ -98,6 +100,8 @@ export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOpt
       return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd } };
     case ErrorCode.DATA_LOSS:
       return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: `the segment files of these records are missing${advice}` };
+    case ErrorCode.NO_LEADER:
+      return { message: OUT_OF_TOUCH };
     default:
       return {};
   }
@@ -391,7 +395,9 @@ export interface ReaderLag {
 }
 
 /** The readers of an open log that are furthest behind, in any order; at most `most`. */
-export function readerLags({ descriptor, state, committedEnd }: LogReplica, most: number): ReaderLag[] {
+export function readerLags(
+  { descriptor, state, committedEnd }: Pick<LogReplica, 'descriptor' | 'state' | 'committedEnd'>, most: number,
+): ReaderLag[] {
   const { positions } = state;
   // There may be thousands of positions, and a scrape must not stall the node, so numbers are sorted, not objects.
   const limit = positions.size <= most ? Infinity : Float64Array.from(positions.values(), ({ offset }) => offset).sort()[most - 1]!;

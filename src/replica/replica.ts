@@ -43,6 +43,17 @@ export interface ProduceLane {
   deadline(nowMs: number, timeoutMs: number): number;
 }
 
+/** What clients of this node were told by a leader elsewhere. They must see it here, even if this replica lags. */
+export interface Seen {
+  /** The highest next_offset of an ack. */
+  end: number;
+  /**
+   * The replica has all else: what was acked before the node started or had this replica, and writes that
+   * append no records.
+   */
+  isConfirmed?: boolean;
+}
+
 export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   readonly context: ReplicaContext;
   readonly uid: Buffer;
@@ -51,11 +62,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   readonly state: ReplicaState;
   readonly overlay: Overlay;
   readonly readers = new LogReaders();
-  /**
-   * The highest next_offset that clients of this node were told by a leader elsewhere. They must see those records here,
-   * even if this replica lags behind.
-   */
-  seen = { end: 0 };
+  seen: Seen = { end: 0 };
   readonly pending = new PendingRing<Session>();
   readonly verdict = new Verdict();
   readonly writes: LogWrites;
@@ -74,6 +81,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   /** Counted in the node's memory gate. */
   #unwrittenBytes = 0;
   #pins = 0;
+  /** Tickets up to this one were taken before the last write that this replica may lack. */
+  #staleTicket = 0;
   /** The PRODUCE whose latency is being measured: its index (0 = none) and when it came. */
   #sampleIndex = 0;
   #sampleMs = 0;
@@ -108,6 +117,26 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   get logStart(): number {
     return this.state.logStart;
+  }
+
+  get needsConfirmation(): boolean {
+    return this.seen.isConfirmed !== true && !this.group.core.isSoleVoter;
+  }
+
+  /** It may lack something that this node has acked, so a read has to ask the leader first. */
+  get mayLackAcked(): boolean {
+    return this.needsConfirmation || this.seen.end > this.committedEnd;
+  }
+
+  /** The log may have gone on without it, so its end is no final answer. */
+  get isUnconfirmed(): boolean {
+    return this.needsConfirmation || !this.group.isInTouch;
+  }
+
+  /** A write through this node is acked before this replica has it. */
+  ackedAhead(): void {
+    this.seen.isConfirmed = false;
+    this.#staleTicket = this.group.lastTicket;
   }
 
   /** Whether a last entry ends this log: it was deleted. */
@@ -357,7 +386,12 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     if (logStart !== startBefore) this.onTrimmed?.();
   }
 
+  contactLost(): void {
+    this.readers.judgeAgain();
+  }
+
   confirmed(ticket: number): void {
+    if (ticket > this.#staleTicket) this.seen.isConfirmed = true;
     this.releaseReady();
     this.readers.confirmed(ticket);
   }

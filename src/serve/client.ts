@@ -10,12 +10,13 @@ import type { NodeContext } from '../node/context.ts';
 import type { Place } from '../node/directory.ts';
 import type { LogSlot } from '../node/opener.ts';
 import type { LogReplica } from '../replica/replica.ts';
+import { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';
 import { TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import type { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
-import type { Session } from '../wire/session/ports.ts';
+import type { Service, Session } from '../wire/session/ports.ts';
 import type { Lane } from './lane.ts';
 import type { DeadlineQueue, ServiceTask } from './tasks.ts';
 
@@ -86,6 +87,7 @@ export class Client {
   lastUse: LogUse | null = null;
   /** The connection ended, or its peer's side of it. */
   gone = false;
+  readonly #service: Service;
   readonly #context: NodeContext;
   readonly #uses = new Map<string, LogUse>();
   #postponed: Postponed[] = [];
@@ -93,7 +95,10 @@ export class Client {
   #storedReads = 0;
   #unsettled = 0;
 
-  constructor(session: Session, deadlines: DeadlineQueue, context: NodeContext, waitsMax: number) {
+  constructor(
+    service: Service, session: Session, deadlines: DeadlineQueue, context: NodeContext, waitsMax: number,
+  ) {
+    this.#service = service;
     this.session = session;
     this.deadlines = deadlines;
     this.#context = context;
@@ -104,6 +109,13 @@ export class Client {
   fail(id: number, op: Op, code: ErrorCode, options: ErrorOptions = {}): void {
     this.#context.counters.error(code);
     this.session.error(id, op, code, options);
+  }
+
+  /** Gives a request that has had no effect to the service again, because another node has to answer it. */
+  askAgain(id: number, op: Op, write: (w: Writer) => void): void {
+    const w = new Writer();
+    write(w);
+    this.#service.request(this.session, op, id, new Reader(w.view()));
   }
 
   /** Passes an error on. */

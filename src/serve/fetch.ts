@@ -7,9 +7,10 @@ import type { DataRun } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Writer } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
-import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
+import { NONE, TIMEOUT_MS_MAX } from '../wire/limits.ts';
+import { fetchRequest, fetchResponse } from '../wire/messages.ts';
 import type { FetchRequest } from '../wire/messages.ts';
-import { FETCH_LINEARIZABLE, Op } from '../wire/ops.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
 import { StartingRead } from './starting-read.ts';
 
@@ -20,7 +21,7 @@ export const FETCH_BYTES_MAX = 4 * 1024 * 1024;
  * A linearizable FETCH waits at least this long for a leader and its confirmation, even if its max_wait_ms is shorter.
  * Elections are over by then.
  */
-const CONFIRM_MS = 3_000;
+export const CONFIRM_MS = 3_000;
 
 /** Frame header and head fields of an answer that carries data, with room to spare. */
 export const READ_OVERHEAD_SIZE = 128;
@@ -28,7 +29,8 @@ export const READ_OVERHEAD_SIZE = 128;
 export class Fetch extends StartingRead {
   protected readonly op: Op = Op.FETCH;
   readonly #deadlineMs: number;
-  readonly #confirmByMs: number;
+  readonly #request: FetchRequest;
+  #confirmByMs: number;
   readonly #bytesMin: number;
   readonly #bytesMax: number;
   #waitCounted = false;
@@ -36,6 +38,7 @@ export class Fetch extends StartingRead {
   /** `nowMs`: monotonic, when it came. */
   constructor(client: Client, replica: LogReplica, id: number, request: FetchRequest, nowMs: number) {
     super(client, replica, id, request, (request.flags & FETCH_LINEARIZABLE) !== 0);
+    this.#request = request;
     this.#deadlineMs = nowMs + Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
     this.#confirmByMs = Math.max(this.#deadlineMs, nowMs + CONFIRM_MS);
     this.#bytesMax = Math.min(request.maxBytes, FETCH_BYTES_MAX, client.session.peerMaxFrame - READ_OVERHEAD_SIZE);
@@ -53,9 +56,7 @@ export class Fetch extends StartingRead {
 
   protected serve(): void {
     const { client, offset, replica } = this;
-    if (offset === replica.committedEnd) {
-      return this.final || this.isOver || client.session.draining ? this.#answer(null) : this.wait(this.#bytesMin);
-    }
+    if (offset === replica.committedEnd) return this.#serveEnd();
     if (!client.mayRead) return client.postpone(this);
     const index = indexToServe(replica, offset);
     const run = readCachedData(replica.log, index, this.#bytesMax, replica.commitIndex);
@@ -67,6 +68,28 @@ export class Fetch extends StartingRead {
     );
   }
 
+  #serveEnd(): void {
+    if (this.isOver || this.client.session.draining) return this.#answer(null);
+    if (!this.final) return this.wait(this.#bytesMin);
+    if (this.replica.group.isInTouch) return this.#answer(null);
+    // An empty answer would say that there is nothing new.
+    this.#confirmByMs = this.#deadlineMs + CONFIRM_MS;
+    this.askLeader();
+  }
+
+  protected writeRequest(w: Writer): void {
+    const isPinned = this.#request.from === From.NEXT && this.offset !== NONE;
+    const start = isPinned ? { from: From.OFFSET, value: this.offset } : {};
+    const leftMs = Math.ceil(this.#deadlineMs - this.replica.context.clock.monotonicMs());
+    fetchRequest.write(w, { ...this.#request, ...start, maxWaitMs: this.final ? 0 : Math.max(0, leftMs) });
+  }
+
+  /** The TLV `unconfirmed` of its answer. */
+  protected get unconfirmed(): 1 | undefined {
+    const { replica, ticket } = this;
+    return (ticket === 0 ? replica.isUnconfirmed : !replica.group.isInTouch) ? 1 : undefined;
+  }
+
   /** No record will follow the last one, and the client wants to know. */
   protected get isOver(): boolean {
     return false;
@@ -75,9 +98,8 @@ export class Fetch extends StartingRead {
   #take(run: DataRun): void {
     run.checkStart(this.offset);
     const atEnd = run.bytes === 0 || run.nextOffset >= this.replica.committedEnd;
-    if (atEnd && run.bytes < this.#bytesMin && !this.final && !this.isOver && !this.client.session.draining) {
-      return this.wait(this.#bytesMin - run.bytes);
-    }
+    const mayWait = !this.final && !this.isOver && !this.client.session.draining && !this.replica.group.isCutOff;
+    if (atEnd && run.bytes < this.#bytesMin && mayWait) return this.wait(this.#bytesMin - run.bytes);
     this.#answer(run);
   }
 
@@ -112,7 +134,10 @@ export class Fetch extends StartingRead {
   }
 
   protected writeHead(w: Writer, offset: number): void {
-    writeReadHead(w, offset, this.replica.logStart, this.replica.committedEnd, this.uid);
+    const { replica: { logStart, committedEnd }, uid, unconfirmed } = this;
+    if (unconfirmed === undefined) return writeReadHead(w, offset, logStart, committedEnd, uid);
+    const head = { startOffset: offset, logStart, committedEnd, logUid: uid ?? undefined, unconfirmed };
+    fetchResponse.write(w, { ...head, batches: Buffer.alloc(0) });
   }
 
   #finish(): void {

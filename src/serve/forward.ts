@@ -4,7 +4,9 @@
 // Invariant: a request that another node may have carried out is not sent again, unless it only reads.
 import type { Directory, Place } from '../node/directory.ts';
 import { isElsewhere } from '../replica/group/condition.ts';
+import { BEHIND_MS } from '../replica/group/contact.ts';
 import { confirmed } from '../replica/read.ts';
+import type { LogReplica, Seen } from '../replica/replica.ts';
 import { Latch } from '../segment/gates.ts';
 import { Reader, readU16, readU32, readU64, Writer } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
@@ -49,10 +51,21 @@ function isRefusal(status: number): boolean {
 }
 
 /** A follower's figures may lack what a client was acked here, and those of a new copy nearly everything, also before it knows a leader. */
-function lacksRecords({ replica, figures, seen, sleep, descriptor, failure }: NonNullable<Place['here']>): boolean {
-  if (replica !== null) return isElsewhere(replica.condition.writes) && (seen.end > replica.committedEnd || !replica.group.core.isListed);
-  if (figures !== null) return sleep !== null && seen.end > figures.committedEnd;
+function lacksRecords(here: NonNullable<Place['here']>): boolean {
+  const { replica, figures, sleep, descriptor, failure } = here;
+  const seen: Seen = here.seen;
+  if (replica !== null) {
+    const { condition, group, committedEnd } = replica;
+    const isInDoubt = replica.needsConfirmation && !group.isCutOff;
+    return isElsewhere(condition.writes) && (seen.end > committedEnd || isInDoubt || !group.core.isListed);
+  }
+  if (figures !== null) return sleep !== null && (seen.end > figures.committedEnd || seen.isConfirmed !== true);
   return descriptor.voters?.length === 0 && failure === '';
+}
+
+/** No leader sends it anything: it has lost its identity, or has not been added yet, or was taken out. */
+function isOutside({ group: { core } }: LogReplica): boolean {
+  return core.serving === 'lost' || (core.leaderNode === '' && !core.isListed);
 }
 
 const view = new ProduceView();
@@ -94,10 +107,16 @@ export class Forwarder {
     return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 
-  /** A follower that cannot write, while the others go on without it. */
+  /** A replica that cannot keep up, while the others go on without it. */
   #fallsBehind({ uid, replica }: NonNullable<Place['here']>): boolean {
-    if (replica?.condition.writes !== ErrorCode.NOT_LEADER || !this.#service.parts.context.space.isExhausted) return false;
-    return this.#holders(uid).length * 2 > replica.group.core.config.config.voters.length;
+    if (replica === null || !isElsewhere(replica.condition.writes)) return false;
+    const { condition, group } = replica;
+    if (group.isBehind) return true;
+    const { core } = group;
+    const isFull = condition.writes === ErrorCode.NOT_LEADER && this.#service.parts.context.space.isExhausted;
+    const isBroken = core.serving === 'lost' || core.serving === 'stopped' || condition.reads !== 0;
+    if (core.isSoleVoter || !(isFull || isBroken || !core.isListed)) return false;
+    return this.#holders(uid).length * 2 > core.config.config.voters.length;
   }
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
@@ -111,7 +130,8 @@ export class Forwarder {
       if (!isElsewhere(condition.writes)) return { nodeId, term: group.term };
       const { leaderNode } = group.core;
       // While it leaves, what was taken here has no answer yet.
-      return group.office !== 'none' || leaderNode === '' || leaderNode === nodeId ? null : { nodeId: leaderNode, term: group.term };
+      if (group.office !== 'none' || leaderNode === nodeId) return null;
+      if (!isOutside(here.replica)) return leaderNode === '' ? null : { nodeId: leaderNode, term: group.term };
     }
     const [holder] = this.#holders(log.uid);
     return holder === undefined ? null : { nodeId: holder, term: 0 };
@@ -121,6 +141,18 @@ export class Forwarder {
     if (place === null) return undefined;
     const leader = place.here === null ? null : this.leaderOf(place);
     return (leader === null ? null : this.#cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
+  }
+
+  /** Why nobody leads a log, and what helps where waiting may not. */
+  whyLeaderless(place: Place | null): string {
+    if (place?.here !== null || place.leader === null || this.#holders(place.log.uid).length > 0) {
+      return 'nobody leads this log at the moment';
+    }
+    const { leader: { node }, log: { name } } = place;
+    return (
+      `no node with a replica of this log is reachable. Start ${node} again; ` +
+      `if it is lost, see "sidelog cluster recover ${name}"`
+    );
   }
 
   /** The living nodes with a replica, in the order in which they are asked. */
@@ -237,7 +269,7 @@ export class Forwarder {
   async #pass(client: Client, op: Op, id: number, first: Place, payload: Buffer, deadlineMs: number): Promise<void> {
     const { context: { raft }, deadlines } = this.#service.parts;
     const isRead = !LEADERS_OPS.has(op);
-    const sinceMs = this.#service.clockMs;
+    let sinceMs = this.#service.clockMs;
     const task = new ServiceTask(client, op, id, deadlineMs, isRead ? () => {} : null);
     deadlines.add(task);
     const { uid, name } = first.log;
@@ -249,14 +281,18 @@ export class Forwarder {
         task.end();
         return this.#service.request(client.session, op, id, new Reader(payload));
       }
-      if (leader === null && this.#service.clockMs - sinceMs >= LEADERLESS_MS) return task.error(ErrorCode.NO_LEADER, { message: 'nobody leads this log at the moment' });
+      // Other nodes that know no leader either are not asked for longer.
+      if ((leader?.term ?? 0) === 0 && this.#service.clockMs - sinceMs >= LEADERLESS_MS) {
+        return task.error(ErrorCode.NO_LEADER, { message: this.whyLeaderless(place) });
+      }
       try {
         const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0 } satisfies RequestHead), payload);
-        const answer = leader === null ? null : await this.ask(uid, leader.nodeId, question, deadlineMs);
+        const askedMs = this.#service.clockMs;
+        const asking = leader === null ? null : this.ask(uid, leader.nodeId, question, deadlineMs);
+        // A read may wait long at a leader before that one is replaced.
+        const answer = await asking?.finally(() => (sinceMs += this.#service.clockMs - askedMs)) ?? null;
         if (answer !== null) {
-          // A client sees here what it has changed.
-          const replica = place.here?.replica;
-          if (!isRead && replica != null) await confirmed(replica).catch(() => {});
+          if (!isRead) await this.#showWrite(name, uid);
           const head = answer.bytes('head');
           if (op === Op.LIST_POSITIONS) return task.succeed(() => passPositions(client, id, deadlineMs, new Reader(head)));
           return task.succeed(() => client.session.replyWithData(id, op, (w) => w.raw(head), [answer.rest()], false));
@@ -267,6 +303,25 @@ export class Forwarder {
       }
       await this.#moved.wait();
     }
+  }
+
+  /** A client sees here what it has changed: the replica gets it now, or the next reads ask the leader. */
+  async #showWrite(name: string, uid: string): Promise<void> {
+    const replica = this.#service.find(name, uid)?.here?.replica;
+    const untilMs = this.#service.clockMs + BEHIND_MS;
+    if (replica != null && !replica.group.isBehind) {
+      const isShown = confirmed(replica).then(() => true, () => false);
+      for (let outcome: unknown; outcome === undefined && this.#service.clockMs < untilMs; ) {
+        outcome = await Promise.race([isShown, this.#moved.wait()]);
+        if (outcome === true) return;
+      }
+    }
+    const here = this.#service.find(name, uid)?.here;
+    if (here == null) return;
+    const seen: Seen = here.seen;
+    seen.isConfirmed = false;
+    // The upkeep knows a replica that is being closed, too.
+    here.upkeep?.replica.ackedAhead();
   }
 }
 
@@ -342,12 +397,13 @@ class ProduceLane extends Lane {
     const seen = this.#place?.here?.seen;
     const frames: number[] = [];
     for (let at = 0; at < answers.length; at += 4 + readU32(answers, at)) frames[readU32(answers, at + 8)] = at;
+    const why = lost === ErrorCode.NO_LEADER ? { message: this.#forwarder.whyLeaderless(this.#place) } : {};
     let place = 0;
     for (const entry of entries) {
       const { id, code } = entry;
       const at = code === 0 ? frames[place++] : undefined;
       if (at !== undefined) this.#answer(id, answers, at, seen);
-      else if (code === 0) this.#client.fail(id, Op.PRODUCE, lost);
+      else if (code === 0) this.#client.fail(id, Op.PRODUCE, lost, why);
       else this.#client.fail(id, Op.PRODUCE, code, optionsOfRefusal(entry, this.#forwarder.hintOf(this.#place)));
     }
   }

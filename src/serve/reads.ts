@@ -1,7 +1,7 @@
 // The requests that read: FETCH, SUBSCRIBE, FIND_OFFSET, GET_POSITION and LIST_POSITIONS. Each is parsed here and
 // handed to its log. FETCH and SUBSCRIBE go on in fetch.ts and subscription.ts.
 import type { Position } from '../replica/positions.ts';
-import { offsetOfTime } from '../replica/read.ts';
+import { OUT_OF_TOUCH, offsetOfTime } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -138,6 +138,8 @@ export class LinearizableRead implements Waiting {
       this.#client.settled();
       return this.#answer();
     }
+    if (group.isCutOff) return this.fail(ErrorCode.NO_LEADER, { message: OUT_OF_TOUCH });
+    if (group.isBehind) return this.fail(ErrorCode.NOT_LEADER, { message: 'this node is catching up: ask again' });
     readers.addWait(this);
     this.#client.deadlines.add(this);
   }

@@ -387,7 +387,7 @@ export class NodeService implements Service, LogService {
 
   #attach(session: Session): Client {
     const { deadlines, context, waitsMax } = this.parts;
-    const client = new Client(session, deadlines, context, waitsMax);
+    const client = new Client(this, session, deadlines, context, waitsMax);
     session.attachment = client;
     return client;
   }

@@ -8,6 +8,7 @@ import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../r
 import type { LogWait, ReadSpec } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ColdError } from '../segment/lookup.ts';
+import type { Writer } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
@@ -40,6 +41,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   #firstIndex = 0;
   /** It asks for a confirmation only because its start seems to lie after the end (I13). */
   #isBeyond = false;
+  /** It asks only because the replica may lack what this node has acked. Cut off, it serves what there is. */
+  #isCautious = false;
   #waiting = false;
 
   constructor(client: Client, replica: LogReplica, id: number, request: FetchRequest | SubscribeRequest, isLinearizable: boolean) {
@@ -48,7 +51,10 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     this.id = id;
     this.uid = request.logUid === undefined ? replica.uid : null;
     this.#spec = specOf(request);
-    this.ticket = isLinearizable || request.from === From.POSITION || client.session.isForwarded || replica.seen.end > replica.committedEnd ? NONE : 0;
+    const lacksAcked = replica.seen.end > replica.committedEnd;
+    const mustAsk = isLinearizable || request.from === From.POSITION || client.session.isForwarded || lacksAcked;
+    this.#isCautious = !mustAsk && replica.needsConfirmation;
+    this.ticket = mustAsk || this.#isCautious ? NONE : 0;
   }
 
   abstract readonly deadlineMs: number;
@@ -58,6 +64,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   protected abstract serve(): void;
   /** Forgets it without an answer. */
   abstract drop(): void;
+  /** Writes its request as it stands now. */
+  protected abstract writeRequest(w: Writer): void;
 
   /** Judges the read; then serves it, waits, or refuses it. */
   advance(): void {
@@ -66,7 +74,9 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     const { condition, committedEnd, group } = this.replica;
     const refusal = this.#spec.from === From.POSITION ? condition.stateReads : condition.reads;
     if (refusal !== 0) return this.fail(refusal);
+    if (this.#isCautious && group.isCutOff) this.ticket = 0;
     if (this.ticket === NONE) this.ticket = group.requestRead() || NONE;
+    if (this.isUnconfirmed && group.isBehind) return this.#leaveToLeader();
     // The client may have the offset from a leader that this node does not hear now.
     if (this.ticket === NONE && this.#isBeyond) return this.#awaitRecords();
     if (this.isUnconfirmed) return this.wait(Infinity);
@@ -80,6 +90,18 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     }
   }
 
+  #leaveToLeader(): void {
+    this.drop();
+    this.client.askAgain(this.id, this.op, (w) => this.writeRequest(w));
+  }
+
+  /** Goes on once a leader has confirmed what this replica has. */
+  protected askLeader(): void {
+    this.#isCautious = false;
+    this.ticket = NONE;
+    this.advance();
+  }
+
   #start(): void {
     const { replica } = this;
     this.#firstIndex = replica.log.firstIndex;
@@ -89,8 +111,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     const code = judgeStart(replica, offset, this.#spec.prevTerm);
     if (isBeyondEnd(replica, offset, code) && this.ticket === 0) {
       this.#isBeyond = true;
-      this.ticket = NONE;
-      return this.advance();
+      return this.askLeader();
     }
     if (code !== 0) return this.fail(code);
     this.serve();
@@ -112,6 +133,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
 
   /** Waits until `bytes` more were committed (Infinity: for a confirmation), or the deadline. */
   protected wait(bytes: number): void {
+    if (this.replica.group.isCutOff) return this.fail(ErrorCode.NO_LEADER);
     this.#waiting = true;
     this.wakeBytes = this.replica.committedBytes + bytes;
     this.replica.readers.addWait(this);

@@ -1,14 +1,18 @@
 // The private requests of this node's HTTP side (wire/stream.ts): append records and what HTTP sets, describe a log as a
 // stream, and read one that may be closed. Unlike a connection, the HTTP side leaves the payload as it is, so batches
 // are not copied while a log is being opened.
+import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { NONE } from '../wire/limits.ts';
-import { describeLogRequest, fetchRequest } from '../wire/messages.ts';
+import { fetchRequest } from '../wire/messages.ts';
 import { Op } from '../wire/ops.ts';
-import { alterBufferRequest, appendStreamRequest, describeStreamResponse, fetchStreamResponse } from '../wire/stream.ts';
+import {
+  alterBufferRequest, appendStreamRequest, describeStreamRequest, describeStreamResponse, fetchStreamResponse,
+} from '../wire/stream.ts';
 import type { Client } from './client.ts';
-import { Fetch } from './fetch.ts';
+import { CONFIRM_MS, Fetch } from './fetch.ts';
+import { LinearizableRead } from './reads.ts';
 import type { Handlers, NodeService } from './service.ts';
 
 export const STREAMS: Handlers = { [Op.APPEND_STREAM]: append, [Op.DESCRIBE_STREAM]: describe, [Op.FETCH_STREAM]: fetch, [Op.ALTER_BUFFER]: alterBuffer };
@@ -19,6 +23,9 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
   const request = appendStreamRequest.read(payload);
   const action = request.note.made === null ? 'produce' : 'manage';
   service.withLog(client, Op.APPEND_STREAM, id, request.log, request.logUid, action, (log, { deadlineMs }) => {
+    if (request.note.closes && !log.state.stream.closed) {
+      service.parts.judged(client.session.identity, Op.APPEND_STREAM, request.log, true, 'close');
+    }
     log.writes.appendStream(client.session, id, request, deadlineMs);
   });
 }
@@ -31,14 +38,33 @@ function alterBuffer(service: NodeService, client: Client, id: number, payload: 
 }
 
 function describe(service: NodeService, client: Client, id: number, payload: Reader): void {
-  const { log: name, logUid } = describeLogRequest.read(payload);
+  const request = describeStreamRequest.read(payload);
+  const { log: name, logUid, confirm } = request;
   service.withLog(client, Op.DESCRIBE_STREAM, id, name, logUid, 'describe', (log) => {
-    const { condition, uid, logStart, committedEnd, state } = log;
-    if (condition.reads !== 0) return client.fail(id, Op.DESCRIBE_STREAM, condition.reads, { message: condition.message });
-    const properties = propertiesOf(log) ?? { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE };
-    const answer = { logUid: uid, logStart, committedEnd, closed: state.stream.closed ? 1 : 0, ...properties, bytes: log.figures.bytes, rules: state.stream.rules };
-    client.session.reply(id, Op.DESCRIBE_STREAM, (w) => describeStreamResponse.write(w, answer));
+    const { condition, group } = log;
+    const isAsked = confirm === 1 && service.parts.directory.cluster !== null;
+    const mustAsk = isAsked || (log.mayLackAcked && !group.isCutOff);
+    // A log whose state is damaged confirms nothing, and its records can still be read.
+    if (!mustAsk || condition.stateReads !== 0) return answerDescribe(client, id, log);
+    const answer = (): void => {
+      if (log.seal !== 'committed') return answerDescribe(client, id, log);
+      // The confirmation has brought the entry that ends the log. Another log may have its name by now.
+      client.askAgain(id, Op.DESCRIBE_STREAM, (w) => describeStreamRequest.write(w, request));
+    };
+    new LinearizableRead(client, log, Op.DESCRIBE_STREAM, id, service.clockMs + CONFIRM_MS, answer).advance();
   });
+}
+
+function answerDescribe(client: Client, id: number, log: LogReplica): void {
+  const { condition, uid, logStart, committedEnd, state: { stream } } = log;
+  const op = Op.DESCRIBE_STREAM;
+  if (condition.reads !== 0) return client.fail(id, op, condition.reads, { message: condition.message });
+  const answer = {
+    logUid: uid, logStart, committedEnd, closed: stream.closed ? 1 : 0,
+    ...(propertiesOf(log) ?? { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE }),
+    bytes: log.figures.bytes, rules: stream.rules, unconfirmed: log.isUnconfirmed ? 1 : undefined,
+  };
+  client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }
 
 function fetch(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -60,7 +86,9 @@ class StreamFetch extends Fetch {
   }
 
   protected override writeHead(w: Writer, startOffset: number): void {
-    const { logStart, committedEnd } = this.replica;
-    fetchStreamResponse.write(w, { startOffset, logStart, committedEnd, closed: this.isOver ? 1 : 0, batches: NO_BATCHES });
+    const { replica: { logStart, committedEnd }, unconfirmed } = this;
+    const closed = this.isOver ? 1 : 0;
+    const head = { startOffset, logStart, committedEnd, closed, unconfirmed };
+    fetchStreamResponse.write(w, { ...head, batches: NO_BATCHES });
   }
 }

@@ -7,8 +7,10 @@ import { indexToServe, readCachedData, readStoredData } from '../replica/read.ts
 import type { DataRun } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { assert } from '../wire/assert.ts';
+import type { Writer } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { CREDIT_MAX, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
+import { subscribeRequest } from '../wire/messages.ts';
 import type { SubscribeRequest } from '../wire/messages.ts';
 import { Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
@@ -23,6 +25,7 @@ export const SUBSCRIBE_AFTER_MS = TIMEOUT_MS_DEFAULT;
 
 export class Subscription extends StartingRead {
   readonly deadlineMs: number;
+  readonly #request: SubscribeRequest;
   /** Credit that is left, in batch bytes; below 0 when overdrawn. */
   #balance: number;
   /** The SUBSCRIBE was answered. */
@@ -32,6 +35,7 @@ export class Subscription extends StartingRead {
   constructor(client: Client, replica: LogReplica, id: number, request: SubscribeRequest, deadlineMs: number) {
     super(client, replica, id, request, false);
     this.deadlineMs = deadlineMs;
+    this.#request = request;
     this.#balance = request.creditBytes;
   }
 
@@ -45,8 +49,14 @@ export class Subscription extends StartingRead {
     super.advance();
   }
 
+  protected writeRequest(w: Writer): void {
+    subscribeRequest.write(w, { ...this.#request, creditBytes: this.#balance });
+  }
+
   protected serve(): void {
     const { client, offset, replica } = this;
+    // A client tries another node only when it is not accepted here.
+    if (offset === replica.committedEnd && replica.group.isCutOff) return this.fail(ErrorCode.NO_LEADER);
     this.#nextIndex = indexToServe(replica, offset);
     this.#started = true;
     replica.readers.addSubscription(this);
@@ -66,7 +76,7 @@ export class Subscription extends StartingRead {
     // After a trim it could never go on, so it ends even without credit.
     if (this.offset < replica.logStart) return this.fail(ErrorCode.OFFSET_OUT_OF_RANGE);
     while (!this.done && !this.reading && this.#balance > 0) {
-      if (this.offset >= replica.committedEnd) return;
+      if (this.offset >= replica.committedEnd) return this.#waitAtEnd();
       if (replica.condition.reads !== 0) return this.fail(replica.condition.reads);
       if (!client.mayRead) return client.lag(this);
       this.#passDeleted();
@@ -86,6 +96,10 @@ export class Subscription extends StartingRead {
         },
       );
     }
+  }
+
+  #waitAtEnd(): void {
+    if (this.replica.group.isCutOff) this.fail(ErrorCode.NO_LEADER);
   }
 
   /**

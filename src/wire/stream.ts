@@ -12,10 +12,10 @@ import { batchEnd, BatchBuilder, producerId } from './batch.ts';
 import { Reader, Writer } from './bytes.ts';
 import type { Codec } from './bytes.ts';
 import { FieldError } from './errors.ts';
-import { answer, answerWithTail, id16, layout, layoutWithTail, name, str, u64, u64OrNone, u8 } from './layout.ts';
+import { answer, answerWithTail, id16, layout, layoutWithTail, name, str, tlv, u64, u64OrNone, u8 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from './limits.ts';
-import { logUidAnswerTlv, logUidTlv } from './messages.ts';
+import { logUidAnswerTlv, logUidTlv, unconfirmedTlv } from './messages.ts';
 import { RecordReader } from './record.ts';
 
 export const NOTED_PRODUCER = U64_MAX;
@@ -180,11 +180,18 @@ export const bufferRules: Codec<BufferRules> = {
 export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone });
 export type AlterBufferRequest = Values<typeof alterBufferRequest>;
 
-/** `contentType` is empty for a log that was not made over HTTP. Asked with a DESCRIBE_LOG request. */
+/** A DESCRIBE_LOG request. With `confirm` 1 the answer holds all that was acked before the request came. */
+export const describeStreamRequest = layout({ log: name }, { logUid: logUidTlv, confirm: tlv(4, false, u8) });
+
+/** `contentType` is empty for a log that was not made over HTTP. */
 export const describeStreamResponse = answer({
   logUid: id16, logStart: u64, committedEnd: u64, closed: u8, contentType: str, ttlSeconds: u64OrNone, expiresAtMs: u64OrNone,
   bytes: u64, rules: bufferRules,
-});
+}, { unconfirmed: unconfirmedTlv });
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */
-export const fetchStreamResponse = answerWithTail({ startOffset: u64, logStart: u64, committedEnd: u64, closed: u8 }, { logUid: logUidAnswerTlv }, 'batches');
+export const fetchStreamResponse = answerWithTail(
+  { startOffset: u64, logStart: u64, committedEnd: u64, closed: u8 },
+  { logUid: logUidAnswerTlv, unconfirmed: unconfirmedTlv },
+  'batches',
+);

@@ -198,10 +198,12 @@ test('a leader that loses its power is replaced, and keeps its word through the 
   first.crash();
   const second = await cluster.elect();
   assert.is.not(second, first);
+  await cluster.advance(200);
   assert.equal(await second.values(), ['0:acked']);
   assert.is(await produce(second, 'more'), 'OK');
   await first.start(true);
   await allEqual(cluster);
+  await cluster.advance(200);
   assert.equal(await first.values(), ['0:acked', '1:more']);
   await cluster.stop();
 });
@@ -242,11 +244,12 @@ test('a linearizable read at a follower waits until what the leader had committe
   assert.is(await produce(leader, 'new'), 'OK');
   const client = await follower.connect();
   const id = client.sendFetch(LOG, { flags: FETCH_LINEARIZABLE, maxWaitMs: 0 });
-  await cluster.advance(2900);
+  await cluster.advance(400);
   assert.is(client.fetched(id), null, 'not an answer from before');
-  await cluster.advance(200);
-  assert.is(client.fetched(id)!.code, 'TIMEOUT', 'the leader did answer, but not with its entries');
+  await cluster.advance(400);
+  assert.is(client.fetched(id)!.code, 'NOT_LEADER', 'its entries do not come, so the leader has to answer');
   cluster.onMessage = null;
+  await cluster.converge();
   const next = client.sendFetch(LOG, { flags: FETCH_LINEARIZABLE, maxWaitMs: 1000 });
   await cluster.until('an answer', () => client.fetched(next) !== null);
   assert.equal(valuesOf(client.fetched(next)!.value.batches), ['0:new']);
@@ -400,6 +403,8 @@ test('a clean stop of all and a start find everything, and a new term', async ()
   for (const member of cluster.members) await member.start(true);
   const next = await cluster.elect();
   assert.ok(next.group.term > term);
+  // The first read after a start waits for a round of heartbeats.
+  await cluster.advance(200);
   assert.equal(await next.values(), ['0:kept']);
   await cluster.stop();
 });

@@ -166,6 +166,15 @@ export class RaftReads {
     return this.#asked.length > 0 || this.#confirmedAt.length > 0;
   }
 
+  /** The leader has named its commit index, and the entries up to there are not applied here yet. */
+  get awaitsEntries(): boolean {
+    return this.#confirmedAt.length > 0;
+  }
+
+  get lastTicket(): number {
+    return this.#ticket;
+  }
+
   /** A ticket that is confirmed at once. */
   takeConfirmed(): number {
     this.confirmed = ++this.#ticket;

@@ -35,6 +35,7 @@ import { CatchUpPeer } from '../catch-up/catch-up.ts';
 import { catchUpPeer } from './catching-up.ts';
 import { condition, stopReason } from './condition.ts';
 import type { Condition, Office } from './condition.ts';
+import { BEHIND_MS, CUT_OFF_MS, Lasting } from './contact.ts';
 import { RaftFeed, RaftReads } from './feed.ts';
 import { Lags } from './lags.ts';
 import { RaftLogPort } from './log-port.ts';
@@ -72,6 +73,8 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   /** −1 while the group sleeps: that time does not count. */
   #lastTickMs = -1;
   #lags = new Lags();
+  readonly #apart = new Lasting(CUT_OFF_MS);
+  readonly #behind = new Lasting(BEHIND_MS);
   readonly #settled = new Latch();
   readonly #opened = new Latch();
 
@@ -175,6 +178,26 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.#reads.confirmed;
   }
 
+  get lastTicket(): number {
+    return this.#reads.lastTicket;
+  }
+
+  /** It leads, or gets the entries of a leader: it would learn of a commit. */
+  get isInTouch(): boolean {
+    const { isSoleVoter, leader, serving } = this.core;
+    return isSoleVoter || (leader !== NOBODY && serving !== 'lost' && serving !== 'stopped');
+  }
+
+  /** It has been out of touch for longer than an election takes. */
+  get isCutOff(): boolean {
+    return this.#apart.hasLasted && !this.isInTouch;
+  }
+
+  /** A read here would wait long for entries that the leader has committed. */
+  get isBehind(): boolean {
+    return this.#behind.hasLasted && this.core.role === 'follower' && this.#reads.awaitsEntries;
+  }
+
   /** Entries from here on may still be sent to other replicas, so they are not deleted. */
   get neededFromIndex(): Index {
     return Math.min(this.#catchUp.neededFromIndex, this.#lags.neededFromIndex(this.core, this.#lastTickMs));
@@ -236,6 +259,16 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#loop.tick(elapsedMs);
     if (core.asleep) this.#lastTickMs = -1;
     if (this.#feed.readsAgain(nowMs)) this.#goOn();
+    this.#keepContact(nowMs);
+  }
+
+  #keepContact(nowMs: number): void {
+    const { events, ended } = this.#feed;
+    // Asked ahead of the first read, while the group is awake anyway.
+    if (!ended && events?.needsConfirmation === true && !this.#reads.undecided) this.requestRead();
+    const isNewlyCutOff = this.#apart.tick(nowMs, !this.isInTouch);
+    const isNewlyBehind = this.#behind.tick(nowMs, this.#reads.awaitsEntries);
+    if (isNewlyCutOff || isNewlyBehind) events?.contactLost();
   }
 
   /** The oldest entries of the log were deleted. */
@@ -441,7 +474,9 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     }
     const { appliedIndex } = this.#options.state;
     this.core.applied(appliedIndex);
-    if (this.#reads.applied(appliedIndex)) events.confirmed(this.#reads.confirmed);
+    if (!this.#reads.applied(appliedIndex)) return;
+    this.#behind.reset();
+    events.confirmed(this.#reads.confirmed);
   }
 
   #lead(events: GroupEvents): void {

@@ -17,6 +17,10 @@ import type { Seal } from './condition.ts';
 export interface GroupEvents {
   /** What the log says of its own end. After a change the replica calls `RaftGroup.sealChanged`. */
   readonly seal: Seal;
+  /** It may lack what clients of this node were told by a leader elsewhere, until a ticket is confirmed. */
+  readonly needsConfirmation: boolean;
+  /** The group has become `isCutOff` or `isBehind`. */
+  contactLost(): void;
   /** The stamped batches in buffer[start, end) are committed, and another replica leads. A control batch comes alone. */
   apply(buffer: Buffer, start: number, end: number): void;
   /** This replica was elected. The uncommitted tail of its log follows. */
