@@ -64,7 +64,7 @@ export interface IdleChange {
 }
 
 /** `acked_entries_missing`: the leader knows of an ack for entries that this log does not have. */
-export type Fault = 'acked_entries_missing';
+export type Fault = 'acked_entries_missing' | 'committed_entries_differ';
 
 /** Who this replica is in the group now; reported when any of it changed. */
 export interface RoleChange {

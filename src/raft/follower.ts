@@ -7,17 +7,19 @@ import { assert } from '../wire/assert.ts';
 import { followCommit, report } from './commit.ts';
 import { canCampaign, startElection } from './election.ts';
 import { isQuiet, wakeUp } from './liveness.ts';
-import { askAgain } from './reads.ts';
+import { askAgain, failReads } from './reads.ts';
 import { answer, envelope, send } from './send.ts';
 import type { RaftState } from './state.ts';
 import { becomeFollower, stepDown } from './transitions.ts';
-import { MessageKind, NOBODY } from './types.ts';
+import { MessageKind, NOBODY, UNKNOWN_TERM } from './types.ts';
 import type { Append, Heartbeat, Index, TimeoutNow } from './types.ts';
 
 export function handleAppend(s: RaftState, message: Append): void {
   s.electionElapsedMs = 0;
   // A stopped replica cannot sync anything, so it does not answer, and the leader counts without it.
   if (s.serving === 'stopped') return;
+  compareCommitted(s, message);
+  if (s.divergedIndex > 0) return;
   if (!agreesAt(s, message.prevIndex, message.prevTerm)) {
     reject(s, message);
     return;
@@ -30,6 +32,24 @@ export function handleAppend(s: RaftState, message: Append): void {
   const isProbe = message.toIndex < message.fromIndex;
   // New entries are acked when they are on disk (`acknowledge`), the rest at once.
   if (isProbe || message.toIndex <= s.log.durableIndex) sendAck(s);
+}
+
+/**
+ * Every leader has what is committed here, unless a majority has forgotten it, as hosts do that are rolled back
+ * to a snapshot. Logs that differ at one index differ at all later ones (I4), so one comparison is enough.
+ */
+function compareCommitted(s: RaftState, message: Append): void {
+  // The terms of damaged entries are guessed.
+  if (message.prevIndex > s.commitIndex || s.serving !== 'ready') return;
+  const index = Math.min(message.toIndex, s.commitIndex);
+  const theirs = message.runs.findLast(({ fromIndex }) => fromIndex <= index)?.term ?? message.prevTerm;
+  const ours = s.log.terms.rememberedAt(index);
+  if (ours === UNKNOWN_TERM || ours === theirs) return;
+  s.divergedIndex = index;
+  s.serving = 'damaged';
+  s.out.fault = 'committed_entries_differ';
+  failReads(s);
+  wakeUp(s);
 }
 
 /** Raft §5.3, the consistency check. What is committed here agrees with every leader. */
@@ -95,7 +115,8 @@ function reject(s: RaftState, message: Append): void {
 
 /** Entries became durable: tells the leader of this term, if one is known. */
 export function acknowledge(s: RaftState): void {
-  if (s.role === 'follower' && s.leader !== NOBODY && s.serving !== 'stopped') sendAck(s);
+  if (s.serving === 'stopped' || s.divergedIndex > 0) return;
+  if (s.role === 'follower' && s.leader !== NOBODY) sendAck(s);
 }
 
 function sendAck(s: RaftState): void {

@@ -184,6 +184,11 @@ export class LogTerms {
     return index < this.#runs.firstIndex ? this.#view.termAt(index) : this.#runs.at(index);
   }
 
+  /** Like `termAt`, but UNKNOWN_TERM where it would have to ask the log. */
+  rememberedAt(index: Index): Term {
+    return index === this.baseIndex || index >= this.#runs.firstIndex ? this.termAt(index) : UNKNOWN_TERM;
+  }
+
   /** Adds the entries `lastIndex + 1 … toIndex`, all of `term`. */
   append(toIndex: Index, term: Term): void {
     assert(toIndex > this.lastIndex, 'an append adds entries');

@@ -261,6 +261,10 @@ export class RaftNode {
   get appliedIndex(): Index {
     return this.#s.appliedIndex;
   }
+  /** Not 0: this committed entry is not the leader's (follower.ts). */
+  get divergedIndex(): Index {
+    return this.#s.divergedIndex;
+  }
   get asleep(): boolean {
     return this.#s.asleep;
   }

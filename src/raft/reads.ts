@@ -21,7 +21,7 @@ import type { HeartbeatAck, Index, ReadReply, ReadRequest } from './types.ts';
 
 /** Asks for a linearizable read. Returns its sequence, or 0 when no leader is known. */
 export function requestRead(s: RaftState): number {
-  if (s.serving === 'stopped' || s.serving === 'lost') return 0;
+  if (s.serving === 'stopped' || s.serving === 'lost' || s.divergedIndex > 0) return 0;
   if (s.role !== 'leader' && s.leader === NOBODY) return 0;
   // A sleeping leader must be ticked again, so that it repeats a lost heartbeat of the round.
   if (s.role === 'leader') wakeUp(s);

@@ -86,6 +86,9 @@ export class RaftState {
   /** Up to here the log agrees with the leader of `term`; only this may be acked or committed. */
   verifiedIndex: Index;
 
+  /** Not 0: this committed entry is not the leader's. The replica takes no entries until its log is replaced. */
+  divergedIndex: Index = 0;
+
   /** Real time since construction; a leader steps down by it. */
   clockMs = 0;
   /** Time without a leader as elections count it: a late tick counts as one. */

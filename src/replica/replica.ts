@@ -22,6 +22,8 @@ import { LogCommands } from './commands.ts';
 import type { ReplicaContext } from './context.ts';
 import { encodeControl, StateError } from './control.ts';
 import type { Control } from './control.ts';
+import { replicaFacts } from './facts.ts';
+import type { ReplicaFacts } from './facts.ts';
 import type { Condition, Seal } from './group/condition.ts';
 import type { RaftGroup } from './group/group.ts';
 import type { GroupEvents } from './group/ports.ts';
@@ -101,6 +103,10 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.commands = new LogCommands(this);
   }
 
+  get name(): string {
+    return this.descriptor.name;
+  }
+
   /** What it may serve now. */
   get condition(): Condition {
     return this.group.condition;
@@ -147,6 +153,10 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   get figures(): LogFigures {
     const { logStart, committedEnd, state, log, group } = this;
     return { logStart, committedEnd, fence: state.fence, bytes: log.sizeBytes, term: group.term };
+  }
+
+  get facts(): ReplicaFacts {
+    return replicaFacts(this);
   }
 
   /** Data bytes committed since it was opened. */
@@ -384,6 +394,12 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     if (logStart === startBefore && stream.closed === wasClosed) return;
     this.readers.judgeAgain();
     if (logStart !== startBefore) this.onTrimmed?.();
+  }
+
+  diverged(): void {
+    this.seen.end = 0;
+    this.ackedAhead();
+    this.readers.end(ErrorCode.NO_LEADER);
   }
 
   contactLost(): void {

@@ -144,7 +144,7 @@ export class Flusher {
 
   /** Waits for work in the background. The caller has waited for `whenIdle`. */
   close(): Promise<void> {
-    return this.#writer.close(this.error !== null || this.#cut !== null);
+    return this.#writer.close(this.error !== null || this.#cut !== null, this.commitIndex);
   }
 
   async #run(): Promise<void> {

@@ -63,11 +63,18 @@ export class SegmentWriter {
    * Waits for work in the background, and truncates the zeros behind the end. Not if writing has `failed`: the mark may
    * then name more than a truncation left in memory, and the next start decides.
    */
-  async close(failed: boolean): Promise<void> {
+  async close(failed: boolean, commitIndex: number): Promise<void> {
     await this.#sealing;
+    if (!failed) await this.#storeCommit(commitIndex).catch(() => {});
     if (!failed && this.newest.file !== null) await cutZeros(this.newest).catch(() => {});
     const prepared = await this.#takePrepared();
     if (prepared !== null) await discardUnnamed(this.#parts.options.disk, prepared);
+  }
+
+  /** The last entries are committed after their mark was written. The next start must know that they are. */
+  async #storeCommit(commitIndex: number): Promise<void> {
+    // A log that has written nothing may be one that must not be changed.
+    if (this.#entries > 0 && this.newest.file !== null) this.newest.rewriteMark(this.scratch, commitIndex);
   }
 
   /**

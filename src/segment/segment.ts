@@ -144,4 +144,10 @@ export class Segment {
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[sequence % 2]!);
     this.markSequence = sequence;
   }
+
+  /** Writes the last mark again with another commit index. The other slot stays: it may be the only synced one. */
+  rewriteMark(scratch: Buffer, commitIndex: number): void {
+    encodeMark(scratch, 0, this.markSequence, this.synced, commitIndex, this.firstIndex);
+    this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[this.markSequence % 2]!);
+  }
 }

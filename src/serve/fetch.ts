@@ -98,8 +98,10 @@ export class Fetch extends StartingRead {
   #take(run: DataRun): void {
     run.checkStart(this.offset);
     const atEnd = run.bytes === 0 || run.nextOffset >= this.replica.committedEnd;
-    const mayWait = !this.final && !this.isOver && !this.client.session.draining && !this.replica.group.isCutOff;
-    if (atEnd && run.bytes < this.#bytesMin && mayWait) return this.wait(this.#bytesMin - run.bytes);
+    const mayGrow = !this.isOver && !this.client.session.draining && !this.replica.group.isCutOff;
+    if (atEnd && run.bytes < this.#bytesMin && !this.final && mayGrow) {
+      return this.wait(this.#bytesMin - run.bytes);
+    }
     this.#answer(run);
   }
 

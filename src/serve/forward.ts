@@ -115,7 +115,8 @@ export class Forwarder {
     const { core } = group;
     const isFull = condition.writes === ErrorCode.NOT_LEADER && this.#service.parts.context.space.isExhausted;
     const isBroken = core.serving === 'lost' || core.serving === 'stopped' || condition.reads !== 0;
-    if (core.isSoleVoter || !(isFull || isBroken || !core.isListed)) return false;
+    const isIncomplete = !core.isListed || group.awaitsLostStart;
+    if (core.isSoleVoter || !(isFull || isBroken || isIncomplete)) return false;
     return this.#holders(uid).length * 2 > core.config.config.voters.length;
   }
 

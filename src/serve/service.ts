@@ -284,9 +284,14 @@ export class NodeService implements Service, LogService {
     return null;
   }
 
+  /** Why this node serves no such request, because it is out of service; '' = it does. */
+  refusalOf(op: Op): string {
+    return refusalOf(this.#standing, op);
+  }
+
   /** False when the request was refused, because this node is out of service. */
   serves(client: Client, op: Op, id: number): boolean {
-    const message = refusalOf(this.#standing, op);
+    const message = this.refusalOf(op);
     if (message !== '') client.fail(id, op, ErrorCode.NO_LEADER, { message });
     return message === '';
   }

@@ -113,6 +113,11 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
       this.#isBeyond = true;
       return this.askLeader();
     }
+    // DATA_LOSS would tell a reader to go on without them.
+    if (code === ErrorCode.DATA_LOSS && replica.group.awaitsLostStart) {
+      const message = 'the oldest records are missing on this node, which asks another one for them';
+      return this.fail(ErrorCode.OVERLOADED, { retryAfterMs: 500, message });
+    }
     if (code !== 0) return this.fail(code);
     this.serve();
   }

@@ -3,6 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planRecovery } from '../../src/node/recover.ts';
+import { replicaFacts } from '../../src/replica/facts.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
@@ -33,7 +34,15 @@ function forgetVotes({ disk, uid }: Files): void {
   }
 }
 
-const isPassing = ({ status, message }: ProtocolError): void => assert.is(status, ErrorCode.OVERLOADED, message);
+/** Damages the newest record of the log in both copies of the journal. Older ones name an earlier term. */
+function forgetLastVote({ disk, uid }: Files): void {
+  for (const path of JOURNAL_PATHS) disk.corrupt(path, disk.contents(path).lastIndexOf(Buffer.from(uid, 'hex')));
+}
+
+const loseOldest = ({ disk, segments }: Files): void => disk.vanish(segments[0]!);
+/** NOT_LEADER: the read has waited for a leader's word at a replica that was then given up. */
+const PASSING: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.NOT_LEADER];
+const isPassing = ({ status, message }: ProtocolError): void => assert.ok(PASSING.includes(status), message);
 const loseFolder = ({ disk, uid }: Files): void => disk.vanish(`logs/${uid}`);
 const loseJournal = ({ disk }: Files): void => JOURNAL_PATHS.forEach((path) => disk.vanish(path));
 const loseBit = ({ disk, segments: [path] }: Files): void => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'));
@@ -41,6 +50,8 @@ const loseBit = ({ disk, segments: [path] }: Files): void => disk.corrupt(path!,
 /** What is lost, how, and whether the replica needs a new id. */
 const LOSSES: [string, Loss[], boolean][] = [
   ['its folder and its votes', [loseFolder, forgetVotes], true],
+  ['its folder and its newest vote', [loseFolder, forgetLastVote], true],
+  ['its oldest segment', [loseOldest], false],
   ['the whole journal', [loseJournal], true],
   ['its folder and the whole journal', [loseFolder, loseJournal], true],
   ['all its segments', [({ disk, segments }) => segments.forEach((path) => disk.vanish(path))], true],
@@ -85,6 +96,48 @@ for (const [what, losses, isRenewed] of LOSSES) {
     assert.ok((await story.read(node, LOG)).join() === VALUES.map((value, i) => `${i}:${value}`).join());
   });
 }
+
+test('a successor that loses its folder and its votes is not made again under the same id', async () => {
+  const { story, uid, node } = await written();
+  await restartAfter(story, node, uid, loseFolder);
+  await story.pass(20);
+  const { replicaId } = replicaOn(node, LOG)!.descriptor;
+  await restartAfter(story, node, uid, loseFolder, forgetLastVote);
+  await story.pass(20);
+  assert.is(story.cluster.unfinished(), '');
+  assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
+});
+
+for (const whole of [0, 1, 2]) {
+  test(`the oldest segment comes back from n${whole + 1}, which alone has it`, async () => {
+    const { story, uid } = await written();
+    const others = story.nodes.filter((_, i) => i !== whole);
+    story.cutOff(story.nodes[whole]!);
+    for (const node of others) await restartAfter(story, node, uid, loseOldest);
+    await story.pass(15);
+    // Nobody is told to skip records that the third node has.
+    await story.read(story.leaderOf(LOG)!, LOG).then(() => assert.unreachable(), isPassing);
+    story.network.heal();
+    await story.until(() => story.nodes.every((node) => replicaOn(node, LOG)?.log.firstOffset === 0));
+    assert.is((await story.read(others[0]!, LOG)).length, VALUES.length);
+  });
+}
+
+test('where all lack the oldest segment the log goes on, nothing is copied, and readers are told', async () => {
+  const { story, uid } = await written();
+  story.cutOff(story.nodes[0]!);
+  story.cutOff(story.nodes[1]!);
+  for (const node of story.nodes) await restartAfter(story, node, uid, loseOldest);
+  await story.pass(1);
+  story.network.heal();
+  await story.pass(20);
+  for (const node of story.nodes) {
+    await story.produce(node, LOG, 'more');
+    assert.is(await story.read(node, LOG).catch(({ status }: ProtocolError) => status), ErrorCode.DATA_LOSS);
+    assert.is(node.node!.counters.snapshotsInstalled, 0);
+    assert.is(replicaFacts(replicaOn(node, LOG)!).repair, 'impossible');
+  }
+});
 
 test('the files of a lost replica stay while the others cannot replace them, also when the next one loses its folder', async () => {
   const { story, uid, node } = await written();
@@ -144,6 +197,7 @@ test('while the copies that stay are read, other logs can be made', async () => 
   const story = await new Story(3).start();
   const names = Array.from({ length: 60 }, (_, i) => `log-${i}`);
   for (const name of names) await story.create(story.nodes[0]!, name);
+  await story.pass(1);
   for (const node of story.nodes) for (const name of names) replicaOn(node, name)!.log.check = () => new Promise(() => {});
   for (const name of names) await keepOneCopy(story, name);
   await story.pass(5);

@@ -1,6 +1,7 @@
 // A replica whose disk has lost bytes mends itself from its peers, and leads nobody meanwhile.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FIRST_WATCH_KIND } from '../../src/peers/watch.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { RECORD_SIZE } from '../../src/segment/journal-format.ts';
 import { MARK_POSITIONS } from '../../src/segment/head.ts';
@@ -192,7 +193,8 @@ test('reads that fail while entries are applied are made again, now and then', a
 test('a replica that does not know any more how far it had promised is lost: it says nothing under its id', async () => {
   const { cluster, leader, follower } = await filled();
   let said = 0;
-  cluster.onBytes = (_kind, _bytes, from) => from !== follower.number || said++ < 0;
+  // Digests are between nodes, and name no replica.
+  cluster.onBytes = (kind, _bytes, from) => from !== follower.number || kind >= FIRST_WATCH_KIND || said++ < 0;
   await spoilAndStart(follower, segments(follower).length - 1, [MARK_POSITIONS[0] + 20, MARK_POSITIONS[1] + 20]);
   said = 0;
   await cluster.advance(5000);
@@ -439,9 +441,11 @@ test('entries that the follower can serve again include those that were damaged'
   await cluster.until('a snapshot', () => follower.world!.node.counters.snapshotsWritten > 0);
   await spoilAndStart(follower, 0, [HEAD + 2 * RECORD + 5000]);
   const client = await follower.connect();
-  const refused = await client.fetch(LOG, { value: 2 });
-  assert.is(refused.code, 'OVERLOADED');
+  const id = client.sendFetch(LOG, { value: 2 });
+  await cluster.until('an answer', () => client.fetched(id) !== null);
+  assert.is(client.fetched(id)!.code, 'OVERLOADED');
   await isWhole(cluster, follower);
+  await cluster.until('the leader', () => !follower.world!.node.directory.find(LOG)!.here!.replica!.isUnconfirmed);
   const again = await (await follower.connect()).fetch(LOG, { value: 2 });
   assert.is(again.code, 'OK');
   await cluster.stop();

@@ -5,7 +5,10 @@
 import { CatchUpKind, kindOf } from '../../raft/codec.ts';
 import type { CatchUp as Wanted } from '../../raft/effects.ts';
 import type { Identity, Index } from '../../raft/types.ts';
+import { LostStart } from './lost-start.ts';
+import type { LostStartPorts } from './lost-start.ts';
 import { FIRST_CATCH_UP_KIND, decodeCatchUp, NO_SESSION } from './messages.ts';
+import type { Offer, Part } from './messages.ts';
 import { CatchUpSink } from './pull.ts';
 import type { SinkPorts } from './pull.ts';
 import { Repairer } from './repairer.ts';
@@ -20,18 +23,29 @@ export class CatchUpPeer {
   readonly #source: CatchUpSource;
   readonly #sink: CatchUpSink;
   readonly #repairer: Repairer;
+  readonly #lostStart: LostStart;
 
   /** `wantsAll`: this replica cannot use what is on its disk, and needs a whole new copy. */
-  constructor(identity: Identity, source: SourcePorts, sink: Omit<SinkPorts, 'wantsAll'>, repair: RepairPorts, wantsAll: boolean) {
+  constructor(
+    identity: Identity, source: SourcePorts, sink: Omit<SinkPorts, 'wantsAll'>, repair: RepairPorts,
+    lostStart: LostStartPorts, wantsAll: boolean,
+  ) {
     this.#identity = identity;
     this.#source = new CatchUpSource(source);
     this.#repairer = new Repairer(repair, wantsAll);
-    this.#sink = new CatchUpSink({ ...sink, wantsAll: () => this.#repairer.wantsAll });
+    this.#lostStart = new LostStart(lostStart);
+    const beginsEarlier = ({ firstIndex }: Offer): boolean => firstIndex <= lostStart.missingIndex();
+    const isWanted = (offer: Offer): boolean => this.#repairer.wantsAll || beginsEarlier(offer);
+    this.#sink = new CatchUpSink({ ...sink, wantsAll: isWanted });
   }
 
-  /** Entries are damaged here. */
+  /** Entries are damaged or missing here, so that another replica should lead. */
   get damaged(): boolean {
-    return this.#repairer.damaged;
+    return this.#repairer.damaged || this.#repairer.wantsAll || this.#lostStart.isFound;
+  }
+
+  get awaitsLostStart(): boolean {
+    return this.#lostStart.isPending;
   }
 
   /** Asks for a whole new copy, because what is on this replica's disk cannot be used any more. */
@@ -61,15 +75,21 @@ export class CatchUpPeer {
       return;
     }
     if (message.kind === CatchUpKind.Offer) this.#sink.receiveOffer(message);
-    else if (message.kind === CatchUpKind.Part && message.session === NO_SESSION) this.#repairer.receive(message);
+    else if (message.kind === CatchUpKind.Part && message.session === NO_SESSION) this.#receiveLent(message);
     else if (message.kind === CatchUpKind.Part) this.#sink.receivePart(message);
     else this.#source.receive(message);
+  }
+
+  #receiveLent(part: Part): void {
+    this.#repairer.receive(part);
+    this.#lostStart.answered(part.at, { replicaId: part.from, nodeId: part.fromNode });
   }
 
   tick(nowMs: number): void {
     this.#source.tick(nowMs);
     this.#sink.tick(nowMs);
     this.#repairer.tick(nowMs);
+    if (!this.#sink.isBusy) this.#lostStart.tick(nowMs);
   }
 
   /** This replica leads no more. */

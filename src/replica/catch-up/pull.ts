@@ -17,8 +17,8 @@ export interface SinkPorts {
   commitIndex(): Index;
   /** This replica does not lead, and may still promise something. */
   mayInstall(): boolean;
-  /** What is here is damaged, so an offer is taken even if no entry is missing. */
-  wantsAll(): boolean;
+  /** What is here is damaged, so this offer is taken even if no entry is missing at the end. */
+  wantsAll(offer: Offer): boolean;
   /** Rejects with DiskError. */
   stage(offer: Offer): Promise<Staging>;
   /** Closes this replica's log, puts the staged one in its place and opens that. Never rejects. */
@@ -39,6 +39,10 @@ export class CatchUpSink {
 
   constructor(ports: SinkPorts) {
     this.#ports = ports;
+  }
+
+  get isBusy(): boolean {
+    return this.#offer !== null;
   }
 
   receiveOffer(offer: Offer): void {
@@ -77,7 +81,7 @@ export class CatchUpSink {
 
   #isNeeded(offer: Offer): boolean {
     const { commitIndex, wantsAll } = this.#ports;
-    return offer.snapshotIndex > commitIndex() || wantsAll();
+    return offer.snapshotIndex > commitIndex() || wantsAll(offer);
   }
 
   async #run(offer: Offer): Promise<void> {

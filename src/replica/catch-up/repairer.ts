@@ -8,6 +8,7 @@ import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import type { DamageRange } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import { batchEnd, batchIndex, batchSize } from '../../wire/batch.ts';
+import type { Other } from './lost-start.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
 import type { Part } from './messages.ts';
 import { Pull } from './pull.ts';
@@ -21,11 +22,6 @@ const RANGE_SIZE_MAX = 16 * 1024 * 1024;
 
 /** So it does after this many failed attempts. */
 const ATTEMPTS_MAX = 3;
-
-export interface Other {
-  readonly replicaId: ReplicaId;
-  readonly nodeId: NodeId;
-}
 
 export interface RepairPorts {
   readonly log: SegmentedLog;

@@ -2,7 +2,7 @@
 //
 // Generations are folders `logs/<uid>/<eight digits>`, and the file `CURRENT` names the one that counts. A new one is
 // made in the folder `<generation>.tmp`: filled with a snapshot and entries, checked, and renamed at last. The others
-// are removed when the log is opened.
+// are removed when the log is opened, or set aside (set-aside.ts).
 //
 // Invariant: until `CURRENT` names the new generation, the old one is unchanged. From then on the new one is complete
 // and synced, with all entries of the old one that may have been acknowledged (Raft §7).
@@ -17,6 +17,8 @@ import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
 import { snapshotName, SnapshotStore } from '../snapshot-store.ts';
 import type { Offer } from './messages.ts';
+import { firstDifference, keepIfNoted, offsetsOf, writeNote } from './set-aside.ts';
+import type { SetAsideNote } from './set-aside.ts';
 
 export const CURRENT = 'CURRENT';
 export const FIRST_GENERATION = '00000001';
@@ -64,6 +66,8 @@ export class Staging implements Replacement {
   #log: SegmentedLog | null;
   #snapshot: DiskFile | null;
   #unsyncedBytes = 0;
+  /** The old generation is of another history. */
+  #isOtherHistory = false;
 
   private constructor(options: StagingOptions, offer: Offer, name: string, directory: string, log: SegmentedLog, snapshot: DiskFile) {
     this.#options = options;
@@ -142,6 +146,23 @@ export class Staging implements Replacement {
   }
 
   /**
+   * Notes that the old generation is to be kept, if it has committed entries that this one lacks; else null.
+   * `divergedIndex`: one that is known to differ, or 0. Rejects with DiskError.
+   */
+  async noteLost(
+    old: SegmentedLog, log: string, commitIndex: Index, divergedIndex: Index,
+  ): Promise<SetAsideNote | null> {
+    const { disk, folder, current, logUid } = this.#options;
+    await old.whenIdle();
+    const fromIndex = (await firstDifference(old, this.#log!, commitIndex)) || divergedIndex;
+    if (fromIndex === 0) return null;
+    const note = { log, uid: logUid.toString('hex'), ...(await offsetsOf(old, fromIndex, commitIndex)) };
+    await writeNote(disk, `${folder}/${current}`, note);
+    this.#isOtherHistory = true;
+    return note;
+  }
+
+  /**
    * Copies the entries that the old log has after the snapshot, because they may have been acknowledged. Nothing is
    * copied if the old log does not go on from the snapshot. Rejects with DiskError or DamageError.
    */
@@ -149,7 +170,7 @@ export class Staging implements Replacement {
     const { snapshotIndex, snapshotTerm } = this.offer;
     await old.whenIdle();
     const to = old.durableIndex;
-    if (to <= snapshotIndex) return;
+    if (to <= snapshotIndex || (this.#isOtherHistory && snapshotIndex < old.firstIndex - 1)) return;
     // The snapshot of a new leader may end before the first entry of the old log.
     if (snapshotIndex < old.firstIndex - 1) throw new DamageError(this.#endsBefore(old));
     // If the entry at the snapshot's index is damaged, it is unknown whether the old log goes on from the snapshot.
@@ -238,5 +259,7 @@ export async function removeOtherGenerations(disk: Disk, folder: string, name: s
   if (current.toString('latin1').trim() !== name) return;
   // Its last sync may have failed: then a power cut would bring back the old name.
   await replaceFile(disk, `${folder}/${CURRENT}`, current);
-  for (const other of others) await disk.removeTree(`${folder}/${other}`);
+  for (const other of others) {
+    if (!(await keepIfNoted(disk, folder, other))) await disk.removeTree(`${folder}/${other}`);
+  }
 }

@@ -1,22 +1,28 @@
 // Connects catching up (replica/catch-up) with one group: its messages, its log, and what the core is told. It has no
 // rules of its own.
+import { CatchUpKind } from '../../raft/codec.ts';
 import { memberOf } from '../../raft/config.ts';
 import type { RaftLoop } from '../../raft/driver/loop.ts';
 import { NOBODY } from '../../raft/types.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { CatchUpPeer } from '../catch-up/catch-up.ts';
-import type { Other } from '../catch-up/repairer.ts';
+import type { LostStartPorts, Other } from '../catch-up/lost-start.ts';
+import { encodeCatchUp, NO_SESSION, Piece } from '../catch-up/messages.ts';
+import { explainSetAside } from '../catch-up/set-aside.ts';
+import type { Replacement, Staging } from '../catch-up/staging.ts';
 import type { RaftLogPort } from './log-port.ts';
 import type { RaftGroupOptions } from './ports.ts';
 
 const SESSIONS = 2 ** 31 - 1;
 
-export function catchUpPeer(options: RaftGroupOptions, loop: RaftLoop, port: RaftLogPort): CatchUpPeer {
+export function catchUpPeer(
+  options: RaftGroupOptions, loop: RaftLoop, port: RaftLogPort, name: () => string,
+): CatchUpPeer {
   const { log, raft, transport, journal, catchUp, report } = options;
   const { core } = loop;
   const commitIndex = (): Index => core.commitIndex;
   // While a truncation is under way, the files may hold other entries after it than the committed ones.
-  const committedHere = (): Index => core.reportedIndex;
+  const committedHere = (): Index => (core.divergedIndex > 0 ? 0 : core.reportedIndex);
   const { clusterId, logUid, nodeId, replicaId } = raft.identity;
   const envelope = (to: ReplicaId, toNode: NodeId): Envelope => {
     // The term on disk (I3). This replica may be closed for an install, and the one opened after it may have a newer
@@ -38,7 +44,8 @@ export function catchUpPeer(options: RaftGroupOptions, loop: RaftLoop, port: Raf
       failed: (wanted) => loop.catchUpFailed(wanted.replicaId),
     },
     {
-      envelope, send, stage: catchUp.stage, install: catchUp.install,
+      envelope, send, stage: catchUp.stage,
+      install: (staging) => catchUp.install(keepingLost(staging, options, loop, name)),
       commitIndex,
       mayInstall: () => core.role !== 'leader' && core.serving !== 'lost' && core.serving !== 'stopped',
       report: (what) => report('catching up has failed', what),
@@ -54,8 +61,45 @@ export function catchUpPeer(options: RaftGroupOptions, loop: RaftLoop, port: Raf
       resign: () => void loop.input(() => core.resign()),
       report: (what) => report('repair has failed', what),
     },
+    lostStartPorts(options, loop, envelope),
     options.garbled,
   );
+}
+
+/** An install that keeps the old files if they hold committed entries which the new ones lack. */
+function keepingLost(staging: Staging, options: RaftGroupOptions, { core }: RaftLoop, name: () => string): Replacement {
+  return {
+    kind: staging.kind,
+    discard: () => staging.discard(),
+    async replace(old) {
+      const lost = await staging.noteLost(old, name(), core.commitIndex, core.divergedIndex);
+      await staging.replace(old);
+      if (lost !== null) options.report('replica set aside', explainSetAside(lost), 'error');
+    },
+  };
+}
+
+function lostStartPorts(
+  { log, state, transport }: RaftGroupOptions, loop: RaftLoop, envelope: (to: ReplicaId, toNode: NodeId) => Envelope,
+): LostStartPorts {
+  const { core } = loop;
+  return {
+    missingIndex: () => (log.firstOffset > state.logStart ? log.firstIndex - 1 : 0),
+    sources() {
+      const leader = leaderOf(loop);
+      if (core.role !== 'leader') return { others: leader === null ? [] : [leader], areAll: leader !== null };
+      const voters = core.peers.filter(({ voter }) => voter);
+      return { others: voters.filter(({ alive }) => alive), areAll: voters.every(({ alive }) => alive) };
+    },
+    askFor(at, { replicaId, nodeId }) {
+      const want = { kind: CatchUpKind.Want, session: NO_SESSION, piece: Piece.ENTRIES, at };
+      transport.send(nodeId, encodeCatchUp({ ...envelope(replicaId, nodeId), ...want }));
+    },
+    healFrom({ replicaId, nodeId }) {
+      if (core.role === 'leader') loop.input(() => core.transferLeadership(replicaId));
+      else transport.send(nodeId, encodeCatchUp({ ...envelope(replicaId, nodeId), kind: CatchUpKind.Ask }));
+    },
+  };
 }
 
 function leaderOf({ core }: RaftLoop): Other | null {

@@ -107,7 +107,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#terms = new TermStore(journal, logUid, raft);
     this.#loop = new RaftLoop(raft, { log: this.#port, hardState: this.#terms, transport, pace: options.catchUp.pace, sink: this, defer });
     this.core = this.#loop.core;
-    this.#catchUp = catchUpPeer(options, this.#loop, this.#port);
+    this.#catchUp = catchUpPeer(options, this.#loop, this.#port, () => this.#feed.events!.name);
     log.events = this;
     options.watch.join(raft.identity.logUid, this);
     this.condition = this.#judged();
@@ -196,6 +196,17 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   /** A read here would wait long for entries that the leader has committed. */
   get isBehind(): boolean {
     return this.#behind.hasLasted && this.core.role === 'follower' && this.#reads.awaitsEntries;
+  }
+
+  /** Why this replica takes no entries any more; '' = it does. */
+  get stopped(): string {
+    const isLost = this.core.serving === 'lost';
+    return this.#stopped || (isLost ? 'it has lost its raft state, and is being replaced' : '');
+  }
+
+  /** Its oldest records are missing, and another replica may have them. */
+  get awaitsLostStart(): boolean {
+    return !this.core.isSoleVoter && this.#catchUp.awaitsLostStart;
   }
 
   /** Entries from here on may still be sent to other replicas, so they are not deleted. */
@@ -404,8 +415,19 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     for (const change of idleChanges) this.#noteIdle(change);
     if (awake !== null) this.#noteSleep(!awake);
     if (fault === null) return;
+    if (fault === 'committed_entries_differ') return this.#diverged();
     this.#options.report('replica lost', fault);
     this.#fail('this replica has lost entries that it had acknowledged: it must come back under another replica id');
+  }
+
+  #diverged(): void {
+    const reason =
+      'it has committed entries that the leader lacks: a host was probably rolled back to a snapshot. ' +
+      'Its files are set aside, and it is made anew';
+    this.#options.report('replica differs from the leader', reason, 'error');
+    this.#catchUp.wantAll();
+    this.end(ErrorCode.NO_LEADER);
+    this.#feed.events?.diverged();
   }
 
   notStored(full: boolean): void {

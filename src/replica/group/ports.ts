@@ -21,6 +21,9 @@ export interface GroupEvents {
   readonly needsConfirmation: boolean;
   /** The group has become `isCutOff` or `isBehind`. */
   contactLost(): void;
+  readonly name: string;
+  /** Its committed entries are not the leader's. It serves nothing more. */
+  diverged(): void;
   /** The stamped batches in buffer[start, end) are committed, and another replica leads. A control batch comes alone. */
   apply(buffer: Buffer, start: number, end: number): void;
   /** This replica was elected. The uncommitted tail of its log follows. */
