@@ -130,14 +130,15 @@ export class LogFiles {
 
   /** The generation folder that counts. Rejects with DiskError, or with RestoreError when it cannot be determined. */
   async generationFolder(folder: string): Promise<string> {
+    const found = (await this.#disk.list(folder)).filter((name) => GENERATION.test(name));
+    // The only one counts whatever CURRENT says.
+    if (found.length === 1) return `${folder}/${found[0]!}`;
     const text = await readWholeFile(this.#disk, `${folder}/${CURRENT}`, FILE_BYTES_MAX).then(
       (bytes) => bytes.toString('latin1').trim(),
       () => '',
     );
-    if (GENERATION.test(text) && (await this.#disk.exists(`${folder}/${text}`))) return `${folder}/${text}`;
-    const found = (await this.#disk.list(folder)).filter((name) => GENERATION.test(name));
-    if (found.length !== 1) throw new RestoreError(`${folder}/${CURRENT} is damaged, and ${found.length} generations are there`);
-    return `${folder}/${found[0]!}`;
+    if (found.includes(text)) return `${folder}/${text}`;
+    throw new RestoreError(`${folder}/${CURRENT} is damaged, and ${found.length} generations are there`);
   }
 
   /** Moves a log whose descriptor has `deletedMs` to the trash, durably. An earlier replica of it there is removed. */

@@ -21,7 +21,7 @@ import { Counters } from '../replica/counters.ts';
 import { isFault, settingsFromWish } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
-import { HandleCache } from '../segment/handles.ts';
+import { HandleCache, handlesBeside } from '../segment/handles.ts';
 import { RaftStateJournal } from '../segment/journal.ts';
 import { SlabPool } from '../segment/tail.ts';
 import { Durability } from '../wire/ops.ts';
@@ -189,6 +189,7 @@ export class Node {
     });
     const kept = await readTime(disk, ports.logEvent);
     const clock = new TrustedClock(ports.clock, ports.defer, kept?.clock, config.foundedMs);
+    const { openLogsLimit = Infinity } = config;
     const context: NodeContext = {
       raft: raftContext(ports, config),
       nodeName: config.nodeName,
@@ -209,7 +210,7 @@ export class Node {
       memory,
       counters,
       slabs: new SlabPool(),
-      handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn }),
+      handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit) }),
       syncGate: new SyncGate(config.syncsMax),
       readGate: new SyncGate(READS_AT_ONCE),
       defer: ports.defer,

@@ -9,6 +9,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { Replacement } from '../replica/catch-up/staging.ts';
+import { StateError } from '../replica/control.ts';
 import { openLog } from '../replica/open.ts';
 import type { OpenLog } from '../replica/open.ts';
 import { lostBelow, readerLags } from '../replica/read.ts';
@@ -16,6 +17,8 @@ import type { ReaderLag } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { LogDescriptor, LogFigures } from '../replica/settings.ts';
 import { propertiesOf } from '../replica/streams.ts';
+import { readSummary } from '../replica/summary.ts';
+import type { LogSummary } from '../replica/summary.ts';
 import type { LogUpkeep } from '../replica/upkeep.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
 import { Latch } from '../segment/gates.ts';
@@ -24,6 +27,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { LogFiles } from './files.ts';
+import { RestoreError } from './restore.ts';
 import { ClosedFollower } from './sleep.ts';
 
 /** Readers that are remembered for a closed log: those furthest behind. */
@@ -65,7 +69,7 @@ export class LogSlot {
   activitySeen = 0;
   /** The core of its group, if that slept at the last tick. */
   resting: RaftNode | null = null;
-  /** The figures of DESCRIBE_LOG while it is closed; null before it was first opened. */
+  /** The figures of DESCRIBE_LOG while it is closed; null before it was first opened or listed. */
   figures: LogFigures | null = null;
   /** See replica.ts. */
   readonly seen = { end: 0 };
@@ -89,6 +93,11 @@ export class LogSlot {
 
   get directory(): string {
     return `logs/${this.descriptor.uid}`;
+  }
+
+  /** Whether its figures can be told without reading files. */
+  get isKnown(): boolean {
+    return this.replica !== null || this.figures !== null;
   }
 
   get waitingTasks(): number {
@@ -121,11 +130,12 @@ export class LogSlot {
     for (const task of due) task.fail(ErrorCode.TIMEOUT, 'the log is still being opened');
   }
 
-  /** Remembers figures and readers before the replica is closed. */
-  noteLast(replica: LogReplica): void {
-    this.figures = replica.figures;
-    this.lags = readerLags(replica, LAGS_KEPT);
-    this.properties = propertiesOf(replica);
+  /** Remembers figures and readers for the time in which the replica is closed. */
+  noteLast({ figures, state }: LogSummary): void {
+    const log = { descriptor: this.descriptor, state, committedEnd: figures.committedEnd };
+    this.figures = figures;
+    this.lags = readerLags(log, LAGS_KEPT);
+    this.properties = propertiesOf(log);
   }
 }
 
@@ -136,8 +146,9 @@ const UNUSED_MS = 10_000;
 const RETENTION_OPENS = 8;
 const RETENTION_AGAIN_MS = 60_000;
 
-/** Logs opened at once for a list, so that storing their terms shares a few syncs. */
-const OPENS_AT_ONCE = 16;
+/** Closed logs whose files are read at once for a list. */
+const SUMMARIES_AT_ONCE = 16;
+const FILE_FAULTS = [DiskError, DamageError, StateError, RestoreError];
 
 /** How long a log waits for another to be closed when all open ones are in use. */
 const ROOM_PATIENCE_MS = 1_000;
@@ -196,24 +207,40 @@ export class LogOpener {
     slot.sleep = null;
   }
 
-  /**
-   * Resolves when the figures of these logs are known; logs that were never open are opened for that. Null = at once.
-   */
+  /** Resolves when the figures of these logs are known. Null = at once. */
   makeKnown(slots: readonly LogSlot[]): Promise<void> | null {
-    const unknown = slots.filter(({ replica, figures }) => replica === null && figures === null);
-    return unknown.length === 0 ? null : this.#visitAll(unknown);
+    const unknown = slots.filter((slot) => !slot.isKnown);
+    return unknown.length === 0 ? null : this.#learnAll(unknown);
   }
 
-  async #visitAll(slots: readonly LogSlot[]): Promise<void> {
-    for (let i = 0; i < slots.length; i += OPENS_AT_ONCE) {
-      await Promise.all(slots.slice(i, i + OPENS_AT_ONCE).map((slot) => this.#visit(slot)));
-    }
+  async #learnAll(slots: readonly LogSlot[]): Promise<void> {
+    let next = 0;
+    const lane = async (): Promise<void> => {
+      while (next < slots.length && !this.#stopping) await this.#learn(slots[next++]!);
+    };
+    const laneCount = Math.min(SUMMARIES_AT_ONCE, this.#options.limit, slots.length);
+    await Promise.all(Array.from({ length: laneCount }, lane));
   }
 
-  /** Opens a log for its figures, and closes it again if too many are open. Never rejects. */
-  async #visit(slot: LogSlot): Promise<void> {
+  /** Reads the figures of a closed log from its files. It is opened only if it needs recovery. Never rejects. */
+  async #learn(slot: LogSlot): Promise<void> {
+    while (slot.changing !== null) await slot.changing;
+    if (slot.isKnown || slot.ended !== null || slot.failure !== '') return;
+    await this.#exclusively(slot, () => this.#readSummary(slot));
+    if (slot.isKnown) return;
     await this.open(slot);
     if (this.openCount > this.#options.openMax && slot.replica?.idle === true) await this.close(slot);
+  }
+
+  async #readSummary(slot: LogSlot): Promise<void> {
+    try {
+      const folder = await this.#files.generationFolder(slot.directory);
+      const summary = await readSummary(this.#context, slot.descriptor, folder);
+      if (summary !== null) slot.noteLast(summary);
+    } catch (error) {
+      // The opening meets the same fault, and reports it.
+      if (!FILE_FAULTS.some((kind) => error instanceof kind)) throw error;
+    }
   }
 
   /**

@@ -311,7 +311,7 @@ export class Replicas {
       try {
         const again = becomes !== null;
         if (!again) await this.#checkTrash(trashUid);
-        becomes = { ...(becomes ?? { ...wish, formerUid: trashUid }), name: wish.name };
+        becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
         await this.#finishRestore(await this.#files.beginRestore(trashUid, becomes, again), becomes);
         return becomes;
       } catch (error) {

@@ -20,6 +20,7 @@ import type { ReplicaContext } from './context.ts';
 import { RaftGroup } from './group/group.ts';
 import type { CatchUpOptions } from './group/ports.ts';
 import { describeStart, isLost, RaftScan, writeFounding } from './group/start.ts';
+import { reopenUndeleted } from './reopen.ts';
 import { LogReplica } from './replica.ts';
 import { segmentAgeMsMax } from './settings.ts';
 import type { LogDescriptor, LogSettings } from './settings.ts';
@@ -62,6 +63,7 @@ export async function openLog(
   try {
     await writeFounding(log, scan, founding, descriptor.createdMs, isLost(context.journal, uid, replicaId));
     await scan.applyCommitted(log);
+    await reopenUndeleted(context.journal, descriptor, log, scan);
     if (scan.alone) scan.rebuild.reach(endForReaders(log));
     const stopped = whyStopped(context, descriptor, log, scan);
     group = await openGroup(context, descriptor, log, scan, stopped, {

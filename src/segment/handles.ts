@@ -20,6 +20,11 @@ const HANDLES_DEFAULT = 128;
 /** The same while descriptors are scarce; it is still more than are read at once. */
 export const HANDLES_CROWDED = 16;
 
+/** How many sealed segments may be open on a node whose descriptors are enough for so many open logs. */
+export function handlesBeside(openLogs: number): number {
+  return openLogs < HANDLES_CROWDED ? 1 : HANDLES_DEFAULT;
+}
+
 export interface HandleCacheOptions {
   readonly disk: Disk;
   readonly yieldTurn: () => Promise<void>;

@@ -10,7 +10,9 @@ const PATIENCE_MS = 2_000;
 /** Sockets and other processes close descriptors too, without notice here. */
 const LOOK_AGAIN_MS = 50;
 /** Kept for the syncs of folders, because a rename is uncertain until its folder is synced. */
-const RESERVED = 8;
+const RESERVED_MAX = 8;
+/** Of a low limit only this part is kept for them. */
+const RESERVED_SHARE = 1 / 8;
 /** Above this part of the limit, no file should be open only for speed. */
 const CROWDED_SHARE = 0.75;
 
@@ -37,7 +39,8 @@ export class Descriptors {
 
   /** Runs `open` when there is a descriptor for it. Rejects with DiskError: EMFILE or ENFILE after two seconds. */
   open<T>(path: string, open: () => Promise<T>): Promise<T> {
-    return this.#open(path, open, RESERVED, performance.now() + PATIENCE_MS);
+    const reserved = Math.min(RESERVED_MAX, Math.ceil(this.#limit() * RESERVED_SHARE));
+    return this.#open(path, open, reserved, performance.now() + PATIENCE_MS);
   }
 
   /** The same for a folder that must be synced; it waits without a limit. */

@@ -11,6 +11,7 @@ import { assert } from '../wire/assert.ts';
 import { Descriptors } from './node-disk-descriptors.ts';
 import { diskError, loadMmap, MirrorMapping, mmapIsSafeOn, MmapMapping, writeSyncWhole } from './node-disk-map.ts';
 import type { Mmap, NodeMapping } from './node-disk-map.ts';
+import { blockSizeOf } from './node-disk-space.ts';
 
 export type IndexBackend = 'auto' | 'mmap' | 'mirror';
 
@@ -96,8 +97,10 @@ export class NodeDisk implements Disk {
   }
 
   async space(): Promise<DiskSpace> {
-    const { bavail, blocks, bsize, files, ffree } = await this.#call<fs.StatsFs>('space', '', (at, done) => fs.statfs(at, done));
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeFiles: files === 0 ? Infinity : ffree };
+    const stats = await this.#call<fs.StatsFs>('space', '', (at, done) => fs.statfs(at, done));
+    const { bavail, blocks, files, ffree } = stats;
+    const size = blockSizeOf(stats);
+    return { freeBytes: bavail * size, totalBytes: blocks * size, freeFiles: files === 0 ? Infinity : ffree };
   }
 
   #resolve(path: string): string {

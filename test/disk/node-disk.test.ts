@@ -65,8 +65,8 @@ function parent(): void {
   });
 
   test('who opens a file while all descriptors are used waits for one; folders are synced all the same', async ({ root }) => {
-    // Eight of them are for folders.
-    const few = new NodeDisk(root, 'mirror', undefined, new Descriptors(() => 10));
+    // One of them is for folders.
+    const few = new NodeDisk(root, 'mirror', undefined, new Descriptors(() => 3));
     const [a, b] = [await few.open('a', 'create'), await few.open('b', 'create')];
     assert.ok(!few.crowded);
     let opened = false;
