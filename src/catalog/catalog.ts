@@ -11,7 +11,7 @@ import type { Command, Outcome } from './commands.ts';
 import { FieldProblem, Fields, readLog, readNode } from './fields.ts';
 import * as logs from './log-rules.ts';
 import * as nodes from './node-rules.ts';
-import { holdsName } from './types.ts';
+import { CLUSTER_LOG, holdsName } from './types.ts';
 import type { CatalogLog, CatalogNode, Id } from './types.ts';
 
 /** What this build understands at most, and what a new cluster begins with. */
@@ -34,6 +34,8 @@ export class Catalog {
   /** Rises with every change, on this node only: for whoever remembers something from here. */
   version = 0;
   readonly #names = new Map<string, Id>();
+  /** Kept up with each change, because every new log asks for it. */
+  readonly #replicaCounts = new Map<Id, number>();
 
   /**
    * Applies the command of entry `index`, whose append_time is `timeMs`.
@@ -83,6 +85,11 @@ export class Catalog {
     return this.#names.size - 1;
   }
 
+  /** How many replicas each node is to hold, `$cluster` left out. Nodes without any are not in it. */
+  get replicaCounts(): ReadonlyMap<Id, number> {
+    return this.#replicaCounts;
+  }
+
   /** The highest version that the build of any node understands. */
   get newestVersion(): number {
     return Math.max(this.activeVersion, ...[...this.nodes.values()].map((node) => (node.standing === 'removed' ? 0 : node.activeVersionMax)));
@@ -103,6 +110,8 @@ export class Catalog {
   // For the rules
 
   putLog(log: CatalogLog): CatalogLog {
+    this.#count(this.logs.get(log.uid), -1);
+    this.#count(log, 1);
     this.logs.set(log.uid, log);
     if (holdsName(log)) this.#names.set(log.name, log.uid);
     else if (this.#names.get(log.name) === log.uid) this.#names.delete(log.name);
@@ -111,7 +120,17 @@ export class Catalog {
 
   /** Forgets a log that no node has files of. */
   dropLog(uid: Id): void {
+    this.#count(this.logs.get(uid), -1);
     this.logs.delete(uid);
+  }
+
+  #count(log: CatalogLog | undefined, change: number): void {
+    if (log === undefined || log.name === CLUSTER_LOG || !holdsName(log)) return;
+    for (const { nodeId } of log.members) {
+      const count = (this.#replicaCounts.get(nodeId) ?? 0) + change;
+      if (count === 0) this.#replicaCounts.delete(nodeId);
+      else this.#replicaCounts.set(nodeId, count);
+    }
   }
 
   // As bytes, in snapshots of `$cluster`
@@ -132,6 +151,7 @@ export class Catalog {
     this.nodes.clear();
     this.logs.clear();
     this.#names.clear();
+    this.#replicaCounts.clear();
     for (const node of nodeList) this.nodes.set(node.nodeId, node);
     for (const log of logList) this.putLog(log);
     this.version++;

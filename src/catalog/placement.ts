@@ -48,10 +48,7 @@ export function serversOf(catalog: Catalog): CatalogNode[] {
 export function countReplicas(catalog: Catalog): Map<Id, number> {
   const counts = new Map<Id, number>();
   for (const nodeId of catalog.nodes.keys()) counts.set(nodeId, 0);
-  for (const log of catalog.logs.values()) {
-    if (log.uid === catalog.logUid || log.phase === 'deleted' || log.phase === 'gone') continue;
-    for (const { nodeId } of log.members) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
-  }
+  for (const [nodeId, count] of catalog.replicaCounts) counts.set(nodeId, count);
   return counts;
 }
 

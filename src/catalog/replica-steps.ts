@@ -50,12 +50,17 @@ const TOLD_MAX = 1000;
 
 /**
  * What is to be done here now. A new replica of `$cluster` is no wish of the catalog: its node asks for it. `find` gives the replica in `logs/`; when there is none, the one in
- * the trash.
+ * the trash. Only `logs` are looked at.
  */
-export function replicaSteps(catalog: Catalog, nodeId: Id, find: (uid: Id) => LocalReplica | null): ReplicaStep[] {
+export function replicaSteps(
+  catalog: Catalog,
+  nodeId: Id,
+  find: (uid: Id) => LocalReplica | null,
+  logs: Iterable<CatalogLog> = catalog.logs.values(),
+): ReplicaStep[] {
   const steps: ReplicaStep[] = [];
   const gone: { uid: Id; replicaId: number }[] = [];
-  for (const log of catalog.logs.values()) {
+  for (const log of logs) {
     const mine = memberOn(log, nodeId);
     const former = log.former.filter((one) => one.nodeId === nodeId);
     if (mine === null && former.length === 0) continue;

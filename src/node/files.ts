@@ -12,6 +12,7 @@ import { CURRENT, FIRST_GENERATION, GENERATION } from '../replica/catch-up/stagi
 import { decodeDescriptor, encodeDescriptor } from '../replica/settings.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
+import { SharedSync } from '../segment/gates.ts';
 import type { RaftStateRecord } from '../segment/journal-format.ts';
 import { RestoreError } from './restore.ts';
 
@@ -43,9 +44,12 @@ export interface FoundFolders {
 
 export class LogFiles {
   readonly #disk: Disk;
+  /** Logs that are made at the same time share the sync of their names. */
+  readonly #logsSync: SharedSync;
 
   constructor(disk: Disk) {
     this.#disk = disk;
+    this.#logsSync = new SharedSync(() => disk.syncDirectory(LOGS));
   }
 
   /** Makes the two folders. */
@@ -109,7 +113,7 @@ export class LogFiles {
     await writeNew(disk, `${folder}/${CURRENT}`, Buffer.from(`${FIRST_GENERATION}\n`));
     await disk.syncDirectory(folder);
     await disk.rename(folder, `${LOGS}/${descriptor.uid}`);
-    await disk.syncDirectory(LOGS);
+    await this.#logsSync.run();
   }
 
   /**
@@ -213,11 +217,11 @@ export function missingFolders(entries: readonly RaftStateRecord[], found: reado
   return [...newest].filter(([, { state }]) => state !== 'removed').map(([uid]) => uid);
 }
 
-/** Writes a file into a folder that is not in use yet. The caller syncs the folder. */
+/** Writes a small file into a folder that is not in use yet. The caller syncs the folder. */
 async function writeNew(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const file = await disk.open(path, 'create');
   try {
-    await file.write(bytes, 0, bytes.length, 0);
+    file.writeNow(bytes, 0, bytes.length, 0);
     await file.sync();
   } finally {
     await file.close();

@@ -58,6 +58,8 @@ export class Replicas {
   readonly #context: NodeContext;
   readonly #trashKeepMs: number;
   readonly #folders = new Map<string, Folder>();
+  /** The names of the half-made ones, by log_uid. */
+  readonly #halfMade = new Map<string, string>();
   /** Why folders of the trash could not be read at the start, by log_uid. */
   readonly #unreadTrash = new Map<string, string>();
   /** The living ones; null after a change. Each tick goes through them. */
@@ -75,7 +77,11 @@ export class Replicas {
 
   /** All that are served, open or not. */
   slots(): readonly LogSlot[] {
-    return (this.#slots ??= [...this.#folders.values()].flatMap((folder) => (folder.state === 'living' ? folder.slot : [])));
+    if (this.#slots !== null) return this.#slots;
+    const slots: LogSlot[] = [];
+    for (const folder of this.#folders.values()) if (folder.state === 'living') slots.push(folder.slot);
+    this.#slots = slots;
+    return slots;
   }
 
   get(uid: string): LogSlot | null {
@@ -104,6 +110,8 @@ export class Replicas {
     this.#slots = null;
     this.#folders.delete(uid);
     if (folder !== null) this.#folders.set(uid, folder);
+    if (folder?.state === 'half-made') this.#halfMade.set(uid, folder.name);
+    else this.#halfMade.delete(uid);
   }
 
   // Starting
@@ -257,7 +265,7 @@ export class Replicas {
 
   /** Removes half-made logs of this name, because a start could serve only one log of a name. */
   async #discardNamesakes(name: string): Promise<void> {
-    for (const [uid, folder] of this.#folders) if (folder.state === 'half-made' && folder.name === name) await this.#discard(uid);
+    for (const [uid, other] of this.#halfMade) if (other === name) await this.#discard(uid);
   }
 
   /** Runs `make` once nothing of `uid` is in its way, and opens what it made. */

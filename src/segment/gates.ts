@@ -1,5 +1,5 @@
-// Two ways to wait: Latch, for one event that many wait for, and SyncGate, which limits the disk syncs that run
-// at once.
+// Ways to wait: Latch, for one event that many wait for; SyncGate, which limits the disk syncs that run at once;
+// and SharedSync, which lets one sync serve many callers.
 
 export class Latch {
   #waiting: Array<() => void> = [];
@@ -58,5 +58,30 @@ export class SyncGate {
     } finally {
       this.leave();
     }
+  }
+}
+
+/** Group commit for one folder or file. A sync that is under way may miss a change, so its callers get the next one. */
+export class SharedSync {
+  readonly #sync: () => Promise<void>;
+  /** The end of the last sync that was asked for. Never rejects. */
+  #last: Promise<void> = Promise.resolve();
+  /** The sync that has not begun yet. */
+  #next: Promise<void> | null = null;
+
+  constructor(sync: () => Promise<void>) {
+    this.#sync = sync;
+  }
+
+  /** Ends as a sync does that began after this call. */
+  run(): Promise<void> {
+    if (this.#next !== null) return this.#next;
+    const next = this.#last.then(() => {
+      this.#next = null;
+      return this.#sync();
+    });
+    this.#next = next;
+    this.#last = next.catch(() => {});
+    return next;
   }
 }

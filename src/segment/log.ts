@@ -88,8 +88,12 @@ export class SegmentedLog {
       await discardUnnamed(disk, unnamed);
       throw error;
     }
-    await unnamed.file.close();
-    return SegmentedLog.open(options, () => {}, 0);
+    // All of it was just written and synced, so there is nothing to recover.
+    segment.file = unnamed.file;
+    segment.state = SegmentState.ACTIVE;
+    const end = segment.end.copy();
+    const made = { segments: [segment], end, commitIndex: 0, damage: [], endUnknown: false, cutBytes: 0 };
+    return new SegmentedLog(options, handlesOf(options), made, new TermTable());
   }
 
   /**
@@ -99,7 +103,7 @@ export class SegmentedLog {
    */
   static async open(options: LogOptions, visit: BatchVisitor, visitFromIndex: number): Promise<SegmentedLog> {
     const yieldTurn = options.yieldTurn ?? nextMicrotask;
-    const handles = options.handles ?? new HandleCache({ disk: options.disk, yieldTurn });
+    const handles = handlesOf(options);
     const terms = new TermTable();
     const recovered = await recoverLog({ options, handles, yieldTurn, visit, visitFrom: visitFromIndex, terms });
     return new SegmentedLog(options, handles, recovered, terms);
@@ -418,6 +422,10 @@ export class SegmentedLog {
       await (segment.state === SegmentState.SEALED ? this.#handles.drop(segment) : segment.dropFiles());
     }
   }
+}
+
+function handlesOf({ handles, disk, yieldTurn = nextMicrotask }: LogOptions): HandleCache {
+  return handles ?? new HandleCache({ disk, yieldTurn });
 }
 
 function nextMicrotask(): Promise<void> {

@@ -18,6 +18,11 @@ export type IndexBackend = 'auto' | 'mmap' | 'mirror';
 /** Only the user that runs the server may read the data. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
+/**
+ * Up to this size a file is closed at once, which costs far less than the way through the thread pool. Closing a
+ * larger one may take long, because the blocks of a removed file are freed then.
+ */
+const CLOSE_NOW_SIZE_MAX = 128 * 1024;
 
 export class NodeDisk implements Disk {
   /** Absolute path of the data directory. */
@@ -55,7 +60,9 @@ export class NodeDisk implements Disk {
   }
 
   async list(path: string): Promise<string[]> {
-    const names = await this.#call<string[]>('list', path, (at, done) => fs.readdir(at, done));
+    const read = (): Promise<string[]> => this.#call('list', path, (at, done) => fs.readdir(at, done));
+    const names = await this.#descriptors.open(path, read);
+    this.#descriptors.closed();
     return names.sort();
   }
 
@@ -92,7 +99,7 @@ export class NodeDisk implements Disk {
     try {
       await this.#call<void>('syncDirectory', path, (_at, done) => fs.fsync(fd, done));
     } finally {
-      await this.#call<void>('syncDirectory', path, (_at, done) => fs.close(fd, done)).finally(() => this.#descriptors.closed());
+      closeNow(fd, path, this.#descriptors);
     }
   }
 
@@ -122,6 +129,17 @@ export class NodeDisk implements Disk {
   }
 }
 
+/** Throws DiskError. The descriptor is free even then. */
+function closeNow(fd: number, path: string, descriptors: Descriptors): void {
+  try {
+    fs.closeSync(fd);
+  } catch (error) {
+    throw diskError(error as NodeJS.ErrnoException, 'close', path);
+  } finally {
+    descriptors.closed();
+  }
+}
+
 class NodeFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
@@ -136,10 +154,14 @@ class NodeFile implements DiskFile {
   /** Some file systems report 0 links for every file. */
   readonly #countsLinks: boolean;
   #hasProc = true;
+  /** The largest size that it has had through this descriptor. */
+  #extent: number;
 
   constructor(fd: number, path: string, mmap: Mmap | null, descriptors: Descriptors) {
     this.#descriptors = descriptors;
-    this.#countsLinks = fs.fstatSync(fd).nlink > 0;
+    const { nlink, size } = fs.fstatSync(fd);
+    this.#countsLinks = nlink > 0;
+    this.#extent = size;
     this.#fd = fd;
     this.path = path;
     this.#mmap = mmap;
@@ -163,6 +185,7 @@ class NodeFile implements DiskFile {
   write(source: Buffer, offset: number, length: number, position: number): Promise<void> {
     assert(offset + length <= source.length, 'write past the source');
     this.#begin('write');
+    this.#extent = Math.max(this.#extent, position + length);
     return new Promise((resolve, reject) => {
       let done = 0;
       const step = (error: NodeJS.ErrnoException | null, bytesWritten: number): void => {
@@ -179,6 +202,7 @@ class NodeFile implements DiskFile {
   writeNow(source: Buffer, offset: number, length: number, position: number): void {
     assert(length <= WRITE_NOW_SIZE_MAX, 'writeNow is for little');
     assert(!this.#closed, `writeNow on ${this.path}, which is closed`);
+    this.#extent = Math.max(this.#extent, position + length);
     writeSyncWhole(this.#fd, source, offset, length, position, this.path);
   }
 
@@ -224,18 +248,15 @@ class NodeFile implements DiskFile {
   }
 
   size(): Promise<number> {
-    this.#begin('size');
-    return new Promise((resolve, reject) => {
-      fs.fstat(this.#fd, (error, stats) => {
-        this.#end(() => (error ? reject(diskError(error, 'size', this.path)) : resolve(stats.size)));
-      });
-    });
+    assert(!this.#closed, `size of ${this.path}, which is closed`);
+    // The kernel holds the inode of an open file in memory, so this does not wait for the disk.
+    return new Promise((resolve) => resolve(this.#statSize('size')));
   }
 
   map(position: number, length: number): Mapping {
     assert(!this.#closed, `map on ${this.path}, which is closed`);
     // The first access to a page past the end of the file is SIGBUS, which ends the process.
-    assert(position + length <= this.#statSize(), `${this.path} mapped past its end`);
+    assert(position + length <= this.#statSize('map'), `${this.path} mapped past its end`);
     const mapping: NodeMapping =
       this.#mmap === null
         ? new MirrorMapping(this.#fd, this.path, position, length, this.#mappings)
@@ -249,6 +270,8 @@ class NodeFile implements DiskFile {
     assert(!this.#closed, `${this.path} closed twice`);
     this.#closed = true;
     return new Promise((resolve, reject) => {
+      const isQuick = this.#callsUnderWay === 0 && this.#extent <= CLOSE_NOW_SIZE_MAX;
+      if (isQuick) return resolve(closeNow(this.#fd, this.path, this.#descriptors));
       this.#closing = () => {
         fs.close(this.#fd, (error) => {
           this.#descriptors.closed();
@@ -260,11 +283,11 @@ class NodeFile implements DiskFile {
     });
   }
 
-  #statSize(): number {
+  #statSize(call: string): number {
     try {
       return fs.fstatSync(this.#fd).size;
     } catch (error) {
-      throw diskError(error as NodeJS.ErrnoException, 'map', this.path);
+      throw diskError(error as NodeJS.ErrnoException, call, this.path);
     }
   }
 

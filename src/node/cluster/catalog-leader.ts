@@ -18,6 +18,9 @@ import type { Silences } from './report.ts';
 
 /** Between two looks of the planner. */
 const PLAN_EVERY_MS = 500;
+/** A look that finds nothing has gone through all logs. So much time per log passes before the next one. */
+const REST_PER_LOG_MS = 0.25;
+const REST_MAX_MS = 2_000;
 
 export interface CatalogLeaderOptions {
   readonly context: NodeContext;
@@ -32,6 +35,7 @@ export class CatalogLeader {
   /** Null while another node leads. */
   #planner: Planner | null = null;
   #plannedMs = -Infinity;
+  #restsUntilMs = -Infinity;
   #isProposing = false;
 
   constructor(options: CatalogLeaderOptions) {
@@ -44,9 +48,11 @@ export class CatalogLeader {
     if (!own.leads) this.#planner = null;
     else this.#planner ??= new Planner(plan);
     if (this.#planner === null || this.#isProposing || nowMs - this.#plannedMs < PLAN_EVERY_MS) return;
+    if (nowMs < this.#restsUntilMs) return;
     this.#plannedMs = nowMs;
     const commands = this.#planner.next(own.catalog, { nowMs, health: this.#health(), deletedForMs: (log) => this.#deletedForMs(log), newId: () => this.#newId() });
     if (commands.length > 0) void this.#propose(commands);
+    else this.#restsUntilMs = nowMs + Math.min(own.catalog.logs.size * REST_PER_LOG_MS, REST_MAX_MS);
   }
 
   /** The catalog has changed: what comes next need not wait. */

@@ -163,12 +163,12 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   create(name: string, settings: LogSettings): Promise<Place> {
     const uid = this.#newUid();
-    return this.#madeLog(uid, (deadlineMs) => this.#own.ask({ ask: 'create', uid, name, settings }, deadlineMs));
+    return this.#madeLog(name, uid, (deadlineMs) => this.#own.ask({ ask: 'create', uid, name, settings }, deadlineMs));
   }
 
   undelete(name: string, uid: string): Promise<Place> {
     const newUid = this.#newUid();
-    return this.#madeLog(newUid, (deadlineMs) => this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs));
+    return this.#madeLog(name, newUid, (deadlineMs) => this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs));
   }
 
   #newUid(): string {
@@ -176,13 +176,15 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   /** A founding may be begun anew under another uid; `askedAs` stays. */
-  async #madeLog(askedAs: string, ask: (deadlineMs: number) => Promise<Outcome>): Promise<Place> {
+  async #madeLog(name: string, askedAs: string, ask: (deadlineMs: number) => Promise<Outcome>): Promise<Place> {
     const deadlineMs = this.#context.clock.monotonicMs() + CHANGE_MS;
     await this.#askForName(ask, deadlineMs);
     let made: CatalogLog | undefined;
     await this.#own.until((catalog) => {
+      const holder = catalog.named(name);
+      const logs = holder?.askedAs === askedAs ? [holder] : catalog.logs.values();
       made = undefined;
-      for (const log of catalog.logs.values()) if (log.askedAs === askedAs && log.phase !== 'gone') made = log;
+      for (const log of logs) if (log.askedAs === askedAs && log.phase !== 'gone') made = log;
       return made === undefined || made.phase !== 'founding';
     }, deadlineMs);
     if (made === undefined) throw new ProtocolError(ErrorCode.NO_LEADER, { message: 'the log could not be made: too few nodes were there' });

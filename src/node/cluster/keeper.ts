@@ -11,7 +11,7 @@ import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/rep
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
 import type { Command } from '../../catalog/commands.ts';
 import { sourcesOf } from '../../catalog/log-rules.ts';
-import { memberOn } from '../../catalog/members.ts';
+import { isChanging, memberOn } from '../../catalog/members.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
@@ -32,6 +32,11 @@ const STEP_EVERY_MS = 100;
 /** After so many looks without a step or a change of the catalog, it looks less often. */
 const CALM_LOOKS = 50;
 const CALM_EVERY_MS = 1_000;
+/** Between two looks at all logs, so that their share of the processor does not grow with their number. */
+const SWEEP_PER_LOG_MS = 1;
+const SWEEP_MAX_MS = 3_000;
+/** The term of a group's founding entry. Its first election has a higher one. */
+const FOUNDING_TERM = 1;
 /** A step that failed is tried again after this time. */
 const RETRY_MS = 1_000;
 /** A transfer holds up writes, and fails for as long as its target is being repaired. */
@@ -58,6 +63,10 @@ export class Keeper {
   readonly #checked = new WeakMap<LogReplica, number>();
   #steppedMs = -Infinity;
   #looks = 0;
+  /** When all logs were looked at last. */
+  #sweptMs = -Infinity;
+  /** The steps that one look begins share one confirmation of the catalog. */
+  #confirming: Promise<void> | null = null;
   #stopped = false;
 
   constructor(options: KeeperOptions) {
@@ -72,9 +81,30 @@ export class Keeper {
     const { catalog } = own;
     if (catalog.clusterId === '') return;
     if (context.journal.mayMissReplicas) this.begin('enter', nowMs, () => this.#enterWished());
-    for (const step of replicaSteps(catalog, context.raft.nodeId, (uid) => this.#find(uid))) this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
+    const logs = this.#logsToLookAt(nowMs);
+    this.#confirming = null;
+    for (const step of this.#replicaSteps(logs)) {
+      if (step.kind !== 'tell') own.changedLogs.add(step.log.uid);
+      this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
+    }
     for (const { uid, replicaId } of trash.list('')) if (isSuperseded(catalog.logs.get(uid), replicaId)) this.begin(uid, nowMs, () => trash.discard(uid));
-    for (const log of catalog.logs.values()) this.#lead(log, nowMs);
+    for (const log of logs) this.#lead(log, nowMs);
+  }
+
+  /** Those that have changed or are changing. All of them only now and then, if they are many. */
+  #logsToLookAt(nowMs: number): CatalogLog[] {
+    const { catalog, changedLogs } = this.#options.own;
+    const isForAll = nowMs - this.#sweptMs >= Math.min(catalog.logs.size * SWEEP_PER_LOG_MS, SWEEP_MAX_MS);
+    if (isForAll) this.#sweptMs = nowMs;
+    const logs = isForAll ? [...catalog.logs.values()] : [...changedLogs].flatMap((uid) => catalog.logs.get(uid) ?? []);
+    changedLogs.clear();
+    for (const log of logs) if (isUnderWay(log)) changedLogs.add(log.uid);
+    return logs;
+  }
+
+  #replicaSteps(logs: readonly CatalogLog[]): ReplicaStep[] {
+    const { own, context } = this.#options;
+    return replicaSteps(own.catalog, context.raft.nodeId, (uid) => this.#find(uid), logs);
   }
 
   /** Something has changed: what comes next need not wait. */
@@ -138,8 +168,10 @@ export class Keeper {
     if (step.kind === 'alter' && own.mayHaveGoneBack) return own.refresh(context.clock.monotonicMs() + ASK_MS);
     if (!needsConfirmation(step)) return this.#carryOut(step);
     if (context.journal.mayMissReplicas) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: 'it may have been here before' });
-    await own.refresh(context.clock.monotonicMs() + ASK_MS);
-    const steps = replicaSteps(own.catalog, context.raft.nodeId, (uid) => this.#find(uid));
+    this.#confirming ??= own.refresh(context.clock.monotonicMs() + ASK_MS);
+    await this.#confirming;
+    const log = step.kind === 'tell' ? undefined : own.catalog.logs.get(step.log.uid);
+    const steps = this.#replicaSteps(log === undefined ? [] : [log]);
     const confirmed = steps.find((other) => other.kind === step.kind && keyOf(other) === keyOf(step));
     if (confirmed !== undefined) await this.#carryOut(confirmed);
   }
@@ -224,6 +256,7 @@ export class Keeper {
     // Its other replicas wait for this one, or its deletion does.
     if (slot.replica === null && (log.members.length + log.former.length > 1 || log.phase !== 'live') && slot.changing === null) return this.begin(`open ${log.uid}`, nowMs, () => replicas.opener.open(slot));
     const { replica } = slot;
+    if (replica !== null && opensFirstElection(log, replica)) replica.group.campaign();
     // A log that is sealed takes no writes, and its seal may still have to be told.
     const mayAct = replica?.condition.writes === 0 || log.phase === 'deleting';
     if (replica?.group.office !== 'leading' || !mayAct || !replica.group.core.configCommitted) return;
@@ -265,6 +298,22 @@ export class Keeper {
     replica.pin();
     if (await replica.log.check(replica.group.commitIndex, isWanted).finally(() => replica.unpin())) this.#checked.set(replica, generation);
   }
+}
+
+/** Its next step may become due without a change of the catalog. */
+function isUnderWay(log: CatalogLog): boolean {
+  if (log.phase === 'live') return isChanging(log) || log.former.length > 0;
+  return log.phase !== 'deleted';
+}
+
+/**
+ * A new log has no leader to wait for, so one founder asks for votes until the others are there. The log_uid
+ * picks it, which spreads the leaders. If it is away, the others begin an election after their timeout.
+ */
+function opensFirstElection({ uid, phase, configured }: CatalogLog, { group, descriptor }: LogReplica): boolean {
+  if (phase !== 'founding' || group.core.term > FOUNDING_TERM || group.core.isSoleVoter) return false;
+  const { voters } = configured;
+  return voters[Number.parseInt(uid.slice(0, 4), 16) % voters.length] === descriptor.replicaId;
 }
 
 /** Steps for the same log exclude each other. */

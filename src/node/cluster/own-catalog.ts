@@ -7,7 +7,7 @@ import { Catalog } from '../../catalog/catalog.ts';
 import type { Outcome } from '../../catalog/commands.ts';
 import { encodeCommand } from '../../catalog/commands.ts';
 import type { Command } from '../../catalog/commands.ts';
-import type { Id } from '../../catalog/types.ts';
+import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
 import { confirmed } from '../../replica/read.ts';
@@ -35,10 +35,17 @@ export interface ClusterParts {
 /** Tells when it has changed, because nobody else sees when a replica applies something. */
 class LiveCatalog extends Catalog {
   readonly #changed: () => void;
+  readonly #changedLogs: Set<Id>;
 
-  constructor(changed: () => void) {
+  constructor(changed: () => void, changedLogs: Set<Id>) {
     super();
     this.#changed = changed;
+    this.#changedLogs = changedLogs;
+  }
+
+  override putLog(log: CatalogLog): CatalogLog {
+    this.#changedLogs.add(log.uid);
+    return super.putLog(log);
   }
 
   override apply(bytes: Buffer, index: number, timeMs: number): Outcome {
@@ -55,6 +62,8 @@ export class OwnCatalog {
   decide: (request: CatalogRequest) => Command | Outcome = () => ({ ok: false, code: ErrorCode.NO_LEADER, options: {} });
   /** Called in a later turn after the catalog has changed. */
   onChange: () => void = () => {};
+  /** Logs that have changed. The keeper takes them out when it has nothing more to do for them. */
+  readonly changedLogs = new Set<Id>();
   readonly #context: NodeContext;
   readonly #peers: ClusterPeers;
   #known: Catalog = new Catalog();
@@ -78,7 +87,7 @@ export class OwnCatalog {
 
   /** The state machine for an opening of the replica. */
   newMachine(): Catalog {
-    return new LiveCatalog(() => this.#tell());
+    return new LiveCatalog(() => this.#tell(), this.changedLogs);
   }
 
   #tell(): void {
