@@ -273,8 +273,8 @@ export class Node {
 
   /** What its beats say. A node that refuses records has no room, whatever it is short of, so nobody gives it a lead. */
   get load(): Load {
-    const { full, freeBytes } = this.context.space;
-    return { freeBytes: full ? 0 : freeBytes, leads: this.#leads };
+    const { isShort, freeBytes } = this.context.space;
+    return { freeBytes: isShort ? 0 : freeBytes, leads: this.#leads };
   }
 
   /** Bytes that wait for the disk in the logs that this node does not lead. */
@@ -372,14 +372,15 @@ export class Node {
     else logEvent('error', 'records are refused', { reason, freeBytes, reserveBytes });
   }
 
-  /** Finishes what was accepted, writes snapshots, closes all files. */
-  async stop(): Promise<void> {
+  /** Finishes what was accepted, writes snapshots in the first half of `withinMs`, and closes all files. */
+  async stop(withinMs = Infinity): Promise<void> {
+    const snapshotsUntilMs = this.context.clock.monotonicMs() + withinMs / 2;
     this.#stopped = true;
     this.cluster?.stop();
     await this.cluster?.standing.stop();
     await this.#tending;
     await this.#scrub.close();
-    await this.replicas.stop();
+    await this.replicas.stop(snapshotsUntilMs);
     await this.#timeFile.close();
     await this.context.journal.close();
   }

@@ -21,7 +21,7 @@ import { readSummary } from '../replica/summary.ts';
 import type { LogSummary } from '../replica/summary.ts';
 import type { LogUpkeep } from '../replica/upkeep.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
-import { Latch } from '../segment/gates.ts';
+import { Latch, SyncGate } from '../segment/gates.ts';
 import { NO_SEGMENT } from '../segment/heads-read.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
@@ -150,6 +150,9 @@ const RETENTION_AGAIN_MS = 60_000;
 const SUMMARIES_AT_ONCE = 16;
 const FILE_FAULTS = [DiskError, DamageError, StateError, RestoreError];
 
+/** Logs that write their last snapshot at once. Were it all of them, none might be done when a stop runs out of time. */
+const SNAPSHOTS_AT_ONCE = 16;
+
 /** How long a log waits for another to be closed when all open ones are in use. */
 const ROOM_PATIENCE_MS = 1_000;
 
@@ -176,6 +179,8 @@ export class LogOpener {
   /** Closed followers. Their room is kept, because all of them wake up when a node dies. */
   #sleeping = 0;
   readonly #lookAgain = new Latch();
+  readonly #snapshotGate = new SyncGate(SNAPSHOTS_AT_ONCE);
+  #snapshotsUntilMs = Infinity;
   #stopping = false;
 
   constructor(context: NodeContext, files: LogFiles, options: OpenerOptions) {
@@ -362,7 +367,8 @@ export class LogOpener {
     slot.replica = null;
     try {
       await replica.group.settled();
-      await slot.upkeep!.finish();
+      const hasTime = (): boolean => this.#context.clock.monotonicMs() < this.#snapshotsUntilMs;
+      await this.#snapshotGate.run(() => slot.upkeep!.finish(hasTime()));
     } catch (error) {
       this.#closedBadly(slot, error);
     }
@@ -464,8 +470,9 @@ export class LogOpener {
     return !ages.knows(uid) || ages.expired(uid, clock.passedMs(), retainMs) > 0;
   }
 
-  /** Stops opening logs. */
-  stop(): void {
+  /** Stops opening logs. After that monotonic time logs are closed without a snapshot: their entries are on disk. */
+  stop(snapshotsUntilMs: number): void {
+    this.#snapshotsUntilMs = snapshotsUntilMs;
     this.#stopping = true;
     this.wake();
   }

@@ -427,9 +427,9 @@ export class Replicas {
     });
   }
 
-  /** Closes all logs, each with a snapshot. */
-  async stop(): Promise<void> {
-    this.opener.stop();
+  /** Closes all logs, each with a snapshot until that monotonic time. */
+  async stop(snapshotsUntilMs: number): Promise<void> {
+    this.opener.stop(snapshotsUntilMs);
     await Promise.all([...this.#folders.values()].map((folder) => (folder.state === 'changing' ? folder.done.catch(() => {}) : null)));
     await Promise.all(this.slots().map((slot) => this.opener.close(slot)));
     await this.trash.close();

@@ -28,6 +28,9 @@ const TIGHT_FACTOR = 4;
 /** Shortages that end when files are deleted: room, inodes and quotas; not file descriptors or memory. */
 const FREED_BY_DELETING: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
+/** A new log takes six inodes, a new segment two. */
+const FREE_FILES_MIN = 8;
+
 const RESERVE_BYTES_MAX = 256 * 1024 * 1024;
 const RESERVE_PERCENT = 2;
 const RESERVE_BATCHES_MIN = 4;
@@ -88,6 +91,11 @@ export class Space implements Room {
   /** True when there is no room for the largest batch, so that batches may be refused. */
   get full(): boolean {
     return !this.admits(RoomFor.RECORDS, this.#options.maxBatchBytes);
+  }
+
+  /** It refuses records, or has too few inodes for a log's next segment. Other nodes should lead and get new logs. */
+  get isShort(): boolean {
+    return this.full || this.#freeFiles < FREE_FILES_MIN;
   }
 
   /** A write has failed for want of something, and no trial has succeeded since. */

@@ -275,11 +275,12 @@ export class LogUpkeep {
     return { path: this.snapshots.newestPath, index: this.snapshots.newestIndex };
   }
 
-  /** Ends the work under way and writes the last snapshot. Rejects with DiskError. */
-  async finish(): Promise<void> {
+  /** Ends the work under way and writes the last snapshot, if it is wanted. Rejects with DiskError. */
+  async finish(wantsSnapshot = true): Promise<void> {
     this.#closing = true;
     while (this.#job !== null) await this.#job;
     this.#noteAge();
+    if (!wantsSnapshot) return;
     if (this.replica.condition.writes !== 0 && !this.replica.group.core.followsAsleep) return;
     try {
       await this.snapshot();

@@ -1,5 +1,5 @@
 // Spreads leads: now and then a node that leads far more logs than another one passes one on (catalog/leader-steps.ts).
-// A node whose disk is full passes on all, because it would refuse records that the others have room for.
+// A node that is out of space, quota or inodes passes on all: it would refuse records that the others have room for.
 //
 // Invariant: spreading never moves a lead that is young, that an operator has placed, or whose heir would keep writers waiting.
 import { leadToPass } from '../../catalog/leader-steps.ts';
@@ -16,8 +16,8 @@ const YOUNG_MS = 30_000;
 const TELL_MS = 3_000;
 /** A node that stops waits so long for the next lead to be taken: some elections. */
 const HAND_OVER_MS = 1_000;
-/** Writers wait while their log is handed over, and each election waits for all others. */
-const HAND_OVERS_MAX = 16;
+/** At once, while time allows: writers wait while their log is handed over, and each election waits for all others. */
+const HAND_OVERS_AT_ONCE = 16;
 
 export class Leads {
   readonly #parts: ClusterParts;
@@ -26,6 +26,8 @@ export class Leads {
   #lookedMs = -Infinity;
   /** While the node stops: the fewest leads that it has had, and since when. */
   #fewest = { count: Infinity, sinceMs: 0 };
+  /** How many it had when the stop began, and when that was. */
+  #first: { readonly count: number; readonly atMs: number } | null = null;
 
   constructor(parts: ClusterParts) {
     this.#parts = parts;
@@ -33,21 +35,16 @@ export class Leads {
 
   tick(nowMs: number): void {
     const { peers, own: { catalog }, context, replicas } = this.#parts;
-    const { full, reserveBytes } = context.space;
-    if (nowMs - this.#lookedMs < (full ? FULL_LOOK_EVERY_MS : LOOK_EVERY_MS)) return;
+    const { isShort, reserveBytes } = context.space;
+    if (nowMs - this.#lookedMs < (isShort ? FULL_LOOK_EVERY_MS : LOOK_EVERY_MS)) return;
     this.#lookedMs = nowMs;
     const led = new Map<Id, RaftGroup>();
     for (const { uid, replica } of replicas.slots()) if (replica?.group.office === 'leading') led.set(uid, replica.group);
     for (const group of led.values()) if (this.#stays.get(group)?.term !== group.term) this.#stays.set(group, { term: group.term, untilMs: nowMs + YOUNG_MS });
-    const roomMin = reserveBytes + context.maxBatchBytes;
+    // A node that is short of something reports no free bytes, and any other is better than this one then.
+    const roomMin = isShort ? 0 : reserveBytes + context.maxBatchBytes;
     const takers = peers.list().filter(({ nodeId, alive, freeBytes }) => alive && (freeBytes ?? 0) > roomMin && takesReplicas(catalog.nodes.get(nodeId)));
-    if (full) {
-      for (const group of led.values()) {
-        const heir = takers.map(({ nodeId }) => heirOn(group, nodeId)).find((replicaId) => replicaId !== undefined);
-        if (heir !== undefined) group.transferLeadership(heir);
-      }
-      return;
-    }
+    if (isShort) return passAll(led.values(), takers.map(({ nodeId }) => nodeId));
     const mayPass = (uid: Id, nodeId: Id): boolean => nowMs >= this.#stays.get(led.get(uid)!)!.untilMs && heirOn(led.get(uid)!, nodeId) !== undefined;
     const pass = leadToPass(catalog, context.raft.nodeId, [...led.keys()], new Map(takers.map(({ nodeId, leads }) => [nodeId, leads!])), mayPass);
     if (pass === null) return;
@@ -57,13 +54,21 @@ export class Leads {
 
   /**
    * Goes on handing each lead to another voter, so that nobody waits for an election after the stop. True when that is done,
-   * or nobody takes the rest; until then it is called again.
+   * or nobody takes the rest; until then it is called again. On a busy host more and more are handed over at once,
+   * so that all are under way after half of `withinMs`.
    */
-  handOver(): boolean {
+  handOver(withinMs = Infinity): boolean {
     const { replicas, context: { clock } } = this.#parts;
-    const led = replicas.slots().flatMap(({ replica }) => (replica?.group.office === 'leading' && !replica.group.core.isSoleVoter ? replica.group : []));
+    const led: RaftGroup[] = [];
+    for (const { replica } of replicas.slots()) {
+      if (replica?.group.office === 'leading' && !replica.group.core.isSoleVoter) led.push(replica.group);
+    }
+    this.#first ??= { count: led.length, atMs: clock.monotonicMs() };
+    const timeUsed = withinMs === 0 ? 1 : Math.min(1, (2 * (clock.monotonicMs() - this.#first.atMs)) / withinMs);
+    const mayWait = Math.floor(this.#first.count * (1 - timeUsed));
+    const atOnce = Math.max(HAND_OVERS_AT_ONCE, led.length - mayWait);
     let begun = 0;
-    for (const group of led) if (group.transferLeadership(NOBODY) !== 'target_not_alive' && ++begun === HAND_OVERS_MAX) break;
+    for (const group of led) if (group.transferLeadership(NOBODY) !== 'target_not_alive' && ++begun === atOnce) break;
     if (led.length < this.#fewest.count) this.#fewest = { count: led.length, sinceMs: clock.monotonicMs() };
     return led.length === 0 || clock.monotonicMs() - this.#fewest.sinceMs >= HAND_OVER_MS;
   }
@@ -82,6 +87,15 @@ export class Leads {
     const group = this.#parts.replicas.get(uid)?.replica?.group;
     if (group !== undefined) this.#stays.set(group, { term, untilMs: Infinity });
     return Buffer.alloc(0);
+  }
+}
+
+/** Offers the leads to these nodes in turn. */
+function passAll(led: Iterable<RaftGroup>, takers: readonly Id[]): void {
+  let turn = 0;
+  for (const group of led) {
+    const heirs = takers.flatMap((nodeId) => heirOn(group, nodeId) ?? []);
+    if (heirs.length > 0) group.transferLeadership(heirs[turn++ % heirs.length]!);
   }
 }
 
