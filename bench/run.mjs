@@ -8,6 +8,7 @@ import { readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { cpus, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { readOptions } from '../test/support/run-options.mjs';
+import { HTTP, httpCase } from './http.mjs';
 import { here, median, PRODUCE, Processes, product } from './processes.mjs';
 
 const USAGE = 'usage: npm run bench -- [--quick] [--json] [--transport plain|tls] [--case P1,P2,…] [--node PATH] [--dir DIR]';
@@ -39,7 +40,9 @@ const CONSUME = {
   C2: { records: 65_536 * scale, count: 1, valueSize: 16_384, connections: 1, window: 64 },
 };
 
-const wanted = values.case?.split(',') ?? [...Object.keys(PRODUCE), ...Object.keys(CONSUME), 'E1', 'M1'];
+const cases = [...Object.keys(PRODUCE), ...Object.keys(CONSUME), 'E1', 'M1', ...Object.keys(HTTP)];
+// The HTTP cases have no TLS.
+const wanted = values.case?.split(',') ?? cases.filter((name) => tls === null || !(name in HTTP));
 const report = {
   machine: `${cpus()[0].model.trim()}, ${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB`,
   node: execFileSync(values.node, ['--version'], { encoding: 'utf8' }).trim(),
@@ -52,8 +55,12 @@ for (const name of wanted) {
   else if (name in CONSUME) await consumeCase(name, CONSUME[name]);
   else if (name === 'E1') await latencyCase();
   else if (name === 'M1') await memoryCase();
-  else {
-    console.error(`unknown case ${name}; there are ${[...Object.keys(PRODUCE), ...Object.keys(CONSUME)].join(', ')}, E1, M1`);
+  else if (name in HTTP) {
+    const { entry, line } = await httpCase(name, processes, { rounds, runMs });
+    report.cases.push(entry);
+    say(line);
+  } else {
+    console.error(`unknown case ${name}; there are ${cases.join(', ')}`);
     process.exit(2);
   }
 }
