@@ -1,21 +1,13 @@
-// Records as JSON lines, for `produce --input json` and `consume --format json`. Valid UTF-8 is a string, other
-// bytes are {"base64":"…"}, so that every record can be printed and written again unchanged.
-// On input any other JSON value stands for its own text. What a record cannot hold is refused, never changed.
+// Records as JSON lines, for `produce --input json` and `consume --format json`. What one record looks like
+// is in http/record-json.ts.
 import { isUtf8 } from 'node:buffer';
-import type { LogRecord, RecordInput } from '../client/client.ts';
-import {
-  compactText, JsonError, kindOf, membersOf, parsed, partsOf, readJson, stringBytes,
-} from '../text/json.ts';
-import type { JsonValue } from '../text/json.ts';
-import { excerpt } from '../text/lines.ts';
-import { U16_MAX } from '../wire/limits.ts';
+import type { RecordInput } from '../client/client.ts';
+import { recordOf } from '../http/record-json.ts';
+import { JsonError, readJson } from '../text/json.ts';
 import { CliError } from './command.ts';
 
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-/** `offset` and `appendTime` are in what `consume` prints, and are ignored. */
-const FIELDS = ['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime'];
-/** Bytes of a name that are decoded: more than a field or header name can have. */
-const NAME_SIZE_SHOWN = 1024;
+export { formatJsonRecord } from '../http/record-json.ts';
+
 const ONE_PER_LINE = "each line must be one whole object; `jq -c` makes such lines";
 
 /** Parses one line; null when there is nothing on it. Throws CliError that names the line and the field. */
@@ -23,7 +15,7 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
   try {
     if (!isUtf8(bytes)) throw new RangeError('not UTF-8; save it as UTF-8, or give bytes as {"base64":"…"}');
     if (bytes[0] !== 0x7b && isBlank(bytes)) return null;
-    return recordOf(readJson(bytes));
+    return recordOf(readJson(bytes), '--input text');
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     if (!(error instanceof JsonError)) throw new CliError(`line ${line}: ${error.message}`);
@@ -35,101 +27,4 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
 /** DOS tools end a file with Ctrl-Z. */
 function isBlank(bytes: Buffer): boolean {
   return ['', '\x1a'].includes(bytes.toString('utf8').trim());
-}
-
-function recordOf(object: JsonValue): RecordInput {
-  if (kindOf(object) !== 'object') {
-    throw new RangeError('expected an object with "value", and "key" and "headers" if wanted');
-  }
-  const fields = new Map<string, JsonValue>();
-  for (const [written, value] of membersOf(object, FIELDS.length)) {
-    const name = nameOf(written);
-    if (!FIELDS.includes(name)) {
-      const known = 'there are value, key, headers and clientTime';
-      throw new RangeError(`unknown field "${excerpt(name)}"; ${known}; to store whole lines use --input text`);
-    }
-    if (fields.has(name)) throw new RangeError(`"${name}" is there twice`);
-    fields.set(name, value);
-  }
-  const value = fields.get('value');
-  if (value === undefined) throw new RangeError('"value" is missing');
-  return {
-    value: bytesOf(value, 'value'),
-    key: bytesOf(fields.get('key'), 'key') ?? undefined,
-    headers: headersOf(fields.get('headers')),
-    clientTime: clientTimeOf(fields.get('clientTime')),
-  };
-}
-
-/** The JSON object of a record; headers as pairs, because a name may come twice. */
-export function formatJsonRecord(record: LogRecord): string {
-  return JSON.stringify({
-    offset: record.offset,
-    appendTime: record.appendTime,
-    ...(record.clientTime === 0 ? {} : { clientTime: record.clientTime }),
-    ...(record.key === null ? {} : { key: textOf(record.key) }),
-    ...(record.headers.length === 0 ? {} : { headers: record.headers.map(([name, value]) => [name, textOf(value)]) }),
-    value: record.value === null ? null : textOf(record.value),
-  });
-}
-
-function headersOf(headers: JsonValue | undefined): [string, Buffer][] | undefined {
-  if (headers === undefined || kindOf(headers) === 'null') return undefined;
-  const isList = kindOf(headers) === 'array';
-  if (!isList && kindOf(headers) !== 'object') {
-    throw new RangeError('"headers" must be an object or a list of pairs');
-  }
-  const pairs = isList ? partsOf(headers, U16_MAX).map(pairOf) : membersOf(headers, U16_MAX);
-  if (pairs.length > U16_MAX) throw new RangeError(`a record has at most ${U16_MAX} headers`);
-  return pairs.map(([written, value]) => {
-    const name = nameOf(written);
-    const bytes = bytesOf(value, `header ${excerpt(name)}`);
-    if (bytes !== null) return [name, bytes];
-    throw new RangeError(`header "${excerpt(name)}" is null, which a header cannot be; give "" or leave it out`);
-  });
-}
-
-function pairOf(pair: JsonValue): [JsonValue, JsonValue] {
-  const parts = kindOf(pair) === 'array' ? partsOf(pair, 2) : [];
-  if (parts.length === 2 && kindOf(parts[0]!) === 'string') return [parts[0]!, parts[1]!];
-  throw new RangeError('each header must be a pair of name and value');
-}
-
-function nameOf(name: JsonValue): string {
-  return utf8Of(name, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
-}
-
-function clientTimeOf(value: JsonValue | undefined): number | undefined {
-  if (value === undefined || kindOf(value) === 'null') return undefined;
-  const ms = kindOf(value) === 'scalar' ? parsed(value) : null;
-  if (typeof ms === 'number' && Number.isSafeInteger(ms) && ms >= 0) return ms;
-  throw new RangeError('"clientTime" must be milliseconds since 1970');
-}
-
-function bytesOf(value: JsonValue | undefined, field: string): Buffer | null {
-  if (value === undefined || kindOf(value) === 'null') return null;
-  if (kindOf(value) === 'string') return utf8Of(value, `"${field}"`);
-  const base64 = base64In(value);
-  if (base64 === null) return compactText(value);
-  // Buffer.from skips what is not base64; a record must not lose bytes in silence.
-  if (!BASE64.test(base64) || base64.length % 4 !== 0) throw new RangeError(`"${field}" is not base64`);
-  return Buffer.from(base64, 'base64');
-}
-
-/** The string of an object that is exactly {"base64":"…"}; null for any other value. */
-function base64In(value: JsonValue): string | null {
-  const [member, second] = kindOf(value) === 'object' ? membersOf(value, 1) : [];
-  if (member === undefined || second !== undefined || kindOf(member[1]) !== 'string') return null;
-  const isBase64 = stringBytes(member[0])?.toString('latin1', 0, NAME_SIZE_SHOWN) === 'base64';
-  return isBase64 ? utf8Of(member[1], '"base64"').toString('latin1') : null;
-}
-
-function utf8Of(text: JsonValue, what: string): Buffer {
-  const bytes = stringBytes(text);
-  if (bytes === null) throw new RangeError(`${what} contains half of a surrogate pair, which is no character`);
-  return bytes;
-}
-
-function textOf(bytes: Buffer): string | { base64: string } {
-  return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') };
 }

@@ -5,30 +5,36 @@ import { isIP } from 'node:net';
 
 export interface AccessRules {
   /** Host names (without port, lower case) besides loopback that requests may carry. */
-  readonly hosts: ReadonlySet<string>;
-  /** Whose pages may use streams besides those of this host, as browsers name them (https://app.example); `*` = all. */
+  readonly hosts: Pick<ReadonlySet<string>, 'has'>;
+  /** Whose pages may use logs besides those of this host, as browsers name them (https://app.example); `*` = all. */
   readonly origins: ReadonlySet<string>;
 }
 
 export interface Refusal {
-  readonly status: 403 | 421;
+  readonly status: 400 | 403 | 421;
   readonly message: string;
 }
 
 /** Why a request is refused for its Host or Origin; null = it is not. */
-export function refusalOf({ headers }: IncomingMessage, rules: AccessRules, isStream: boolean): Refusal | null {
+export function refusalOf({ headers }: IncomingMessage, rules: AccessRules, takesListed: boolean): Refusal | null {
   const { host, origin } = headers;
+  if (host === undefined) return { status: 400, message: 'the request needs a Host header' };
   if (!hostAllowed(host, rules.hosts)) return { status: 421, message: 'this Host name is not configured; see --http-host' };
   if (origin === undefined || isSameOrigin(origin, host)) return null;
-  if (isStream && isListed(origin, rules.origins)) return null;
-  return { status: 403, message: `requests from other origins are refused${isStream ? '; see --http-origin' : ''}` };
+  if (takesListed && isListed(origin, rules.origins)) return null;
+  return { status: 403, message: `requests from other origins are refused${takesListed ? '; see --http-origin' : ''}` };
 }
 
-function hostAllowed(host: string | undefined, configured: ReadonlySet<string>): boolean {
-  if (host === undefined) return false;
+/** Nearly all requests have the Host of the one before, and what is allowed everywhere stays so. */
+let lastAddressHost = 'localhost';
+
+function hostAllowed(host: string, configured: AccessRules['hosts']): boolean {
+  if (host === lastAddressHost) return true;
   const name = host.toLowerCase().replace(/:\d+$/, '');
   // DNS rebinding needs a name, so an address is no sign of it.
-  return name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || configured.has(name);
+  if (name !== 'localhost' && isIP(name.replace(/^\[(.*)\]$/, '$1')) === 0) return configured.has(name);
+  lastAddressHost = host;
+  return true;
 }
 
 /** Browsers send Origin with cross-site requests, and with some of the same host. */
@@ -42,19 +48,21 @@ function isListed(origin: string, origins: ReadonlySet<string>): boolean {
 }
 
 const REQUEST_HEADERS =
-  'Authorization, Content-Type, If-None-Match, Producer-Epoch, Producer-Id, Producer-Seq, Stream-Closed, Stream-Expected-Offset, Stream-Expires-At, Stream-Seq, Stream-TTL, Traceparent, Tracestate';
+  'Authorization, Cache-Control, Content-Encoding, Content-Type, If-Match, If-None-Match, Last-Event-ID, ' +
+  'Producer-Epoch, Producer-Id, Producer-Seq, Stream-Closed, Stream-Expected-Offset, Stream-Expires-At, ' +
+  'Stream-Seq, Stream-TTL, Traceparent, Tracestate';
 const ANSWER_HEADERS =
-  'ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, Producer-Seq, Retry-After, Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, Stream-SSE-Data-Encoding, Stream-TTL, Stream-Up-To-Date';
+  'ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, Producer-Seq, Retry-After, ' +
+  'Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, Stream-SSE-Data-Encoding, ' +
+  'Stream-TTL, Stream-Up-To-Date, WWW-Authenticate';
 const PREFLIGHT_SECONDS = 600;
 
 /** Says which pages may read the answer: those of listed origins (the Fetch standard's CORS protocol). Call it after `refusalOf`. */
 export function welcomeOrigin({ headers, method }: IncomingMessage, response: ServerResponse, { origins }: AccessRules): void {
   const { origin } = headers;
-  response.setHeader('Cross-Origin-Resource-Policy', 'same-origin');
   if (origins.size > 0) response.setHeader('Vary', 'Origin');
   if (origin === undefined || !isListed(origin, origins)) return;
   response.setHeader('Access-Control-Allow-Origin', origin);
-  response.setHeader('Cross-Origin-Resource-Policy', 'cross-origin');
   response.setHeader('Access-Control-Expose-Headers', ANSWER_HEADERS);
   if (method !== 'OPTIONS') return;
   response.setHeader('Access-Control-Allow-Methods', 'GET, HEAD, PUT, POST, PATCH, DELETE');

@@ -1,19 +1,34 @@
 // The HTTP paths on sidelog's port: /livez and /readyz for orchestrators, /metrics for Prometheus, /status for
-// `sidelog status`, the page (live.ts), and logs as streams (streams.ts). Probes are answered from anywhere and say nothing else.
-// The rest is protected against DNS rebinding (Host) and cross-site requests (Origin), because browsers can reach a developer's
-// loopback.
-import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
+// `sidelog status`, the page (live.ts), and logs below /v1/ (api.ts). Probes are answered from anywhere and
+// say nothing else. The rest is protected against DNS rebinding (Host) and cross-site requests (Origin),
+// because browsers can reach a developer's loopback.
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
+import { ErrorCode } from '../wire/errors.ts';
 import { refusalOf, welcomeOrigin } from './access.ts';
 import type { AccessRules } from './access.ts';
+import { API_PATH, refuse, STREAM_PATH } from './answer.ts';
+import type { Api } from './api.ts';
+import { HttpError, notNow, unauthorized } from './http-error.ts';
 import { pageDocument } from './live.ts';
 import type { Live } from './live.ts';
-import { STREAM_PATH } from './streams.ts';
-import type { Streams } from './streams.ts';
 
-/** It lies among the streams because only there POST is allowed (SL-HTTP-11); no log has such a name. */
+export { HTTP_STEP_MS, HttpDeadlines } from './deadlines.ts';
+export { refuseConnect } from './server.ts';
+
+const ADMIN_PATH = '/v1/admin/';
+const ADMIN_KEYRING_PATH = `${ADMIN_PATH}keyring/`;
+/** The same as releases before /v1/admin/ have it. No log has such a name. */
 export const KEYRING_PATH = `${STREAM_PATH}$keyring/`;
+
+const UNTRUSTED = { status: 403, message: 'this needs loopback or TLS' } as const;
+const PAGE_RIGHT = 'a known identity and, with a policy, a right to *; or --http-open';
+const ALONE = 'this node runs alone: it takes no other nodes without --cluster-secret-file or --cluster-ca';
+
+export interface PageRefusal {
+  readonly status: 401 | 403;
+  readonly message: string;
+}
 
 export interface GossipPages {
   members(): readonly unknown[];
@@ -29,7 +44,7 @@ export interface ProbePorts {
   /** `null` when ready, else why not (never shown to a client). */
   notReady(): string | null;
   /** The whole Prometheus text. */
-  metrics(): string;
+  metrics(): string | Promise<string>;
 }
 
 export interface HttpPorts extends AccessRules, ProbePorts {
@@ -43,10 +58,12 @@ export interface HttpPorts extends AccessRules, ProbePorts {
   isTrustedTransport(request: IncomingMessage): boolean;
   /** Is it somebody who may do this to all logs? Ask it last: the audit log takes a yes for a change that is allowed. */
   may(request: IncomingMessage, action: 'describe' | 'admin'): boolean;
+  /** The same with the reason; null = it may. Where it is given, `may` is not asked. */
+  judge?(request: IncomingMessage, action: 'describe' | 'admin'): PageRefusal | null;
   /** Serve /metrics and /status over plaintext from other hosts too. */
   readonly open: boolean;
   /** Logs over HTTP; null while the node has none. */
-  readonly streams: Pick<Streams, 'handle'> | null;
+  readonly streams: Pick<Api, 'handle'> | null;
   /** The events of the page; missing before there is a node. */
   readonly live?: Pick<Live, 'watch'>;
   /** Take plaintext from other hosts for streams, as for every client. */
@@ -55,49 +72,71 @@ export interface HttpPorts extends AccessRules, ProbePorts {
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
+const PATHS = '/, /livez, /readyz, /metrics, /status, /cluster, /members, /v1/logs and /v1/stream/LOG';
+
 /** Makes the listener for the HTTP side of the port. */
 export function createHttpHandler(ports: HttpPorts): RequestListener {
-  const turns = new Turns();
   return (request, response) => {
-    if (!turns.begin(request, response)) return;
+    if (!isItsTurn(request, response)) return;
     const path = pathOf(request);
     // A node that stops keeps no connection open for the next request.
     if (ports.notReady() !== null) response.setHeader('Connection', 'close');
-    if (path.startsWith(KEYRING_PATH) && request.method === 'POST') return handleChange(ports, request, response, path);
-    if (path.startsWith(STREAM_PATH)) return handleStream(ports, request, response);
+    if (path.startsWith(API_PATH)) return handleApi(ports, request, response, path);
     if (isProbe(ports, path, request, response)) return;
     // The page itself tells nothing, and is where a browser is given its token.
-    const maySee = (): boolean => ports.open || (ports.isTrustedTransport(request) && (path === '/' || ports.may(request, 'describe')));
-    if (!maySee()) {
-      return answer(response, 403, 'this needs loopback or TLS, a known identity and, with a policy, a right to *; or --http-open\n');
-    }
+    const judge = (): PageRefusal | null => {
+      if (ports.open) return null;
+      return path === '/' && ports.isTrustedTransport(request) ? null : judgePage(ports, request, 'describe');
+    };
+    // Always 403, after which the page and scripts ask for a token.
+    const unknown = judge();
+    if (unknown !== null) return answer(response, 403, `${unknown.message}\n`);
     const refusal = refusalOf(request, ports, false);
     if (refusal !== null) return answer(response, refusal.status, `${refusal.message}\n`);
     if (path === '/') return answerDocument(response);
-    if (path === '/events') return handleEvents(ports, request, response, maySee);
+    if (path === '/events') return handleEvents(ports, request, response, () => judge() === null);
     if (path === '/cluster') return answerPage(response, ports, ports.cluster?.status() ?? null);
     if (path === '/members') return answerPage(response, ports, ports.gossip && { members: ports.gossip.members() });
-    if (path !== '/metrics' && path !== '/status') {
-      return answer(response, 404, `not found; there are /, /livez, /readyz, /metrics, /status, /cluster, /members and ${STREAM_PATH}LOG\n`);
-    }
     if (path === '/status') return answerPage(response, ports, ports.status());
-    return answer(response, 200, ports.metrics(), METRICS_TYPE);
+    if (path === '/metrics') return answerMetrics(response, ports);
+    return answer(response, 404, `not found; there are ${PATHS}\n`);
   };
 }
 
 /** The same for a port that has no more than probes and metrics. */
 export function createProbeHandler(ports: ProbePorts): RequestListener {
-  const turns = new Turns();
   return (request, response) => {
-    if (!turns.begin(request, response)) return;
+    if (!isItsTurn(request, response)) return;
     const path = pathOf(request);
     if (isProbe(ports, path, request, response)) return;
-    if (path === '/metrics') return answer(response, 200, ports.metrics(), METRICS_TYPE);
+    if (path === '/metrics') return answerMetrics(response, ports);
     return answer(response, 404, 'not found; there are /livez, /readyz and /metrics\n');
   };
 }
 
-const pathOf = ({ url = '/' }: IncomingMessage): string => url.split('?', 1)[0]!;
+/** A target that is a whole URL, as proxies may send it, is cut down to its path first (RFC 9112 §3.2.2). */
+function pathOf(request: IncomingMessage): string {
+  const whole = request.url!.startsWith('/') ? null : /^https?:\/\/([^/?]*)\/?(.*)$/i.exec(request.url!);
+  if (whole !== null) {
+    request.headers.host = whole[1]!;
+    request.url = `/${whole[2]}`;
+  }
+  const url = request.url!;
+  const queryAt = url.indexOf('?');
+  return queryAt < 0 ? url : url.slice(0, queryAt);
+}
+
+function judgePage(ports: HttpPorts, request: IncomingMessage, action: 'describe' | 'admin'): PageRefusal | null {
+  const isTrusted = ports.isTrustedTransport(request);
+  if (isTrusted && ports.judge !== undefined) return ports.judge(request, action);
+  if (isTrusted && ports.may(request, action)) return null;
+  const needed = action === 'admin' ? 'and an administrator' : PAGE_RIGHT;
+  return { status: 403, message: `this needs loopback or TLS, ${needed}` };
+}
+
+function answerMetrics(response: ServerResponse, ports: ProbePorts): void {
+  void Promise.resolve(ports.metrics()).then((text) => answer(response, 200, text, METRICS_TYPE));
+}
 
 /** True when the request is answered: as a probe, or because no page takes its method. */
 function isProbe({ notReady }: ProbePorts, path: string, request: IncomingMessage, response: ServerResponse): boolean {
@@ -119,7 +158,7 @@ function isProbe({ notReady }: ProbePorts, path: string, request: IncomingMessag
 /** `page` null: there is none yet, or never. */
 function answerPage(response: ServerResponse, { notReady }: ProbePorts, page: unknown): void {
   if (page === null && notReady() !== null) return answer(response, 503, `not ready: ${notReady()}\n`);
-  if (page === null) return answer(response, 404, 'this node runs alone: it takes no other nodes without --cluster-secret-file or --cluster-ca\n');
+  if (page === null) return answer(response, 404, `${ALONE}\n`);
   void Promise.resolve(page).then((known) => answer(response, 200, `${JSON.stringify(known)}\n`, 'application/json'));
 }
 
@@ -135,62 +174,59 @@ function handleEvents(ports: HttpPorts, request: IncomingMessage, response: Serv
   if (!ports.live.watch(request, response, maySee, isTrusted)) answer(response, 503, 'too many watch this node: close a page\n');
 }
 
-/** POST $keyring/CHANGE/KEY_ID. No other origin may, whatever --http-origin says. */
-function handleChange(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {
-  request.resume();
-  const isAdmin = ports.isTrustedTransport(request) && refusalOf(request, ports, false) === null && ports.may(request, 'admin');
-  if (!isAdmin) return answer(response, 403, 'this needs loopback or TLS, and an administrator\n');
-  const [change, keyId = ''] = path.slice(KEYRING_PATH.length).split('/');
-  const changed = ports.gossip?.changeRing(change!, keyId);
-  if (changed === undefined) return answerPage(response, ports, null);
-  changed.then((report) => answerPage(response, ports, report), (error: Error) => answer(response, 400, `${error.message}\n`));
-}
-
-function handleStream(ports: HttpPorts, request: IncomingMessage, response: ServerResponse): void {
+function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {
+  const isAdmin = path.startsWith(ADMIN_PATH);
+  const keyring = isAdmin ? ADMIN_KEYRING_PATH : KEYRING_PATH;
+  if (path.startsWith(keyring)) return changeKeyring(ports, request, response, path.slice(keyring.length));
   const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
-  const refusal = isTrusted ? refusalOf(request, ports, true) : { status: 403, message: 'this needs loopback or TLS' };
-  if (refusal !== null) {
-    request.resume();
-    return answer(response, refusal.status, `${refusal.message}\n`);
-  }
-  if (ports.streams === null) {
-    request.resume();
-    return answer(response, 503, `not ready: ${ports.notReady()}\n`);
-  }
-  welcomeOrigin(request, response, ports);
+  // No other origin may administer, whatever --http-origin says.
+  const refusal = isTrusted ? refusalOf(request, ports, !isAdmin) : UNTRUSTED;
+  if (refusal !== null) return refuse(request, response, new HttpError(refusal.status, refusal.message));
+  if (!isAdmin) welcomeOrigin(request, response, ports);
+  if (ports.streams === null) return refuse(request, response, notNow(`not ready: ${ports.notReady()}`));
   void ports.streams.handle(request, response);
 }
+
+/** `operands` is CHANGE/KEY_ID. */
+function changeKeyring(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, operands: string): void {
+  const fail = (error: HttpError): void => refuse(request, response, error);
+  if (request.method !== 'POST') return fail(new HttpError(405, 'this path takes POST', { Allow: 'POST' }));
+  const refusal = refusalOf(request, ports, false) ?? judgePage(ports, request, 'admin');
+  // The older path has always refused with 403.
+  const status = request.url!.startsWith(ADMIN_PATH) ? refusal?.status : 403;
+  if (refusal !== null && status === 401) return fail(unauthorized(refusal.message, ErrorCode.AUTH_REQUIRED));
+  if (refusal !== null) return fail(new HttpError(status!, refusal.message));
+  request.resume();
+  const [change, keyId = ''] = operands.split('/');
+  const changed = ports.gossip?.changeRing(change!, keyId);
+  const notReady = ports.notReady();
+  if (changed === undefined) return fail(notReady === null ? new HttpError(404, ALONE) : notNow(`not ready: ${notReady}`));
+  changed.then(
+    (report) => answerPage(response, ports, report),
+    (error: Error) => fail(new HttpError(400, error.message)),
+  );
+}
+
+/** Connections that have sent a request too early, and were told so. */
+const overtaking = new WeakSet<Socket>();
 
 /**
  * One request of a connection at a time. Pages are large, and a client could send a thousand requests at once and
  * read no answer. Scrapers and probes do not pipeline; a client that does gets an error, and its connection ends.
  */
-class Turns {
-  /** Connections with an answer that was not taken yet; true = they got the error. */
-  readonly #busy = new WeakMap<Socket, boolean>();
-
-  /** False when the request must not be answered. */
-  begin({ socket }: IncomingMessage, response: ServerResponse): boolean {
-    const told = this.#busy.get(socket);
-    if (told === undefined) {
-      this.#busy.set(socket, false);
-      response.once('finish', () => this.#busy.get(socket) === false && this.#busy.delete(socket));
-      return true;
-    }
-    if (told) return false;
-    this.#busy.set(socket, true);
-    response.setHeader('Connection', 'close');
-    answer(response, 503, 'one request at a time: this one came before the last answer was taken\n');
-    return false;
-  }
-}
-
-/** node:http hands CONNECT over with the bare socket. */
-export function refuseConnect(socket: Duplex): void {
-  socket.end('HTTP/1.1 405 Method Not Allowed\r\nAllow: GET, HEAD\r\nContent-Length: 0\r\nConnection: close\r\n\r\n');
+function isItsTurn(request: IncomingMessage, response: ServerResponse): boolean {
+  // node:http gives an answer its socket once the one before it was taken.
+  if (response.socket !== null && !overtaking.has(request.socket)) return true;
+  if (overtaking.has(request.socket)) return false;
+  overtaking.add(request.socket);
+  response.setHeader('Connection', 'close');
+  refuse(request, response, notNow('one request at a time: this one came before the last answer was taken'));
+  return false;
 }
 
 function answer(response: ServerResponse, status: number, body: string, type = 'text/plain; charset=utf-8'): void {
+  // The connection's deadline may have answered in its place.
+  if (response.headersSent) return;
   response.writeHead(status, {
     'Content-Type': type,
     'Content-Length': Buffer.byteLength(body),
@@ -198,49 +234,4 @@ function answer(response: ServerResponse, status: number, body: string, type = '
     'X-Content-Type-Options': 'nosniff',
   });
   response.end(body);
-}
-
-/** Time for a request, from the start of the connection or the end of the last answer; and time for its answer. */
-export const HTTP_STEP_MS = 10_000;
-
-/**
- * Deadlines of HTTP connections. Those of node:http run only in a server that listens itself, and ours gets its sockets
- * from the listener. A connection must send a whole request, and take a whole answer, in time; single bytes do not extend it.
- */
-export class HttpDeadlines {
-  readonly #sinceMs = new Map<Socket, number>();
-  readonly #nowMs: () => number;
-
-  /** Watches every connection that `server` gets from now on. */
-  constructor(server: Server, nowMs: () => number) {
-    this.#nowMs = nowMs;
-    server.on('connection', (socket: Socket) => {
-      this.#sinceMs.set(socket, nowMs());
-      socket.once('close', () => this.#sinceMs.delete(socket));
-    });
-    server.on('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
-      this.#step(socket, nowMs());
-      response.once('finish', () => this.#step(socket, nowMs()));
-    });
-  }
-
-  /** Open HTTP connections. */
-  get size(): number {
-    return this.#sinceMs.size;
-  }
-
-  tick(nowMs: number): void {
-    for (const [socket, since] of this.#sinceMs) {
-      if (nowMs - since >= HTTP_STEP_MS) socket.destroy();
-    }
-  }
-
-  /** Gives a connection `ms` more than HTTP_STEP_MS for the answer that it waits for. */
-  allow(socket: Socket, ms: number): void {
-    this.#step(socket, this.#nowMs() + ms);
-  }
-
-  #step(socket: Socket, nowMs: number): void {
-    if (this.#sinceMs.has(socket)) this.#sinceMs.set(socket, nowMs);
-  }
 }

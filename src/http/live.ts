@@ -10,17 +10,19 @@ import type { LogSight, PageEvent, RecordSight, Sight, Timing } from '../page/si
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
 import { ProtocolError } from '../wire/errors.ts';
-import { Exchange } from '../wire/session/exchange.ts';
+import { From } from '../wire/ops.ts';
+import type { ApiPorts } from './call.ts';
+import { CHUNK_SIZE, scan } from './chunk.ts';
+import type { ScannedRecord } from './chunk.ts';
 import { httpErrorOf } from './http-error.ts';
 import { nodeStatus, slotsByName } from './status.ts';
 import type { SidecarFacts } from './status.ts';
-import { describeStream, readChunk } from './stream-read.ts';
-import type { StreamPorts } from './streams.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
 declare const __SIDELOG_PAGE__: string | undefined;
 
 const EVERY_MS = 1000;
+const AT_ONCE = { maxBytes: CHUNK_SIZE, waitMs: 0 };
 const VIEWERS_MAX = 32;
 const LOGS_SHOWN = 200;
 const RECORDS_SHOWN = 10;
@@ -37,13 +39,13 @@ export function pageDocument(): { html: string; policy: string } {
 }
 
 export class Live {
-  readonly #ports: StreamPorts;
+  readonly #ports: ApiPorts;
   readonly #facts: () => SidecarFacts;
   readonly #viewers = new Set<(event: string) => void>();
   /** The last sight, for who comes before the next; '' = it is being made, null = nobody watches. */
   #last: string | null = null;
 
-  constructor(ports: StreamPorts, facts: () => SidecarFacts) {
+  constructor(ports: ApiPorts, facts: () => SidecarFacts) {
     this.#ports = ports;
     this.#facts = facts;
   }
@@ -70,7 +72,12 @@ export class Live {
         if (!response.writableEnded) response.write(eventOf({ records }));
       });
     };
-    response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' });
+    response.writeHead(200, {
+      'Content-Type': 'text/event-stream',
+      'Cache-Control': 'no-store',
+      'X-Accel-Buffering': 'no',
+      'X-Content-Type-Options': 'nosniff',
+    });
     response.once('close', () => this.#viewers.delete(viewer));
     this.#viewers.add(viewer);
     if (this.#last === null) void this.#tell();
@@ -98,31 +105,38 @@ export class Live {
       if (!isTrusted) return 'this needs loopback or TLS';
       const { identity, refusal } = this.#ports.identify(request);
       if (refusal !== undefined) return refusal.message;
-      const exchange = new Exchange(this.#ports.service, identity);
+      const logs = this.#ports.service.open(identity);
       try {
-        const facts = await describeStream(exchange, log);
-        records = records.filter(([offset]) => uid?.equals(facts.logUid) && offset >= facts.logStart);
-        uid = facts.logUid;
+        const state = await logs.state({ log });
+        records = records.filter(([offset]) => uid?.equals(state.logUid) && offset >= state.logStart);
+        uid = state.logUid;
+        const show = (record: ScannedRecord): void => {
+          records = [recordSightOf(record), ...records.slice(0, RECORDS_SHOWN - 1)];
+        };
         // Also when nothing is new: the read is what asks for the right to consume.
-        for (let next = Math.max(facts.logStart, facts.nextOffset - RECORDS_SHOWN, (records[0]?.[0] ?? -1) + 1); ; ) {
-          const chunk = await readChunk(exchange, facts, next, 0, ({ offset, appendTime, key, value, headers }) => {
-            const named = headers.map(([name, bytes]) => `${name}: ${textOf(bytes)}`).join('\n').slice(0, TEXT_SIZE_MAX);
-            records = [[offset, appendTime, textOf(key), textOf(value), named], ...records.slice(0, RECORDS_SHOWN - 1)];
-          });
-          if (chunk.nextOffset === next || chunk.nextOffset >= facts.nextOffset) return records;
+        for (let next = Math.max(state.logStart, state.nextOffset - RECORDS_SHOWN, (records[0]?.[0] ?? -1) + 1); ; ) {
+          const read = await logs.read(state, { from: From.OFFSET, value: next }, AT_ONCE);
+          const chunk = await scan(read, Infinity, show);
+          if (chunk.nextOffset === next || chunk.nextOffset >= state.nextOffset) return records;
           next = chunk.nextOffset;
         }
       } catch (error) {
         records = [];
-        return (error instanceof ProtocolError ? httpErrorOf(error) : (error as Error)).message;
+        return (error instanceof ProtocolError ? httpErrorOf(error, true) : (error as Error)).message;
       } finally {
-        exchange.end();
+        logs.end();
       }
     };
   }
 }
 
 const eventOf = (event: PageEvent): string => `data:${JSON.stringify(event)}\n\n`;
+
+function recordSightOf(record: ScannedRecord): RecordSight {
+  const headers = record.ownHeaders().map(([name, bytes]) => `${name}: ${textOf(bytes)}`);
+  const named = headers.join('\n').slice(0, TEXT_SIZE_MAX);
+  return [record.offset, record.appendTime, textOf(record.key()), textOf(record.value()), named];
+}
 
 /** The beginning of some bytes: as text, or in hex if they are none. */
 function textOf(bytes: Buffer | null): string {
@@ -147,6 +161,7 @@ async function sightOf(facts: SidecarFacts): Promise<Sight> {
     nodes: cluster?.nodes ?? [{ node: status.node, address: status.address, state: 'alive', role: 'alone', leads: status.logs, freeBytes: status.freeBytes }],
     logs: logs.slice(0, LOGS_SHOWN).map((log) => ({ ...log, figures: log.figures ?? here.get(log.name) ?? undefined })),
     logCount: logs.length,
+    isWell: cluster?.isWell,
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
   };

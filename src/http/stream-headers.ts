@@ -2,14 +2,15 @@
 // with the name of the header and what is accepted.
 import type { IncomingHttpHeaders } from 'node:http';
 import { NONE } from '../wire/limits.ts';
-import { STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
-import type { StreamProducer, StreamProperties } from '../wire/stream.ts';
+import { NO_NOTE, STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
+import type { StreamNote, StreamProducer, StreamProperties } from '../wire/stream.ts';
+import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { HttpError } from './http-error.ts';
 
 const DEFAULT_TYPE = 'application/octet-stream';
-const TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+\s*(;[\x20-\x7e]*)?$/;
+export const TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+\s*(;[\x20-\x7e]*)?$/;
 const COUNT = /^(0|[1-9]\d{0,15})$/;
-const SECONDS_MAX = 1e12;
+export const SECONDS_MAX = 1e12;
 /** RFC 3339 §5.6. */
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
 
@@ -35,11 +36,16 @@ export function contentTypeOf(headers: IncomingHttpHeaders): string {
   return type;
 }
 
+/** Unix ms; NaN = it is no time. */
+export function expiryOf(time: string): number {
+  return TIME.test(time) ? Math.max(0, Date.parse(time)) : NaN;
+}
+
 /** How a PUT wants the stream to be. */
 export function propertiesOf(headers: IncomingHttpHeaders): StreamProperties {
   const ttlSeconds = count(headers, 'Stream-TTL', SECONDS_MAX);
   const expiresAt = text(headers, 'Stream-Expires-At');
-  const expiresAtMs = expiresAt === '' ? NONE : TIME.test(expiresAt) ? Math.max(0, Date.parse(expiresAt)) : NaN;
+  const expiresAtMs = expiresAt === '' ? NONE : expiryOf(expiresAt);
   if (Number.isNaN(expiresAtMs)) throw new HttpError(400, 'Stream-Expires-At is not accepted; expected a time like 2030-01-31T12:00:00Z');
   if (ttlSeconds !== NONE && expiresAtMs !== NONE) throw new HttpError(400, 'Stream-TTL or Stream-Expires-At, not both');
   return { contentType: contentTypeOf(headers) || DEFAULT_TYPE, ttlSeconds, expiresAtMs };
@@ -52,7 +58,7 @@ export function propertyHeaders({ ttlSeconds, expiresAtMs }: Omit<StreamProperti
 }
 
 /** Null without a producer. */
-export function producerOf(headers: IncomingHttpHeaders): StreamProducer | null {
+function producerOf(headers: IncomingHttpHeaders): StreamProducer | null {
   const producer = { id: text(headers, 'Producer-Id'), epoch: count(headers, 'Producer-Epoch'), seq: count(headers, 'Producer-Seq') };
   if (headers['producer-id'] === undefined && producer.epoch === NONE && producer.seq === NONE) return null;
   if (producer.id === '' || producer.epoch === NONE || producer.seq === NONE) {
@@ -61,8 +67,16 @@ export function producerOf(headers: IncomingHttpHeaders): StreamProducer | null 
   return producer;
 }
 
-export function streamSeqOf(headers: IncomingHttpHeaders): string {
-  return text(headers, 'Stream-Seq');
+/** What an append says besides its records. */
+export function noteOf(headers: IncomingHttpHeaders): StreamNote {
+  const producing = headers['producer-id'] ?? headers['producer-epoch'] ?? headers['producer-seq'];
+  if ((producing ?? headers['stream-seq'] ?? headers['stream-closed']) === undefined) return NO_NOTE;
+  const streamSeq = text(headers, 'Stream-Seq');
+  return { made: null, producer: producerOf(headers), streamSeq, closes: closesStream(headers) };
+}
+
+export function traceOf(headers: IncomingHttpHeaders): string | undefined {
+  return headers[TRACE_HEADER] === undefined ? undefined : traceparentOf(headers[TRACE_HEADER]);
 }
 
 /** Whether the request closes the stream. Any other value than `true` does not. */

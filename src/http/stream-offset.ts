@@ -3,6 +3,7 @@
 // An offset names the log by the beginning of its log_uid, then the record: 3f0c9a1be2d45a77_0000000000000042. So a
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
 import { U64_MAX } from '../wire/limits.ts';
+import type { LogState } from '../wire/session/logs.ts';
 import { HttpError } from './http-error.ts';
 
 /** Hex digits of the log_uid: 64 bits. */
@@ -15,7 +16,21 @@ const TOKEN = /^([0-9a-f]{16})_([0-9]{16})$/;
 const PLAIN = /^[0-9]{1,16}$/;
 
 export function formatOffset(logUid: Buffer, offset: number): string {
-  return `${logUid.toString('hex').slice(0, UID_LENGTH)}_${String(offset).padStart(OFFSET_LENGTH, '0')}`;
+  return `${prefixOf(logUid)}_${String(offset).padStart(OFFSET_LENGTH, '0')}`;
+}
+
+function prefixOf(logUid: Buffer): string {
+  return logUid.toString('hex', 0, UID_LENGTH / 2);
+}
+
+/** The entity tag, without its quotes, of the records from `start` up to `end`. */
+export function formatTag(logUid: Buffer, start: number, end: number, closed: boolean): string {
+  return `${formatOffset(logUid, start)}:${end}${closed ? ':closed' : ''}`;
+}
+
+/** Tests whether a tag is of an answer that reached the stream's present end, wherever it began. */
+export function tagsOf({ logUid, nextOffset, closed }: LogState): (tag: string) => boolean {
+  return (tag) => tag.startsWith(prefixOf(logUid)) && tag.endsWith(`:${nextOffset}${closed ? ':closed' : ''}`);
 }
 
 /**
@@ -27,7 +42,7 @@ export function parseOffset(text: string, logUid: Buffer): number {
   if (token === null && !PLAIN.test(text)) throw new HttpError(400, 'offset is not accepted; expected -1, now, or what Stream-Next-Offset said');
   const offset = Number(token === null ? text : token[2]);
   if (offset > U64_MAX) throw new HttpError(400, 'offset is too large');
-  if (token === null || token[1] === logUid.toString('hex').slice(0, UID_LENGTH)) return offset;
+  if (token === null || token[1] === prefixOf(logUid)) return offset;
   throw new HttpError(410, 'this offset belongs to an earlier log of this name: begin again with offset=-1');
 }
 

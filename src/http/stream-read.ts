@@ -1,81 +1,48 @@
-// What a stream has from an offset on: one read of the service, unpacked into values.
-import { walkBatches } from '../client/batches.ts';
-import type { LogRecord } from '../client/types.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { describeLogRequest, fetchRequest } from '../wire/messages.ts';
-import { From, Op } from '../wire/ops.ts';
-import { describeStreamResponse, fetchStreamResponse } from '../wire/stream.ts';
-import type { BufferRules, StreamProperties } from '../wire/stream.ts';
-import type { Exchange } from '../wire/session/exchange.ts';
-import { HttpError } from './http-error.ts';
+// Where a read of a stream begins, and the read itself.
+import { ErrorCode } from '../wire/errors.ts';
+import { From } from '../wire/ops.ts';
+import type { LogState, ReadResult, ReadStart } from '../wire/session/logs.ts';
+import type { Call } from './call.ts';
+import { CHUNK_SIZE } from './chunk.ts';
+import { hasCode, HttpError } from './http-error.ts';
+import { parseOffset } from './stream-offset.ts';
 
-/** Bytes of values in one answer; the last record may exceed it. */
-const CHUNK_SIZE = 1024 * 1024;
-
-const NO_VALUE = Buffer.alloc(0);
-
-/** What a log is to its HTTP clients. `contentType` is empty for one that was not made over HTTP. */
-export interface StreamFacts extends StreamProperties {
-  readonly log: string;
-  readonly logUid: Buffer;
-  readonly logStart: number;
-  readonly nextOffset: number;
-  /** Of its segments. */
-  readonly bytes: number;
-  readonly rules: BufferRules;
-  /** It takes no more records. */
-  readonly closed: boolean;
-}
-
-/** Records that follow each other. */
-export interface Chunk {
-  readonly values: readonly Buffer[];
-  readonly nextOffset: number;
-  /** There was nothing after them. */
-  readonly upToDate: boolean;
-  /** And nothing will ever come. */
-  readonly closed: boolean;
-}
-
-export async function describeStream(exchange: Exchange, log: string): Promise<StreamFacts> {
-  const { payload } = await exchange.ask(Op.DESCRIBE_STREAM, (w) => describeLogRequest.write(w, { log }));
-  const { committedEnd, closed, ...facts } = describeStreamResponse.read(payload);
-  return { ...facts, log, nextOffset: committedEnd, closed: closed !== 0 };
-}
-
-/** Reads from `offset` on. At the end it waits up to `waitMs` for a record. `each` is shown the whole records. */
-export async function readChunk(exchange: Exchange, { log, logUid }: StreamFacts, offset: number, waitMs: number, each?: (record: LogRecord) => void): Promise<Chunk> {
-  const wish = { log, logUid, from: From.OFFSET, flags: 0, value: offset, positionName: '', minBytes: 1, maxBytes: CHUNK_SIZE, maxWaitMs: waitMs };
-  const { payload, data } = await exchange.ask(Op.FETCH_STREAM, (w) => fetchRequest.write(w, wish)).catch((error: unknown) => {
-    throw rangeError(error, offset);
-  });
-  const { committedEnd, closed } = fetchStreamResponse.read(payload);
-  const values: Buffer[] = [];
-  let size = 0;
-  let nextOffset = offset;
-  for (const buffer of data) {
-    const walk = walkBatches(buffer, 0, buffer.length, nextOffset);
-    for (const span of walk.spans) {
-      // One after the other, so that a small answer cannot decompress into all of the memory.
-      for (const record of await span.records()) {
-        if (size >= CHUNK_SIZE) return { values, nextOffset, upToDate: false, closed: false };
-        const value = record.value ?? NO_VALUE;
-        each?.(record);
-        values.push(value);
-        size += value.length;
-        nextOffset = record.offset + 1;
-      }
-    }
-    if (walk.error !== null) throw walk.error;
+/** The `offset` of a request; '-1' is the beginning. */
+export function offsetAsked(query: URLSearchParams, isLive: boolean): string {
+  const offsets = query.getAll('offset');
+  if (offsets.length > 1) throw new HttpError(400, 'one offset at a time');
+  if (offsets.length === 0 && isLive) {
+    throw new HttpError(400, 'a live read needs an offset: -1, now, or what Stream-Next-Offset said');
   }
-  const upToDate = nextOffset >= committedEnd;
-  return { values, nextOffset, upToDate, closed: upToDate && closed !== 0 };
+  return offsets[0] ?? '-1';
+}
+
+export async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: LogState; start: ReadStart }> {
+  const state = await logs.state({ log });
+  if (wanted === '-1') return { state, start: { from: From.EARLIEST } };
+  if (wanted === 'now') return { state, start: { from: From.NEXT } };
+  try {
+    return { state, start: { from: From.OFFSET, value: parseOffset(wanted, state.logUid) } };
+  } catch (error) {
+    if (!(error instanceof HttpError) || error.status !== 410) throw error;
+    // The offset may be of a newer log than this node knows.
+    const current = await logs.confirmedState({ log });
+    return { state: current, start: { from: From.OFFSET, value: parseOffset(wanted, current.logUid) } };
+  }
+}
+
+/** At the end it waits up to `waitMs` for a record. */
+export function readStream({ logs }: Call, state: LogState, start: ReadStart, waitMs: number): Promise<ReadResult> {
+  return logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs }).catch((error: unknown) => {
+    throw rangeError(error, start.value ?? 0, 'offset=-1');
+  });
 }
 
 /** An offset beyond the end is the client's mistake; one before the start was right once. */
-function rangeError(error: unknown, offset: number): unknown {
-  if (!(error instanceof ProtocolError) || error.status !== ErrorCode.OFFSET_OUT_OF_RANGE) return error;
+export function rangeError(error: unknown, offset: number, beginning: string): unknown {
+  if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) return error;
   const { logStart, committedEnd } = error.detail.range!;
-  if (offset < logStart) return new HttpError(410, `the records before ${logStart} were deleted: begin again with offset=-1`);
-  return new HttpError(400, `the stream ends at ${committedEnd}`);
+  const facts = { code: error.code, details: { logStart, committedEnd } };
+  if (offset > committedEnd) return new HttpError(400, `the log ends at ${committedEnd}: read from there`, {}, facts);
+  return new HttpError(410, `the records before ${logStart} were deleted: begin again with ${beginning}`, {}, facts);
 }

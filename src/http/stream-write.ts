@@ -1,147 +1,176 @@
-// PUT and POST of a stream: headers and body become one entry of the log, and what the log says becomes a status
-// (Durable Streams §5.1, §5.2).
+// PUT and POST of a stream: headers and body become one entry of the log, and what the log says becomes a
+// status (Durable Streams §5.1, §5.2).
 //
-// Invariant: success is answered only once the service has acked the entry. A request that is sent again finds what the
-// first one did.
+// Invariants: success is answered only once the service has acked the entry. A request that is sent again
+// finds what the first one did. A refusal that time will not mend rests on a state that the leader confirmed.
 import type { IncomingHttpHeaders } from 'node:http';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { BATCH_RECORDS_MAX, NONE } from '../wire/limits.ts';
-import { createLogRequest } from '../wire/messages.ts';
-import { Durability, Op } from '../wire/ops.ts';
-import type { Exchange } from '../wire/session/exchange.ts';
-import { appendStreamRequest, appendStreamResponse, buildStreamBatch, NO_NOTE, Outcome } from '../wire/stream.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import { NONE } from '../wire/limits.ts';
+import type { Append, Logs, LogState } from '../wire/session/logs.ts';
+import { NO_NOTE, Outcome } from '../wire/stream.ts';
 import type { AppendStreamResponse, StreamNote, StreamProperties } from '../wire/stream.ts';
-import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
-import { HttpError } from './http-error.ts';
+import { checkConditions, isConditional, preconditionFailed } from './conditions.ts';
+import { DEFAULT_SETTINGS, ensureLog, isBlank, keepsChanging, TRIES_MAX } from './ensure-log.ts';
+import { hasCode, HttpError } from './http-error.ts';
 import type { Headers } from './http-error.ts';
+import { batchOf } from './new-batch.ts';
+import { NO_BODY } from './body.ts';
 import { formatOf, mediaTypeOf } from './stream-format.ts';
-import { closesStream, contentTypeOf, producerOf, propertiesOf, propertyHeaders, streamSeqOf } from './stream-headers.ts';
-import { formatOffset, parseOffset } from './stream-offset.ts';
-import { describeStream } from './stream-read.ts';
-import type { StreamFacts } from './stream-read.ts';
+import { closesStream, contentTypeOf, noteOf, propertiesOf, propertyHeaders, traceOf } from './stream-headers.ts';
+import { formatOffset, parseOffset, tagsOf } from './stream-offset.ts';
+
+/** What a write needs of its request. */
+export interface Write {
+  readonly logs: Logs;
+  readonly log: string;
+  readonly request: { readonly headers: IncomingHttpHeaders };
+  readonly ports: { readonly maxBatch: number };
+  /** Counts a batch against the node's memory. */
+  keep(batch: Buffer): Buffer;
+}
 
 export interface Written {
   readonly status: number;
   readonly headers: Headers;
 }
 
-const NO_BATCH = Buffer.alloc(0);
-
-/** How often a PUT looks again because the log was made or deleted meanwhile. */
-const TRIES_MAX = 4;
-
 /** PUT: makes the stream, unless it is there as wished. `location`: its whole URL. */
-export async function makeStream(exchange: Exchange, log: string, headers: IncomingHttpHeaders, body: Buffer, location: string): Promise<Written> {
+export async function makeStream(write: Write, body: Buffer, location: string): Promise<Written> {
+  const { logs, log } = write;
+  const { headers } = write.request;
   if (headers['stream-forked-from'] !== undefined) throw new HttpError(501, 'streams cannot be forked here');
   const made = propertiesOf(headers);
-  const closes = closesStream(headers);
-  const values = body.length === 0 ? [] : formatOf(made.contentType).split(body);
+  const note = { ...NO_NOTE, made, closes: closesStream(headers) };
+  // Before there is a log, so that a body that is refused leaves none.
+  const batch = body.length === 0 ? NO_BODY : batchFor(write, made.contentType, body, note);
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const facts = await describeStream(exchange, log).catch(nullIfMissing);
-    if (facts === null) {
-      await createLog(exchange, log);
-      continue;
-    }
-    if (facts.contentType !== '' || facts.nextOffset > 0 || facts.closed) return { status: 200, headers: asWished(facts, made, closes) };
-    const answer = await traced(headers, (trace) => append(exchange, facts, NONE, { ...NO_NOTE, made, closes }, values, trace));
-    if (answer.outcome === Outcome.FENCED) throw new HttpError(409, FENCED_MESSAGE);
+    const { logUid, found } = await ensureLog(logs, log, DEFAULT_SETTINGS, (state) => {
+      checkConditions(headers, state && tagsOf(state));
+    });
+    if (found !== null && !isBlank(found)) return { status: 200, headers: asWished(found, made, note.closes) };
+    const answer = await logs.append({ log, logUid }, { batch, note, expectedOffset: NONE });
+    if (answer.outcome === Outcome.FENCED) throw refusalOf(answer, note);
     if (answer.outcome !== Outcome.APPENDED) continue;
-    return { status: 201, headers: { Location: location, 'Content-Type': made.contentType, ...propertyHeaders(made), ...endOf(answer) } };
+    const described = { Location: location, 'Content-Type': made.contentType, ...propertyHeaders(made) };
+    return { status: 201, headers: { ...described, ...endOf(answer) } };
   }
-  throw new HttpError(503, 'others make and delete this stream: try again', { 'Retry-After': '1' });
+  throw keepsChanging();
 }
 
-function nullIfMissing(error: unknown): null {
-  if (error instanceof ProtocolError && error.status === ErrorCode.LOG_NOT_FOUND) return null;
-  throw error;
-}
-
-async function createLog(exchange: Exchange, log: string): Promise<void> {
-  const defaults = { durability: Durability.FSYNC, replication: 0, intervalMs: 0, retainBytes: 0, retainMs: 0, segmentBytes: 0, compressions: 0 } as const;
-  await exchange.ask(Op.CREATE_LOG, (w) => createLogRequest.write(w, { log, ...defaults })).catch((error: unknown) => {
-    if (!(error instanceof ProtocolError) || error.status !== ErrorCode.LOG_EXISTS) throw error;
-  });
-}
-
-/** The headers for a stream that is there already. Throws HttpError 409 unless it was made with the same wishes. */
-function asWished(facts: StreamFacts, made: StreamProperties, closes: boolean): Headers {
-  if (facts.contentType === '') throw new HttpError(409, 'there is a log of this name that was not made over HTTP');
+/** The headers for a stream that is there already. Throws HttpError 409 unless it was made the same way. */
+function asWished(state: LogState, made: StreamProperties, closes: boolean): Headers {
+  if (state.contentType === '') throw new HttpError(409, 'there is a log of this name that was not made over HTTP');
   const isSame =
-    mediaTypeOf(facts.contentType) === mediaTypeOf(made.contentType) &&
-    facts.ttlSeconds === made.ttlSeconds && facts.expiresAtMs === made.expiresAtMs && facts.closed === closes;
-  if (!isSame) throw new HttpError(409, 'the stream exists with another Content-Type, expiry or Stream-Closed: HEAD shows them');
-  return { 'Content-Type': facts.contentType, ...propertyHeaders(facts), ...endOf(facts) };
+    mediaTypeOf(state.contentType) === mediaTypeOf(made.contentType) &&
+    state.ttlSeconds === made.ttlSeconds &&
+    state.expiresAtMs === made.expiresAtMs &&
+    state.closed === closes;
+  if (!isSame) {
+    throw new HttpError(409, 'the stream exists with another Content-Type, expiry or Stream-Closed: HEAD shows them');
+  }
+  return { 'Content-Type': state.contentType, ...propertyHeaders(state), ...endOf(state) };
 }
 
 /** POST: appends the body, closes the stream, or both at once. */
-export async function appendTo(exchange: Exchange, log: string, headers: IncomingHttpHeaders, body: Buffer): Promise<Written> {
-  const note = { made: null, producer: producerOf(headers), streamSeq: streamSeqOf(headers), closes: closesStream(headers) };
-  const facts = await describeStream(exchange, log);
-  const values = body.length === 0 && note.closes ? [] : valuesOf(facts, contentTypeOf(headers), body);
-  const expected = headers['stream-expected-offset'];
-  const expectedOffset = expected === undefined ? NONE : parseOffset(String(expected), facts.logUid);
-  const answer = await traced(headers, (trace) => append(exchange, facts, expectedOffset, note, values, trace));
-  const isDone = answer.outcome <= Outcome.DUPLICATE || (answer.outcome === Outcome.CLOSED && values.length === 0);
+export async function appendTo(write: Write, body: Buffer): Promise<Written> {
+  const { logs } = write;
+  const { headers } = write.request;
+  const note = noteOf(headers);
+  const ref = { log: write.log };
+  let append: Append;
+  let answer: AppendStreamResponse;
+  try {
+    const state = await logs.state(ref);
+    append = appendFor(write, state, body, note);
+    answer = await logs.append(state, append);
+  } catch (error) {
+    if (!mayRestOnOldState(error)) throw error;
+    const state = await logs.confirmedState(ref);
+    append = appendFor(write, state, body, note);
+    answer = await logs.append(state, append);
+  }
+  const hasRecords = append.batch.length > 0;
+  if (answer.outcome === Outcome.OFFSET_MISMATCH && headers['stream-expected-offset'] === undefined) {
+    throw preconditionFailed('the stream has grown since the ETag in If-Match');
+  }
+  const isDone = answer.outcome <= Outcome.DUPLICATE || (answer.outcome === Outcome.CLOSED && !hasRecords);
   if (!isDone) throw refusalOf(answer, note);
-  const producer: Headers = note.producer === null ? {} : { 'Producer-Epoch': String(answer.epoch), 'Producer-Seq': String(answer.seq) };
-  const isNew = answer.outcome === Outcome.APPENDED && note.producer !== null && values.length > 0;
-  return { status: isNew ? 200 : 204, headers: { ...producer, ...endOf(answer) } };
+  const answered = endOf(answer);
+  if (note.producer === null) return { status: 204, headers: answered };
+  answered['Producer-Epoch'] = String(answer.epoch);
+  answered['Producer-Seq'] = String(answer.seq);
+  return { status: answer.outcome === Outcome.APPENDED && hasRecords ? 200 : 204, headers: answered };
 }
 
-/** The records in the body of an append. */
-function valuesOf({ contentType }: StreamFacts, type: string, body: Buffer): Buffer[] {
+/** None of these has appended anything. */
+function mayRestOnOldState(error: unknown): boolean {
+  if (error instanceof HttpError) return [400, 409, 410, 412].includes(error.status);
+  return hasCode(error, ErrorCode.LOG_CHANGED);
+}
+
+/** What a POST appends to a log in this state. Throws HttpError. */
+function appendFor(write: Write, state: LogState, body: Buffer, note: StreamNote): Append {
+  const { headers } = write.request;
+  const expected = headers['stream-expected-offset'];
+  let expectedOffset = expected === undefined ? NONE : parseOffset(String(expected), state.logUid);
+  if (isConditional(headers)) {
+    checkConditions(headers, tagsOf(state));
+    // A tag names the log's end, which must still be the end when the entry is written.
+    if (expectedOffset === NONE && headers['if-match']?.includes('"')) expectedOffset = state.nextOffset;
+  }
+  if (body.length === 0 && note.closes) return { batch: NO_BODY, note, expectedOffset };
   if (body.length === 0) throw new HttpError(400, "an empty body appends nothing: curl takes one with -d 'text'");
-  if (contentType !== '' && type === '') throw new HttpError(400, `the request needs the Content-Type of the stream, ${contentType}`);
-  if (contentType !== '' && mediaTypeOf(type) !== mediaTypeOf(contentType)) throw new HttpError(409, `the stream takes Content-Type ${contentType}`);
-  const values = formatOf(contentType).split(body);
-  if (values.length === 0) throw new HttpError(400, 'an empty array appends nothing');
-  return values;
+  if (headers['content-type'] !== state.contentType) checkType(state.contentType, contentTypeOf(headers));
+  const batch = batchFor(write, state.contentType, body, note);
+  if (batch.length === 0) throw new HttpError(400, 'an empty array appends nothing');
+  return { batch, note, expectedOffset };
 }
 
-/** Appends with the request's traceparent; without it if the batch is too large then: tracing must make nothing fail. */
-function traced(headers: IncomingHttpHeaders, send: (trace?: [string, Buffer][]) => Promise<AppendStreamResponse>): Promise<AppendStreamResponse> {
-  const traceparent = traceparentOf(headers[TRACE_HEADER]);
-  if (traceparent === undefined) return send();
-  return send([[TRACE_HEADER, Buffer.from(traceparent)]]).catch((error: unknown) => {
-    if (error instanceof ProtocolError && error.status === ErrorCode.BATCH_TOO_LARGE) return send();
-    throw error;
-  });
+function checkType(taken: string, sent: string): void {
+  if (taken === '') return;
+  if (sent === '') throw new HttpError(400, `the request needs the Content-Type of the stream, ${taken}`);
+  if (mediaTypeOf(sent) !== mediaTypeOf(taken)) throw new HttpError(409, `the stream takes Content-Type ${taken}`);
 }
 
-/** One entry with the records and what is noted with them. */
-async function append(
-  exchange: Exchange, { log, logUid }: StreamFacts, expectedOffset: number, note: StreamNote, values: readonly Buffer[], trace?: [string, Buffer][],
-): Promise<AppendStreamResponse> {
-  if (values.length > BATCH_RECORDS_MAX) throw new HttpError(413, `an array has at most ${BATCH_RECORDS_MAX} elements`);
-  const batch = values.length === 0 ? NO_BATCH : buildStreamBatch(values, note, trace);
-  const { payload } = await exchange.ask(Op.APPEND_STREAM, (w) => appendStreamRequest.write(w, { log, expectedOffset, note, logUid, batch }));
-  return appendStreamResponse.read(payload);
+function batchFor(write: Write, contentType: string, body: Buffer, note: StreamNote): Buffer {
+  const source = formatOf(contentType).split(body);
+  return write.keep(batchOf(source, note, traceOf(write.request.headers), write.ports.maxBatch));
 }
 
-const FENCED_MESSAGE = 'the log is fenced: only clients of the protocol can show its token';
-
-function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote): HttpError {
+/** Why the log did not take an append. */
+export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote): HttpError {
   const end = endOf(answer);
+  const { epoch, nextOffset } = answer;
   switch (answer.outcome) {
     case Outcome.CLOSED:
-      return new HttpError(409, 'the stream is closed', end);
-    case Outcome.STALE_EPOCH:
-      return new HttpError(403, `the producer has begun epoch ${answer.epoch}: a new start takes a higher one`, { 'Producer-Epoch': String(answer.epoch) });
+      return new HttpError(409, 'the stream is closed, and takes no more records', end, { code: 'LOG_STOPPED' });
+    case Outcome.STALE_EPOCH: {
+      const message = `the producer has begun epoch ${epoch}: a new start takes a higher one`;
+      return new HttpError(403, message, { 'Producer-Epoch': String(epoch) }, { code: 'PRODUCER_FENCED' });
+    }
     case Outcome.EPOCH_START:
       return new HttpError(400, 'an epoch begins with Producer-Seq 0');
     case Outcome.SEQ_GAP: {
-      const expected = String(answer.epoch === producer!.epoch ? answer.seq + 1 : 0);
-      return new HttpError(409, `Producer-Seq ${expected} comes next`, { 'Producer-Expected-Seq': expected, 'Producer-Received-Seq': String(producer!.seq) });
+      const expectedSeq = epoch === producer!.epoch ? answer.seq + 1 : 0;
+      const headers = { 'Producer-Expected-Seq': String(expectedSeq), 'Producer-Received-Seq': String(producer!.seq) };
+      const facts = { code: 'SEQ_GAP', details: { expectedSeq } };
+      return new HttpError(409, `Producer-Seq ${expectedSeq} comes next`, headers, facts);
     }
     case Outcome.STREAM_SEQ:
-      return new HttpError(409, 'Stream-Seq must be above the last one, as text', end);
-    case Outcome.OFFSET_MISMATCH:
-      return new HttpError(409, 'the stream does not end at Stream-Expected-Offset', end);
-    default:
-      return new HttpError(409, FENCED_MESSAGE, end);
+      return new HttpError(409, 'Stream-Seq must be above the last one, as text', end, { code: 'SEQ_REUSED' });
+    case Outcome.OFFSET_MISMATCH: {
+      const facts = { code: 'OFFSET_MISMATCH', details: { nextOffset } };
+      return new HttpError(409, `the log does not end at the expected offset, but at ${nextOffset}`, end, facts);
+    }
+    default: {
+      const message = 'the log is fenced: only clients of the binary protocol can show its token';
+      return new HttpError(409, message, end, { code: 'FENCED' });
+    }
   }
 }
 
-function endOf({ logUid, nextOffset, closed }: Pick<StreamFacts, 'logUid' | 'nextOffset'> & { readonly closed: boolean | number }): Headers {
-  return { 'Stream-Next-Offset': formatOffset(logUid, nextOffset), ...(closed ? { 'Stream-Closed': 'true' } : {}) };
+function endOf({ logUid, nextOffset, closed }: AppendStreamResponse | LogState): Headers {
+  const headers: Headers = { 'Stream-Next-Offset': formatOffset(logUid, nextOffset) };
+  if (closed) headers['Stream-Closed'] = 'true';
+  return headers;
 }

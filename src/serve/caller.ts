@@ -238,6 +238,8 @@ export class Caller extends Exchange implements Logs {
   /** The replica, if it takes writes now and there is nothing to refuse, count or wait for. */
   #leaderHere({ log, logUid }: LogRef, action: Action): LogReplica | null {
     const { directory, policy, quotas } = this.#service.parts;
+    // A node of a cluster may be out of service, which the handlers know.
+    if (directory.cluster !== null) return null;
     const replica = directory.find(log)?.here?.replica;
     if (replica == null || replica.condition.writes !== 0 || quotas !== null || this.dead) return null;
     if (logUid !== undefined && logUid !== replica.uid && !logUid.equals(replica.uid)) return null;

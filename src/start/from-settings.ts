@@ -1,6 +1,8 @@
 // What the settings mean for the parts of a sidecar: the node, a session of the protocol, and requests over HTTP.
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { HostNames } from '../access/host-names.ts';
+import type { OwnCertificate } from '../access/host-names.ts';
 import type { Settings } from './config.ts';
 import type { HttpPorts } from '../http/handler.ts';
 import type { NodeIdentity } from '../node/identity.ts';
@@ -78,11 +80,15 @@ export function quotasOf({ clientRate: rate, clientConnections: connections, cli
 }
 
 /** How HTTP requests are judged, for the pages given. */
-export function httpPorts(settings: Settings, pages: Pick<HttpPorts, 'notReady' | 'metrics' | 'status' | 'cluster' | 'gossip' | 'streams' | 'live' | 'may'>): HttpPorts {
+export function httpPorts(
+  settings: Settings,
+  pages: Omit<HttpPorts, 'isTrustedTransport' | 'hosts' | 'origins' | 'open' | 'allowPlaintext'>,
+  tls: OwnCertificate | null = null,
+): HttpPorts {
   return {
     ...pages,
     isTrustedTransport: ({ socket }) => isTrusted(transportOf(socket)),
-    hosts: new Set(settings.httpHost.map((name) => name.toLowerCase())),
+    hosts: new HostNames(settings, tls),
     origins: new Set(settings.httpOrigin.map((origin) => origin.toLowerCase())),
     open: settings.httpOpen,
     allowPlaintext: settings.allowPlaintext,

@@ -1,13 +1,15 @@
 // The HTTP paths over a real node:http server in this process: who may ask for what.
-import { request as httpRequest, createServer } from 'node:http';
+import { request as httpRequest } from 'node:http';
 import type { IncomingHttpHeaders, Server } from 'node:http';
 import { connect } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { HTTP_STEP_MS, HttpDeadlines, createHttpHandler, refuseConnect } from '../../src/http/handler.ts';
+import { HTTP_STEP_MS, HttpDeadlines } from '../../src/http/deadlines.ts';
+import { createHttpHandler } from '../../src/http/handler.ts';
 import type { HttpPorts } from '../../src/http/handler.ts';
 import { MetricsText } from '../../src/http/metrics.ts';
+import { createHttpServer } from '../../src/http/server.ts';
 import { until } from '../support/sidecar.ts';
 
 const test = suite('http/handler');
@@ -26,8 +28,7 @@ async function withHandler(
     notReady: () => null, metrics: () => 'm 1\n', status: () => ({ node: 'n' }), cluster: null, gossip: null, isTrustedTransport: () => true, may: () => true, hosts: new Set(['log.example']), origins: new Set(), open: false,
     streams: { handle: () => Promise.reject(new Error('not asked here')) }, allowPlaintext: false, ...changes,
   };
-  const server = createServer(createHttpHandler(ports));
-  server.on('connect', (_request, socket) => refuseConnect(socket));
+  const server = createHttpServer(createHttpHandler(ports));
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
   const { port } = server.address() as AddressInfo;
   const ask = (path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<Answer> =>

@@ -118,8 +118,8 @@ test('events carry every byte, whatever the value holds, and say where the reade
   }
   controller.abort();
   const [data, control] = text.split('\n\n');
-  assert.is(data, 'event: data\ndata:  spaces\ndata:event: control\ndata:\ndata:\ndata:');
-  assert.match(control, /^event: control\ndata:\{"streamNextOffset":"[0-9a-f]{16}_0{15}1","streamCursor":"\d+","upToDate":true\}$/);
+  assert.match(data, /^event: data\ndata:  spaces\ndata:event: control\ndata:\ndata:\ndata:\nid: \w+$/);
+  assert.match(control, /^event: control\ndata:\{"streamNextOffset":"[0-9a-f]{16}_0{15}1","streamCursor":"\d+","upToDate":true\}\nid: \w+$/);
 });
 
 const put = (log: string, headers: Record<string, string>, body?: string): Promise<Response> => fetch(`${base}/${log}`, { method: 'PUT', headers, ...(body === undefined ? {} : { body }) });
@@ -167,7 +167,7 @@ test('a mistake is answered with what to do', async () => {
     [post('nowhere', 'x'), 404, /log create/],
     [post('default', ''), 400, /empty body/],
     [post('default', new Uint8Array(70_000)), 413, /--max-batch/],
-    [post('a/b', 'x'), 400, /log/],
+    [post('a/b', 'x'), 400, /A-Z a-z.*slash/],
     [fetch(`${base}/default?offset=x`), 400, /Stream-Next-Offset/],
     [fetch(`${base}/default?offset=1&offset=2`), 400, /one offset/],
     [fetch(`${base}/default?offset=99`), 400, /ends at/],

@@ -1,11 +1,10 @@
 // A log as a buffer, on a whole node with simulated disk and clocks: a budget that refuses, and records that go once read.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { alterBuffer } from '../../src/http/stream-buffer.ts';
+import { bufferChangeOf } from '../../src/http/stream-buffer.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { putPositionRequest, putPositionResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
-import { Exchange } from '../../src/wire/session/exchange.ts';
 import { encode, producerRecords, records, sized, World } from './support.ts';
 import type { TestClient } from './support.ts';
 
@@ -16,9 +15,9 @@ const BATCH_SIZE = 50_000;
 const BOTH = `budgetBytes=${MIB}&dropRead=true`;
 
 async function alter(world: World, query: string): Promise<void> {
-  const exchange = new Exchange(world.service, { name: 'local', mechanism: 'local', admin: true });
-  await Promise.all([alterBuffer(exchange, LOG, new URLSearchParams(query)), world.settle()]);
-  exchange.end();
+  const logs = world.service.open({ name: 'local', mechanism: 'local', admin: true });
+  await Promise.all([logs.alter({ log: LOG }, bufferChangeOf(new URLSearchParams(query))), world.settle()]);
+  logs.end();
   await world.advance(50);
 }
 

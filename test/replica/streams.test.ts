@@ -2,9 +2,8 @@
 // themselves.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Exchange } from '../../src/wire/session/exchange.ts';
 import { appendTo, makeStream } from '../../src/http/stream-write.ts';
-import type { Written } from '../../src/http/stream-write.ts';
+import type { Write, Written } from '../../src/http/stream-write.ts';
 import { HttpError } from '../../src/http/http-error.ts';
 import { batchCount, batchSize } from '../../src/wire/batch.ts';
 import { ProtocolError } from '../../src/wire/errors.ts';
@@ -16,10 +15,11 @@ type Headers = Record<string, string>;
 const TEXT = { 'content-type': 'text/plain' };
 
 /** The status of one request. */
-async function ask(world: World, write: (exchange: Exchange) => Promise<Written>): Promise<number> {
-  const exchange = new Exchange(world.service, { name: 'local', mechanism: 'local', admin: true });
+async function ask(world: World, log: string, headers: Headers, send: (write: Write) => Promise<Written>): Promise<number> {
+  const logs = world.service.open({ name: 'local', mechanism: 'local', admin: true });
   let status = 0;
-  write(exchange).then(
+  const request = { headers: { ...TEXT, ...headers } };
+  send({ logs, log, request, ports: { maxBatch: 1 << 20 }, keep: (batch) => batch }).then(
     (written) => (status = written.status),
     (error: unknown) => {
       if (!(error instanceof HttpError) && !(error instanceof ProtocolError)) throw error;
@@ -27,14 +27,14 @@ async function ask(world: World, write: (exchange: Exchange) => Promise<Written>
     },
   );
   await world.settle();
-  exchange.end();
+  logs.end();
   return status;
 }
 
 const put = (world: World, log: string, headers: Headers = {}, body = ''): Promise<number> =>
-  ask(world, (exchange) => makeStream(exchange, log, { ...TEXT, ...headers }, Buffer.from(body), 'http://localhost/'));
+  ask(world, log, headers, (write) => makeStream(write, Buffer.from(body), 'http://localhost/'));
 const post = (world: World, log: string, headers: Headers = {}, body = 'v'): Promise<number> =>
-  ask(world, (exchange) => appendTo(exchange, log, { ...TEXT, ...headers }, Buffer.from(body)));
+  ask(world, log, headers, (write) => appendTo(write, Buffer.from(body)));
 const producer = (epoch: number, seq: number): Headers => ({ 'producer-id': 'p', 'producer-epoch': String(epoch), 'producer-seq': String(seq) });
 
 async function valuesIn(world: World): Promise<string[]> {

@@ -1,0 +1,73 @@
+// How the answers below /v1/ are written: the headers that all of them carry, and refusals.
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Headers, HttpError } from './http-error.ts';
+
+export const API_PATH = '/v1/';
+export const STREAM_PATH = '/v1/stream/';
+
+export const JSON_TYPE = 'application/json';
+
+/**
+ * Records come from the same origin as the dashboard and the admin routes. Whatever their type (HTML, SVG,
+ * XML), a browser must show them as a document without an origin, which runs and loads nothing.
+ */
+const INERT = "sandbox; default-src 'none'; frame-ancestors 'none'";
+
+/** Writes the head. `headers` is taken over. */
+export function beginAnswer(response: ServerResponse, status: number, headers: Headers): void {
+  headers['X-Content-Type-Options'] = 'nosniff';
+  headers['Cache-Control'] ??= 'no-store';
+  const isShared = response.hasHeader('access-control-allow-origin');
+  headers['Cross-Origin-Resource-Policy'] = isShared ? 'cross-origin' : 'same-origin';
+  if (headers['Content-Type'] !== undefined) headers['Content-Security-Policy'] = INERT;
+  response.writeHead(status, headers);
+}
+
+export function answer(
+  response: ServerResponse,
+  status: number,
+  headers: Headers = {},
+  body?: Buffer | string,
+): void {
+  // The connection's deadline may have answered in its place.
+  if (response.headersSent) return;
+  if (body !== undefined) headers['Content-Length'] = String(Buffer.byteLength(body));
+  beginAnswer(response, status, headers);
+  response.end(body);
+}
+
+export function answerJson(
+  response: ServerResponse,
+  status: number,
+  value: unknown,
+  headers: Headers = {},
+): void {
+  headers['Content-Type'] = JSON_TYPE;
+  answer(response, status, headers, `${JSON.stringify(value)}\n`);
+}
+
+/** One line of text for streams and pages, JSON for the rest of /v1/. */
+export function refuse(request: IncomingMessage, response: ServerResponse, error: HttpError): void {
+  if (response.headersSent) {
+    if (!response.writableEnded) response.end();
+    return;
+  }
+  const { url = '' } = request;
+  const isJson = url.startsWith(API_PATH) && !url.startsWith(STREAM_PATH);
+  const body = `${isJson ? JSON.stringify(error) : error.message}\n`;
+  beginAnswer(response, error.status, {
+    ...error.headers,
+    'Content-Type': isJson ? JSON_TYPE : 'text/plain; charset=utf-8',
+    'Content-Length': String(Buffer.byteLength(body)),
+  });
+  // The rest of the request's body is discarded, for as long as deadlines.ts allows.
+  request.resume();
+  const isLast = !response.shouldKeepAlive || response.getHeader('connection') === 'close';
+  if (!isLast || request.complete || error.status === 408) {
+    response.end(body);
+    return;
+  }
+  // Closing with unread bytes resets the connection, and a client that is still sending would lose the answer.
+  response.write(body);
+  request.once('end', () => response.end());
+}

@@ -1,0 +1,185 @@
+// All that lies below /v1/: finds the route of a request, learns who asks, bounds how many are served at once,
+// and turns errors into answers. docs/http.md is the page for users.
+//
+// Invariant: a route runs to its end, also when its client has gone, so that a change of several steps is not
+// left half done. Only waits for records end early.
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { getHeapStatistics } from 'node:v8';
+import { isLevel } from '../text/logger.ts';
+import { peerOf } from '../tls/connection.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import type { Identity } from '../wire/session/ports.ts';
+import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
+import { answer, answerJson, API_PATH, refuse, STREAM_PATH } from './answer.ts';
+import { Budget } from './budget.ts';
+import { Call, nameInPath } from './call.ts';
+import type { ApiPorts, Methods, Shared } from './call.ts';
+import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
+import { LOG, LOGS } from './log-routes.ts';
+import { openApiDocument } from './openapi.ts';
+import { POSITION, POSITIONS } from './position-routes.ts';
+import { RECORDS } from './record-routes.ts';
+import { STREAM } from './stream-routes.ts';
+
+/** The level of the server's own log, as releases before /v1/admin/ have it. No log has such a name. */
+export const LEVEL_PATH = `${STREAM_PATH}$level`;
+
+const INCOMING_SIZE_MIN = 32 * 1024 * 1024;
+const OUTGOING_SIZE_MIN = 128 * 1024 * 1024;
+/** Heap to set aside for each request in progress: about four times what one takes. */
+const REQUEST_HEAP_SIZE = 40 * 1024;
+/** Of those requests. The rest is kept for appends, which waiting readers must not shut out. */
+const WAITING_SHARE = 0.75;
+
+const LEVEL: Methods = { GET: level, HEAD: level, POST: level };
+const OPENAPI: Methods = { GET: openApi, HEAD: openApi };
+const FIXED_PATHS: ReadonlyMap<string, Methods> = new Map([
+  [LEVEL_PATH, LEVEL],
+  ['/v1/admin/level', LEVEL],
+  ['/v1/logs', LOGS],
+  ['/v1/openapi.json', OPENAPI],
+]);
+const LOG_PATH = /^\/v1\/logs\/([^/]*)(?:\/(records|positions)|\/positions\/([^/]*))?$/;
+
+interface Route {
+  readonly methods: Methods;
+  /** As the path has them. */
+  readonly log?: string | undefined;
+  readonly position?: string | undefined;
+}
+
+function routeOf(path: string): Route {
+  if (path.startsWith(STREAM_PATH) && path !== LEVEL_PATH)
+    return { methods: STREAM, log: path.slice(STREAM_PATH.length) };
+  const match = LOG_PATH.exec(path);
+  if (match !== null) {
+    const [, log, part, position] = match;
+    if (position !== undefined) return { methods: POSITION, log, position };
+    return { methods: part === undefined ? LOG : part === 'records' ? RECORDS : POSITIONS, log };
+  }
+  const methods = FIXED_PATHS.get(path);
+  if (methods !== undefined) return { methods };
+  throw new HttpError(
+    404,
+    'there is no such path, and names have no slashes: /v1/openapi.json lists the paths',
+  );
+}
+
+export class Api {
+  readonly #shared: Shared;
+  readonly #calls = new Set<Call>();
+  readonly #callsMax = Math.floor(getHeapStatistics().heap_size_limit / REQUEST_HEAP_SIZE);
+  #drained: (() => void) | null = null;
+
+  constructor(ports: ApiPorts) {
+    this.#shared = {
+      ports,
+      incoming: new Budget(Math.max(INCOMING_SIZE_MIN, 4 * ports.maxBatch)),
+      outgoing: new Budget(Math.max(OUTGOING_SIZE_MIN, 4 * ports.maxBatch)),
+      waiting: 0,
+      waitingMax: Math.floor(this.#callsMax * WAITING_SHARE),
+    };
+  }
+
+  /** Requests that are not answered yet. */
+  get size(): number {
+    return this.#calls.size;
+  }
+
+  /** Answers a request for a path below /v1/, whose transport, Host and Origin are accepted. */
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { url = '', method = '' } = request;
+    const queryAt = url.indexOf('?');
+    let call: Call | null = null;
+    try {
+      const { methods, log, position } = routeOf(queryAt < 0 ? url : url.slice(0, queryAt));
+      const serve = methods[method];
+      if (serve === undefined) return answerOtherMethod(response, method, methods);
+      const identity = this.#admit(request, response);
+      call = new Call(this.#shared, request, response, identity, queryAt < 0 ? '' : url.slice(queryAt + 1));
+      this.#calls.add(call);
+      if (log !== undefined) call.log = nameInPath('log', log);
+      if (position !== undefined) call.position = nameInPath('position', position);
+      await serve(call);
+    } catch (error) {
+      const isRead = method === 'GET' || method === 'HEAD';
+      if (error instanceof ProtocolError) refuse(request, response, httpErrorOf(error, isRead));
+      else if (error instanceof HttpError) refuse(request, response, error);
+      else throw error;
+    } finally {
+      if (call !== null) this.#end(call);
+    }
+  }
+
+  #admit(request: IncomingMessage, response: ServerResponse): Identity {
+    const { ports } = this.#shared;
+    const { identity, refusal } = ports.identify(request);
+    if (ports.logger.level === 'debug') this.#logAtEnd(request, response, identity);
+    if (refusal !== undefined) throw unauthorized(refusal.message, refusal.code);
+    if (this.#drained !== null) throw notNow('the node is shutting down: try again', ErrorCode.SHUTTING_DOWN);
+    if (this.#calls.size < this.#callsMax) return identity;
+    response.setHeader('Connection', 'close');
+    throw notNow(`${this.#callsMax} requests are in progress, which is the most: try again`);
+  }
+
+  #end(call: Call): void {
+    call.end();
+    const { response } = call;
+    // A node that stops lets its clients take their answers.
+    if (this.#drained === null || response.writableFinished || response.destroyed) this.#forget(call);
+    else response.once('close', () => this.#forget(call));
+  }
+
+  #forget(call: Call): void {
+    this.#calls.delete(call);
+    if (this.#calls.size === 0) this.#drained?.();
+  }
+
+  #logAtEnd(
+    { socket, method, url = '', headers }: IncomingMessage,
+    response: ServerResponse,
+    { name }: Identity,
+  ): void {
+    const about = url.slice(url.startsWith(STREAM_PATH) ? STREAM_PATH.length : API_PATH.length).split('?')[0];
+    const traceparent = traceparentOf(headers[TRACE_HEADER]);
+    const fields = { peer: peerOf(socket), identity: name, op: method, about, traceparent };
+    response.once('close', () => {
+      const status = response.headersSent ? response.statusCode : null;
+      this.#shared.ports.logger.log('debug', 'request', { ...fields, status });
+    });
+  }
+
+  /** Takes no more requests, ends live reads, and resolves once all others are answered. */
+  async drain(): Promise<void> {
+    const drained = new Promise<void>((resolve) => {
+      this.#drained = resolve;
+    });
+    for (const { logs } of [...this.#calls]) logs.goAway();
+    if (this.#calls.size > 0) await drained;
+  }
+}
+
+/** OPTIONS needs no identity, since browsers send none with it. */
+function answerOtherMethod(response: ServerResponse, method: string, methods: Methods): void {
+  const allowed = [...Object.keys(methods), 'OPTIONS'].join(', ');
+  if (method !== 'OPTIONS') throw new HttpError(405, `this path takes ${allowed}`, { Allow: allowed });
+  answer(response, 204, { Allow: allowed });
+}
+
+/** Answers with the level of the server's log; POST sets it first. */
+function level({ request, response, ports, identity, query }: Call): void {
+  if (!ports.isAdmin(request)) {
+    const advice = 'SIGUSR2 to sidelog serve turns level debug on and off, too';
+    throw new HttpError(403, `this needs an administrator; ${advice}`);
+  }
+  if (request.method === 'POST') {
+    const wanted = query.get('to') ?? '';
+    if (!isLevel(wanted)) throw new HttpError(400, 'to is not accepted; expected debug, info, warn or error');
+    ports.logger.setLevel(wanted, identity.name);
+  }
+  answerJson(response, 200, { level: ports.logger.level });
+}
+
+function openApi({ response }: Call): void {
+  answerJson(response, 200, openApiDocument());
+}

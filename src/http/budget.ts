@@ -1,0 +1,29 @@
+// Bytes that all HTTP requests together may hold, so that many clients at once cannot fill the memory.
+
+/** Taking so little is never refused, so large transfers cannot shut out small ones. */
+const SMALL_SIZE = 16 * 1024;
+
+export class Budget {
+  readonly #sizeMax: number;
+  #size = 0;
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
+  }
+
+  /** Counts `size` more bytes for one who has `held`. False, and nothing is counted, when there is no room. */
+  take(size: number, held = 0): boolean {
+    if (held + size > SMALL_SIZE && this.#size + size > this.#sizeMax) return false;
+    this.#size += size;
+    return true;
+  }
+
+  /** Counts bytes that are in memory already. */
+  add(size: number): void {
+    this.#size += size;
+  }
+
+  release(size: number): void {
+    this.#size -= size;
+  }
+}

@@ -1,0 +1,159 @@
+// Deadlines of HTTP connections. Those of node:http run only in a server that listens itself, and ours gets
+// its sockets from the listener.
+//
+// Invariant: a request that runs out of time gets a status, unless its answer has begun.
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { refuse } from './answer.ts';
+import { HttpError } from './http-error.ts';
+
+/** Time to send a request's head, to send the next part of its body, and to take an answer. */
+export const HTTP_STEP_MS = 10_000;
+/** Time for a whole body, so that single bytes cannot hold a connection for ever. */
+export const BODY_MS_MAX = 300_000;
+/** Time to work on a request. The service's own deadlines end far sooner; this one catches what has none. */
+export const WORK_MS_MAX = 90_000;
+
+const HEAD_TOO_SLOW = `the request's head did not arrive within ${HTTP_STEP_MS / 1000} s: send it again`;
+const BODY_TOO_SLOW =
+  `the body paused for ${HTTP_STEP_MS / 1000} s or took more than ${BODY_MS_MAX / 1000} s, ` +
+  'and nothing was stored: send it again';
+const WORK_TOO_SLOW =
+  'the request was not done in time, and may still have its effect: check before you repeat it';
+
+type Phase = 'head' | 'body' | 'work' | 'answer';
+
+interface Watched {
+  /** The last request; null = it is over. */
+  response: ServerResponse | null;
+  phase: Phase;
+  /** When the phase began, and when the last bytes of a body came. */
+  sinceMs: number;
+  progressMs: number;
+  /** `socket.bytesRead` at that time. */
+  bytesRead: number;
+  /** What `allow` has granted. */
+  allowedUntilMs: number;
+}
+
+export class HttpDeadlines {
+  readonly #watched = new Map<Socket, Watched>();
+  readonly #nowMs: () => number;
+
+  /** Watches every connection that `server` gets from now on. */
+  constructor(server: Server, nowMs: () => number) {
+    this.#nowMs = nowMs;
+    server.on('connection', (socket: Socket) => {
+      const sinceMs = nowMs();
+      const watched: Watched = {
+        response: null,
+        phase: 'head',
+        sinceMs,
+        progressMs: sinceMs,
+        bytesRead: -1,
+        allowedUntilMs: 0,
+      };
+      this.#watched.set(socket, watched);
+      socket.once('close', () => this.#watched.delete(socket));
+    });
+    // Ticks find out what became of a request, so that it needs no listeners.
+    server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
+      const watched = this.#watched.get(socket);
+      // One without a socket waits behind the request that counts.
+      if (watched === undefined || response.socket === null) return;
+      watched.response = response;
+      watched.phase = 'body';
+      watched.sinceMs = watched.progressMs = nowMs();
+      watched.allowedUntilMs = 0;
+    });
+    // The keep-alive timeout of node:http. With a listener, ending the connection is up to us.
+    server.on('timeout', (socket: Socket) => {
+      const watched = this.#watched.get(socket);
+      if (watched?.phase !== 'head') return;
+      if (socket.bytesRead === watched.bytesRead) socket.destroy();
+    });
+  }
+
+  /** Open HTTP connections. */
+  get size(): number {
+    return this.#watched.size;
+  }
+
+  /** Gives a connection `ms` more than HTTP_STEP_MS for the answer that it waits for, or is taking. */
+  allow(socket: Socket, ms: number): void {
+    const watched = this.#watched.get(socket);
+    if (watched !== undefined) watched.allowedUntilMs = this.#nowMs() + ms + HTTP_STEP_MS;
+  }
+
+  tick(nowMs: number): void {
+    for (const [socket, watched] of this.#watched) {
+      advance(socket, watched, nowMs);
+      if (nowMs < deadlineOf(watched)) continue;
+      expire(socket, watched);
+      // Time to take the status; then it is cut.
+      watched.response = null;
+      watched.phase = 'answer';
+      watched.sinceMs = nowMs - HTTP_STEP_MS / 2;
+    }
+  }
+}
+
+function phaseOf(response: ServerResponse): Phase {
+  if (!response.req.complete) return 'body';
+  if (!response.headersSent) return 'work';
+  return response.writableFinished ? 'head' : 'answer';
+}
+
+function advance(socket: Socket, watched: Watched, nowMs: number): void {
+  if (watched.response === null) return;
+  const phase = phaseOf(watched.response);
+  if (socket.bytesRead !== watched.bytesRead) {
+    watched.bytesRead = socket.bytesRead;
+    watched.progressMs = nowMs;
+  }
+  if (phase === watched.phase) return;
+  // An answer that was ready before the first tick counts from its request.
+  if (
+    watched.phase !== 'body' ||
+    phase !== 'answer' ||
+    watched.progressMs - watched.sinceMs >= HTTP_STEP_MS
+  ) {
+    watched.sinceMs = nowMs;
+  }
+  watched.phase = phase;
+  if (phase !== 'head') return;
+  watched.response = null;
+  watched.allowedUntilMs = 0;
+}
+
+function deadlineOf({ phase, sinceMs, progressMs, allowedUntilMs }: Watched): number {
+  if (phase === 'body')
+    return Math.max(Math.min(progressMs + HTTP_STEP_MS, sinceMs + BODY_MS_MAX), allowedUntilMs);
+  return Math.max(sinceMs + (phase === 'work' ? WORK_MS_MAX : HTTP_STEP_MS), allowedUntilMs);
+}
+
+function expire(socket: Socket, { phase, response, bytesRead }: Watched): void {
+  if (response !== null && !response.headersSent) {
+    response.setHeader('Connection', 'close');
+    const error = phase === 'body' ? new HttpError(408, BODY_TOO_SLOW) : new HttpError(504, WORK_TOO_SLOW);
+    refuse(response.req, response, error);
+  } else if (phase === 'head' && socket.bytesRead > Math.max(0, bytesRead)) {
+    refuseRaw(socket, 408, HEAD_TOO_SLOW);
+  } else {
+    socket.destroy();
+  }
+}
+
+/** Answers what never became a request, and ends the connection. */
+export function refuseRaw(socket: Duplex, status: number, message: string, moreHeaders = ''): void {
+  if (!socket.writable) {
+    socket.destroy();
+    return;
+  }
+  const head =
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${moreHeaders}Content-Type: text/plain; charset=utf-8\r\n` +
+    `Content-Length: ${Buffer.byteLength(message) + 1}\r\nConnection: close\r\n\r\n`;
+  socket.end(`${head}${message}\n`, () => socket.destroy());
+}

@@ -1,0 +1,129 @@
+// The fields of a JSON body and the parameters of a query. One table says how each is checked, and how the
+// OpenAPI document describes it, so the two cannot drift apart.
+import { parsed } from '../text/json.ts';
+import { U64_MAX } from '../wire/limits.ts';
+import type { Call } from './call.ts';
+import { HttpError, quoted } from './http-error.ts';
+import { jsonOf } from './json-body.ts';
+import { afterByteOrderMark } from './new-batch.ts';
+
+/** Bytes of a body that holds settings or a position. */
+const FIELDS_SIZE_MAX = 16 * 1024;
+
+/** JSON Schema. */
+export type Schema = Readonly<Record<string, unknown>>;
+
+export interface Field<T> {
+  readonly schema: Schema;
+  /** What is accepted, for errors. */
+  readonly expected: string;
+  /** Undefined = it is not accepted. */
+  read(value: unknown): T | undefined;
+}
+
+export type Fields = Readonly<Record<string, Field<unknown>>>;
+export type Values<F extends Fields> = { [Name in keyof F]?: F[Name] extends Field<infer T> ? T : never };
+
+export function whole(description: string, minimum = 0, maximum = U64_MAX): Field<number> {
+  const fits = (value: number): boolean => Number.isInteger(value) && value >= minimum && value <= maximum;
+  return {
+    schema: { type: 'integer', minimum, maximum, description },
+    expected: `a whole number from ${minimum} to ${maximum}`,
+    read: (value) => (typeof value === 'number' && fits(value) ? value : undefined),
+  };
+}
+
+/** A whole number within bounds, or 0. */
+export function wholeOrZero(description: string, minimum: number, maximum = U64_MAX): Field<number> {
+  const { expected, read } = whole(description, minimum, maximum);
+  return {
+    schema: { type: 'integer', anyOf: [{ const: 0 }, { minimum, maximum }], description },
+    expected: `0, or ${expected}`,
+    read: (value) => (value === 0 ? 0 : read(value)),
+  };
+}
+
+export function flag(description: string): Field<boolean> {
+  return {
+    schema: { type: 'boolean', description },
+    expected: 'true or false',
+    read: (value) => (typeof value === 'boolean' ? value : undefined),
+  };
+}
+
+export function oneOf<const T extends string | number>(description: string, choices: readonly T[]): Field<T> {
+  return {
+    schema: { type: typeof choices[0] === 'string' ? 'string' : 'integer', enum: choices, description },
+    expected: `one of ${choices.join(', ')}`,
+    read: (value) => choices.find((choice) => choice === value),
+  };
+}
+
+/** A string that matches `pattern`, as `convert` makes it. That may throw RangeError. */
+export function text<T>(
+  description: string,
+  pattern: RegExp,
+  expected: string,
+  convert: (text: string) => T | undefined,
+): Field<T> {
+  return {
+    schema: { type: 'string', pattern: pattern.source, description },
+    expected,
+    read(value) {
+      try {
+        return typeof value === 'string' && pattern.test(value) ? convert(value) : undefined;
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error;
+        return undefined;
+      }
+    },
+  };
+}
+
+export const LOG_UID = text(
+  'Only if the log has this identity, and is not a later one of the same name.',
+  /^[0-9a-f]{32}$/,
+  '32 hex digits',
+  (hex) => Buffer.from(hex, 'hex'),
+);
+
+/** Unknown names are refused: a misspelled condition must not be taken for none. Throws HttpError 400. */
+export function queryOf<F extends Fields>({ query }: Call, fields: F): Values<F> {
+  const values: Record<string, unknown> = {};
+  for (const [name, given] of query) {
+    const field = fieldOf(fields, name, 'parameter');
+    if (name in values) throw new HttpError(400, `${name} is given twice`);
+    const isNumber = field.schema.type === 'integer' && /^\d+$/.test(given);
+    values[name] = readField(field, name, isNumber ? Number(given) : given);
+  }
+  return values as Values<F>;
+}
+
+/** The body as a JSON object, whatever its Content-Type; an empty one has no fields. Rejects with HttpError. */
+export async function bodyOf<F extends Fields>(call: Call, fields: F): Promise<Values<F>> {
+  const body = await call.body(FIELDS_SIZE_MAX);
+  const object = body.length === 0 ? {} : parsed(jsonOf(body.subarray(afterByteOrderMark(body)), 'the body'));
+  if (typeof object !== 'object' || object === null || Array.isArray(object)) {
+    throw new HttpError(
+      400,
+      `the body must be a JSON object; its fields are ${Object.keys(fields).join(', ')}`,
+    );
+  }
+  const values: Record<string, unknown> = {};
+  for (const [name, given] of Object.entries(object)) {
+    values[name] = readField(fieldOf(fields, name, 'field'), name, given);
+  }
+  return values as Values<F>;
+}
+
+function fieldOf(fields: Fields, name: string, kind: string): Field<unknown> {
+  if (Object.hasOwn(fields, name)) return fields[name]!;
+  const known = Object.keys(fields).join(', ') || 'none';
+  throw new HttpError(400, `there is no ${kind} ${quoted(name)}; this request takes ${known}`);
+}
+
+function readField(field: Field<unknown>, name: string, given: unknown): unknown {
+  const value = field.read(given);
+  if (value === undefined) throw new HttpError(400, `${name} is not accepted; expected ${field.expected}`);
+  return value;
+}

@@ -1,0 +1,120 @@
+// /v1/logs and /v1/logs/NAME: list, create, describe, alter and delete logs, in JSON.
+import { NAME_SIZE_MAX, NONE } from '../wire/limits.ts';
+import type { LogRef, LogState } from '../wire/session/logs.ts';
+import { NO_NOTE } from '../wire/stream.ts';
+import { answer, answerJson } from './answer.ts';
+import { NO_BODY } from './body.ts';
+import type { Call, Methods } from './call.ts';
+import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
+import type { IsCurrent } from './conditions.ts';
+import { ensureLog, isBlank } from './ensure-log.ts';
+import { bodyOf, LOG_UID, queryOf, text, whole } from './fields.ts';
+import { HttpError } from './http-error.ts';
+import {
+  CHANGE_FIELDS,
+  CREATE_FIELDS,
+  descriptionOf,
+  differences,
+  newPropertiesOf,
+  newSettingsOf,
+} from './log-settings.ts';
+import type { Wanted, WholeDescription } from './log-settings.ts';
+
+const PAGE_LENGTH = 1000;
+const NAME_PART = new RegExp(`^[A-Za-z0-9._-]{0,${NAME_SIZE_MAX}}$`);
+const namePart = (description: string) => text(description, NAME_PART, 'the beginning of a name', String);
+
+export const LIST_QUERY = {
+  prefix: namePart('Only logs whose names begin with this.'),
+  after: namePart('Where to go on: `next` of the page before.'),
+  limit: whole(`Logs in the page; ${PAGE_LENGTH} by default.`, 1, PAGE_LENGTH),
+};
+
+export const LOG_QUERY = { logUid: LOG_UID };
+
+export const LOGS: Methods = { GET: list, HEAD: list };
+
+export const LOG: Methods = {
+  GET: get,
+  HEAD: get,
+  PUT: create,
+  async PATCH(call) {
+    const change = await bodyOf(call, CHANGE_FIELDS);
+    const target = await targetOf(call);
+    await call.logs.alter(target, change);
+    answerJson(call.response, 200, await describe(call, target));
+  },
+  async DELETE(call) {
+    await call.logs.delete(await targetOf(call));
+    answer(call.response, 204);
+  },
+};
+
+/** Names only, so that a page costs the same however many logs are closed, or lie on other nodes. */
+function list(call: Call): void {
+  const { prefix = '', after = '', limit = PAGE_LENGTH } = queryOf(call, LIST_QUERY);
+  const found = call.logs.list(prefix, after, limit + 1);
+  const logs = found.slice(0, limit).map((listed) => ({ ...listed, logUid: listed.logUid.toString('hex') }));
+  answerJson(call.response, 200, { logs, next: found.length > limit ? logs.at(-1)!.log : null });
+}
+
+async function get(call: Call): Promise<void> {
+  const description = await describe(call, { log: call.log, ...queryOf(call, LOG_QUERY) });
+  if (isUnchanged(call.request.headers, NO_TAG)) return answer(call.response, 304);
+  answerJson(call.response, 200, description);
+}
+
+async function describe({ logs }: Call, ref: LogRef): Promise<WholeDescription> {
+  const state = await logs.confirmedState(ref);
+  return descriptionOf(await logs.describe(state), state);
+}
+
+/** A description has no entity tag, so only `*` matches it. */
+const NO_TAG: IsCurrent = () => false;
+
+async function targetOf(call: Call): Promise<LogRef> {
+  const ref = { log: call.log, ...queryOf(call, LOG_QUERY) };
+  if (!isConditional(call.request.headers)) return ref;
+  const state = await call.logs.confirmedState(ref);
+  checkConditions(call.request.headers, NO_TAG);
+  return state;
+}
+
+async function create(call: Call): Promise<void> {
+  const { logs, log, request, response } = call;
+  queryOf(call, {});
+  const wanted = await bodyOf(call, CREATE_FIELDS);
+  const settings = newSettingsOf(wanted);
+  newPropertiesOf(wanted);
+  const { logUid, found } = await ensureLog(logs, log, settings, (state) => {
+    checkConditions(request.headers, state && NO_TAG);
+  });
+  const ref = { log, logUid };
+  if (found === null || (await isUnfinished(call, found, wanted))) await finish(call, ref, wanted);
+  const description = await describe(call, ref);
+  if (found === null) return answerJson(response, 201, description, { Location: `/v1/logs/${log}` });
+  const other = differences(wanted, description);
+  if (other.length === 0) return answerJson(response, 200, description);
+  const message = `the log exists, and differs in ${other.join(', ')}: GET shows its settings, PATCH changes some`;
+  throw new HttpError(409, message, {}, { code: 'LOG_EXISTS', details: { logUid: description.logUid } });
+}
+
+/** The settings that are entries of the log, and so follow its creation. */
+const LATER: readonly string[] = ['contentType', 'ttlSeconds', 'expiresAtMs', 'budgetBytes', 'dropRead'];
+
+/** An equal PUT has created the log, and is still at work or has failed: it is empty, and lacks only these. */
+async function isUnfinished({ logs }: Call, found: LogState, wanted: Wanted): Promise<boolean> {
+  if (!isBlank(found)) return false;
+  const other = differences(wanted, descriptionOf(await logs.describe(found), found));
+  const hasRules = found.rules.budgetBytes > 0 || found.rules.dropRead;
+  const isMissing = (name: string): boolean => LATER.includes(name) && !(hasRules && name in found.rules);
+  return other.length > 0 && other.every(isMissing);
+}
+
+/** The content type comes last, so a log that has it is finished. */
+async function finish({ logs }: Call, ref: LogRef, wanted: Wanted): Promise<void> {
+  await logs.alter(ref, { budgetBytes: wanted.budgetBytes, dropRead: wanted.dropRead });
+  const made = newPropertiesOf(wanted);
+  if (made !== null)
+    await logs.append(ref, { batch: NO_BODY, note: { ...NO_NOTE, made }, expectedOffset: NONE });
+}

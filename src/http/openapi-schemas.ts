@@ -1,0 +1,166 @@
+// The JSON Schemas of what the API takes and answers, for the OpenAPI document (openapi.ts).
+import { NAME_SIZE_MAX, U16_MAX, U64_MAX } from '../wire/limits.ts';
+import type { Fields, Schema } from './fields.ts';
+import { CHANGE_FIELDS, CREATE_FIELDS } from './log-settings.ts';
+import { POSITION_FIELDS } from './position-routes.ts';
+
+type Properties = Record<string, Schema>;
+
+export const ref = (name: string): Schema => ({ $ref: `#/components/schemas/${name}` });
+
+export const NAME: Schema = {
+  type: 'string',
+  pattern: '^[A-Za-z0-9_-][A-Za-z0-9._-]*$',
+  maxLength: NAME_SIZE_MAX,
+};
+export const COUNT: Schema = { type: 'integer', minimum: 0, maximum: U64_MAX };
+const STRING: Schema = { type: 'string' };
+const BOOLEAN: Schema = { type: 'boolean' };
+const LOG_UID: Schema = {
+  type: 'string',
+  pattern: '^[0-9a-f]{32}$',
+  description: "The log's identity. A log that is deleted and created again has another.",
+};
+
+const count = (description: string): Schema => ({ ...COUNT, description });
+const flag = (description: string): Schema => ({ ...BOOLEAN, description });
+const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'null'] });
+const listOf = (items: Schema): Schema => ({ type: 'array', items });
+const pairOf = (first: Schema, second: Schema): Schema => ({
+  type: 'array',
+  prefixItems: [first, second],
+  minItems: 2,
+  maxItems: 2,
+});
+
+/** Later releases may add fields to an answer. */
+function answerOf(properties: Properties, optional: Properties = {}): Schema {
+  return { type: 'object', properties: { ...properties, ...optional }, required: Object.keys(properties) };
+}
+
+function requestOf(properties: Properties, required: readonly string[] = []): Schema {
+  return { type: 'object', properties, required, additionalProperties: false };
+}
+
+function schemasOf(fields: Fields): Properties {
+  return Object.fromEntries(Object.entries(fields).map(([name, { schema }]) => [name, schema]));
+}
+
+const RANGE: Properties = {
+  logStart: count('The first offset that the log still has.'),
+  committedEnd: count('The offset after its last record.'),
+  logUid: LOG_UID,
+};
+
+const POSITION: Properties = {
+  name: NAME,
+  offset: count('The next offset to read.'),
+  lag: count('Records that are not read yet.'),
+};
+
+const ANY_BYTES =
+  'A string is stored as UTF-8, {"base64":"…"} as those bytes, any other value as its JSON text.';
+const HEADER_VALUE: Schema = { not: { type: 'null' }, description: ANY_BYTES };
+
+const RECORD_SCHEMAS: Properties = {
+  Bytes: {
+    description: 'A string if the bytes are UTF-8.',
+    oneOf: [STRING, answerOf({ base64: STRING })],
+  },
+  NewRecord: requestOf(
+    {
+      value: { description: `${ANY_BYTES} null is a value of its own.` },
+      key: { description: `${ANY_BYTES} At most ${U16_MAX} bytes.` },
+      headers: {
+        description: 'An object, or a list of pairs where a name comes twice.',
+        anyOf: [
+          { type: 'object', additionalProperties: HEADER_VALUE },
+          listOf(pairOf(STRING, HEADER_VALUE)),
+          { type: 'null' },
+        ],
+      },
+      clientTime: orNull(count("The producer's time, in Unix milliseconds.")),
+      offset: { description: 'Ignored, so that a record that was read can be appended again.' },
+      appendTime: { description: 'Ignored too.' },
+    },
+    ['value'],
+  ),
+  Record: answerOf(
+    {
+      offset: COUNT,
+      appendTime: count('Unix milliseconds.'),
+      value: { oneOf: [ref('Bytes'), { type: 'null' }] },
+    },
+    { key: ref('Bytes'), headers: listOf(pairOf(STRING, ref('Bytes'))), clientTime: COUNT },
+  ),
+  Records: answerOf({
+    records: listOf(ref('Record')),
+    nextOffset: count('Where to go on: `from` of the next request.'),
+    upToDate: flag('It is certain that there was nothing more.'),
+    closed: flag('And nothing will ever come.'),
+    ...RANGE,
+  }),
+  Appended: answerOf({
+    baseOffset: orNull(count('Of the first record; null for a duplicate.')),
+    nextOffset: count('After the last record; for a duplicate, the end of the log.'),
+    duplicate: flag("The producer's request was stored before."),
+    logUid: LOG_UID,
+  }),
+};
+
+const LOG_SCHEMAS: Properties = {
+  NewLog: requestOf(schemasOf(CREATE_FIELDS)),
+  LogChange: requestOf(schemasOf(CHANGE_FIELDS)),
+  Log: answerOf({
+    log: NAME,
+    ...RANGE,
+    ...schemasOf(CREATE_FIELDS),
+    intervalMs: COUNT,
+    segmentBytes: COUNT,
+    replication: COUNT,
+    contentType: orNull(STRING),
+    ttlSeconds: orNull(COUNT),
+    expiresAtMs: orNull(COUNT),
+    closed: flag('It takes no more records.'),
+    bytes: count('Of its segments.'),
+    created: count('Unix milliseconds.'),
+    fence: COUNT,
+    term: COUNT,
+    leader: STRING,
+    replicas: listOf(answerOf({ node: STRING, role: { enum: ['voter', 'learner'] } })),
+  }),
+  Logs: answerOf({
+    logs: listOf(answerOf({ log: NAME, logUid: LOG_UID, created: COUNT })),
+    next: { ...orNull(STRING), description: '`after` of the next page; null on the last one.' },
+  }),
+};
+
+export const LEVEL: Schema = { type: 'string', enum: ['debug', 'info', 'warn', 'error'] };
+
+export const SCHEMAS: Properties = {
+  ...LOG_SCHEMAS,
+  ...RECORD_SCHEMAS,
+  NewPosition: requestOf(schemasOf(POSITION_FIELDS), ['offset']),
+  Position: answerOf({ ...POSITION, ...RANGE }),
+  Positions: answerOf({
+    positions: listOf(answerOf({ ...POSITION, updated: count('Unix milliseconds.') })),
+    ...RANGE,
+  }),
+  Level: answerOf({ level: LEVEL }),
+  Keyring: answerOf({ keys: { type: 'array' } }),
+  Document: answerOf({ openapi: STRING }),
+  Error: answerOf(
+    {
+      code: { ...STRING, description: "A name from the protocol's table of errors, such as LOG_NOT_FOUND." },
+      message: { ...STRING, description: 'What went wrong and what to do, for a person.' },
+      retriable: flag('The same request may succeed later.'),
+      outcomeUnknown: flag('The request may have had its effect. If not, it certainly had none.'),
+    },
+    {
+      ...RANGE,
+      nextOffset: count('With OFFSET_MISMATCH and CORRUPT_BATCH: where the log ends, or goes on.'),
+      offset: count('With POSITION_MISMATCH: where the position is.'),
+      expectedSeq: count('With SEQ_GAP: the Producer-Seq that comes next.'),
+    },
+  ),
+};

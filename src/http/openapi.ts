@@ -1,0 +1,229 @@
+// The OpenAPI 3.1 document of the JSON API, served at /v1/openapi.json. Parameters and settings come from the
+// tables that the routes check requests with; test/openapi/run.mjs has schemathesis compare the rest.
+import { STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
+import { JSON_TYPE } from './answer.ts';
+import type { Fields, Schema } from './fields.ts';
+import { LIST_QUERY, LOG_QUERY } from './log-routes.ts';
+import { COUNT, LEVEL, NAME, ref, SCHEMAS } from './openapi-schemas.ts';
+import { POSITION_CONDITIONS } from './position-routes.ts';
+import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from './record-routes.ts';
+
+const ERRORS: Readonly<Record<number, string>> = {
+  400: 'The request is wrong.',
+  401: 'The token or certificate is missing, or not trusted.',
+  403: 'Not permitted to this client, origin or transport; or the producer has begun a later epoch.',
+  404: 'There is no such log or position.',
+  408: 'The body came too slowly.',
+  409: 'The log or position is not as the request expects it.',
+  410: 'These records were deleted, or the log has another logUid.',
+  412: 'If-Match or If-None-Match does not hold.',
+  413: 'The body is too large, or has too many records.',
+  415: 'Content-Type or Content-Encoding is not accepted.',
+  421: 'The server does not know this Host name.',
+  500: 'Records are damaged, or the disk has failed.',
+  503: 'Not now, and nothing has changed. Try again after Retry-After seconds.',
+  504: 'The request may have had its effect.',
+  507: 'The disk is full, or the log has used up its budget.',
+};
+
+const ALWAYS = [400, 401, 403, 421, 503];
+const OF_READS = [404, 410, 500];
+const OF_CHANGES = [...OF_READS, 409, 412, 504, 507];
+const OF_BODIES = [...OF_CHANGES, 408, 413, 415];
+
+const json = (schema: Schema): object => ({ [JSON_TYPE]: { schema } });
+const ok = (description: string, name: string): object => ({ description, content: json(ref(name)) });
+const bodyOf = (name: string, required: boolean): object => ({ required, content: json(ref(name)) });
+const inPath = (name: string, schema: Schema, example: string): object => ({
+  name,
+  in: 'path',
+  required: true,
+  schema,
+  example,
+});
+
+function inQuery(fields: Fields): object[] {
+  return Object.entries(fields).map(([name, { schema }]) => {
+    const { description, ...rest } = schema;
+    return { name, in: 'query', description, schema: rest };
+  });
+}
+
+function responses(successes: Record<number, object>, errors: readonly number[]): object {
+  const refusals = [...ALWAYS, ...errors].map((status) => [
+    status,
+    { $ref: `#/components/responses/${status}` },
+  ]);
+  return { ...successes, ...Object.fromEntries(refusals) };
+}
+
+const LOG_NAME = inPath('log', NAME, 'default');
+
+const LOGS = {
+  get: {
+    operationId: 'listLogs',
+    summary: 'List logs, by name, in pages',
+    parameters: inQuery(LIST_QUERY),
+    responses: responses({ 200: ok('One page.', 'Logs') }, []),
+  },
+};
+
+const LOG = {
+  parameters: [LOG_NAME],
+  get: {
+    operationId: 'describeLog',
+    summary: 'Describe a log',
+    parameters: inQuery(LOG_QUERY),
+    responses: responses({ 200: ok('The log.', 'Log') }, OF_READS),
+  },
+  put: {
+    operationId: 'createLog',
+    summary: 'Create a log, unless it exists with these settings',
+    requestBody: bodyOf('NewLog', false),
+    responses: responses({ 200: ok('It exists.', 'Log'), 201: ok('It was created.', 'Log') }, OF_BODIES),
+  },
+  patch: {
+    operationId: 'alterLog',
+    summary: 'Change settings. A shorter retention and dropRead delete records',
+    parameters: inQuery(LOG_QUERY),
+    requestBody: bodyOf('LogChange', false),
+    responses: responses({ 200: ok('The log.', 'Log') }, OF_BODIES),
+  },
+  delete: {
+    operationId: 'deleteLog',
+    summary: 'Move a log to the trash',
+    parameters: inQuery(LOG_QUERY),
+    responses: responses({ 204: { description: 'It was deleted.' } }, OF_CHANGES),
+  },
+};
+
+const PRODUCER_HEADERS = [
+  {
+    name: 'Producer-Id',
+    description: 'With Producer-Epoch and Producer-Seq: a request that is sent again is stored once.',
+    schema: { type: 'string', minLength: 1, maxLength: STREAM_TEXT_SIZE_MAX },
+  },
+  { name: 'Producer-Epoch', description: 'Higher after each restart of the producer.', schema: COUNT },
+  { name: 'Producer-Seq', description: 'Counts the requests of an epoch, from 0.', schema: COUNT },
+].map((header) => ({ ...header, in: 'header' }));
+
+const RECORDS = {
+  parameters: [LOG_NAME],
+  get: {
+    operationId: 'readRecords',
+    summary: 'Read records',
+    parameters: inQuery(READ_QUERY),
+    responses: responses({ 200: ok('Records, or none if the wait is over.', 'Records') }, OF_READS),
+  },
+  post: {
+    operationId: 'appendRecords',
+    summary: 'Append records, all or none',
+    description: `Also takes ${JSON_LINES_TYPES[0]}, with a NewRecord on each line, and Content-Encoding: gzip.`,
+    parameters: [...inQuery(APPEND_QUERY), ...PRODUCER_HEADERS],
+    requestBody: {
+      required: true,
+      content: {
+        ...json({ oneOf: [ref('NewRecord'), { type: 'array', items: ref('NewRecord'), minItems: 1 }] }),
+        'text/plain': { schema: { type: 'string', minLength: 1, description: 'A value on each line.' } },
+      },
+    },
+    responses: responses({ 200: ok('The records are committed.', 'Appended') }, OF_BODIES),
+  },
+};
+
+const POSITIONS = {
+  parameters: [LOG_NAME],
+  get: {
+    operationId: 'listPositions',
+    summary: 'List the positions of a log, with their lag',
+    parameters: inQuery(LOG_QUERY),
+    responses: responses({ 200: ok('All of them.', 'Positions') }, OF_READS),
+  },
+};
+
+const POSITION = {
+  parameters: [LOG_NAME, inPath('position', NAME, 'reader')],
+  get: {
+    operationId: 'getPosition',
+    summary: 'Read a position',
+    parameters: inQuery(LOG_QUERY),
+    responses: responses({ 200: ok('The position.', 'Position') }, OF_READS),
+  },
+  put: {
+    operationId: 'putPosition',
+    summary: 'Store a position',
+    parameters: inQuery(POSITION_CONDITIONS),
+    requestBody: bodyOf('NewPosition', true),
+    responses: responses({ 200: ok('It is committed.', 'Position') }, OF_BODIES),
+  },
+  delete: {
+    operationId: 'deletePosition',
+    summary: 'Forget a position',
+    parameters: inQuery(POSITION_CONDITIONS),
+    responses: responses({ 204: { description: 'There is no such position now.' } }, OF_CHANGES),
+  },
+};
+
+const SERVER_LEVEL = {
+  get: {
+    operationId: 'getLevel',
+    summary: 'Show how much this node writes to its own log',
+    responses: responses({ 200: ok('The level.', 'Level') }, []),
+  },
+  post: {
+    operationId: 'setLevel',
+    summary: 'Change that until its next start',
+    parameters: [{ name: 'to', in: 'query', required: true, schema: LEVEL }],
+    responses: responses({ 200: ok('The level.', 'Level') }, []),
+  },
+};
+
+const KEYRING = {
+  parameters: [
+    inPath('change', { type: 'string', enum: ['list', 'install', 'use', 'remove'] }, 'use'),
+    inPath('keyId', { type: 'string' }, '0123abcd'),
+  ],
+  post: {
+    operationId: 'changeKeyring',
+    summary: "Change the cluster's gossip keys, as `sidelog keyring` does. list and install take no keyId",
+    responses: responses({ 200: ok('The keys.', 'Keyring') }, [404]),
+  },
+};
+
+const DOCUMENT = {
+  get: {
+    operationId: 'getOpenApi',
+    summary: 'This document',
+    responses: responses({ 200: ok('The document.', 'Document') }, []),
+  },
+};
+
+export function openApiDocument(): object {
+  const refusals = Object.entries(ERRORS).map(([status, description]) => [status, ok(description, 'Error')]);
+  return {
+    openapi: '3.1.0',
+    info: {
+      title: 'sidelog',
+      version: '1',
+      description: 'Logs, records and positions. The same logs are Durable Streams at /v1/stream/{log}.',
+    },
+    servers: [{ url: '/' }],
+    // Loopback and client certificates need no token.
+    security: [{}, { token: [] }],
+    paths: {
+      '/v1/logs': LOGS,
+      '/v1/logs/{log}': LOG,
+      '/v1/logs/{log}/records': RECORDS,
+      '/v1/logs/{log}/positions': POSITIONS,
+      '/v1/logs/{log}/positions/{position}': POSITION,
+      '/v1/admin/level': SERVER_LEVEL,
+      '/v1/admin/keyring/{change}/{keyId}': KEYRING,
+      '/v1/openapi.json': DOCUMENT,
+    },
+    components: {
+      schemas: SCHEMAS,
+      responses: Object.fromEntries(refusals),
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+    },
+  };
+}

@@ -1,0 +1,80 @@
+// /v1/logs/NAME/positions: where the readers of a log are, and how far behind.
+import { NONE } from '../wire/limits.ts';
+import type { LogState } from '../wire/session/logs.ts';
+import { answer, answerJson } from './answer.ts';
+import type { Call, Methods } from './call.ts';
+import { refuseConditions } from './conditions.ts';
+import { bodyOf, LOG_UID, queryOf, whole } from './fields.ts';
+import { HttpError } from './http-error.ts';
+import { LOG_QUERY } from './log-routes.ts';
+
+export const POSITION_CONDITIONS = {
+  expected: whole('Only if the position is at this offset. One that does not exist counts as 0.'),
+  logUid: LOG_UID,
+};
+
+export const POSITION_FIELDS = { offset: whole('The next offset to read.'), ...POSITION_CONDITIONS };
+
+export const POSITIONS: Methods = { GET: list, HEAD: list };
+export const POSITION: Methods = { GET: get, HEAD: get, PUT: put, DELETE: remove };
+
+async function list(call: Call): Promise<void> {
+  const { logs, log } = call;
+  const known = await logs.state({ log, ...queryOf(call, LOG_QUERY) });
+  const stored = await logs.positions(known);
+  // After the positions, which were confirmed by the leader, so the end is not older than they are.
+  const state = await logs.state(known);
+  const positions = stored.map((position) => ({ ...position, lag: lagOf(position.offset, state) }));
+  answerJson(call.response, 200, { positions, ...endOf(state) });
+}
+
+async function get(call: Call): Promise<void> {
+  const { logs, log, position } = call;
+  const known = await logs.state({ log, ...queryOf(call, LOG_QUERY) });
+  const offset = await logs.position(known, position);
+  answerPosition(call, offset, await logs.state(known));
+}
+
+async function put(call: Call): Promise<void> {
+  const { logs, log, position, request } = call;
+  refuseConditions(request.headers, 'expected');
+  const conditions = queryOf(call, POSITION_CONDITIONS);
+  const { offset, expected = NONE, logUid } = { ...conditions, ...(await bodyOf(call, POSITION_FIELDS)) };
+  if (offset === undefined)
+    throw new HttpError(400, 'the body needs the next offset to read, as in {"offset":12}');
+  let state = await logs.state({ log, logUid });
+  if (offset > state.nextOffset) state = await logs.confirmedState({ log, logUid });
+  // Records that come later would count as read, and dropRead would delete them.
+  if (offset > state.nextOffset) {
+    const message = `offset ${offset} is beyond the end of the log, which is ${state.nextOffset}`;
+    throw new HttpError(
+      409,
+      message,
+      {},
+      { code: 'OFFSET_OUT_OF_RANGE', details: { committedEnd: state.nextOffset } },
+    );
+  }
+  await logs.putPosition(state, position, offset, expected);
+  answerPosition(call, offset, state);
+}
+
+async function remove(call: Call): Promise<void> {
+  const { logs, log, position, request, response } = call;
+  refuseConditions(request.headers, 'expected');
+  const { expected = NONE, logUid } = queryOf(call, POSITION_CONDITIONS);
+  await logs.putPosition({ log, logUid }, position, NONE, expected);
+  answer(response, 204);
+}
+
+function answerPosition({ response, position }: Call, offset: number, state: LogState): void {
+  answerJson(response, 200, { name: position, offset, lag: lagOf(offset, state), ...endOf(state) });
+}
+
+/** Records that are there and not read yet. */
+function lagOf(offset: number, { logStart, nextOffset }: LogState): number {
+  return Math.max(0, nextOffset - Math.max(offset, logStart));
+}
+
+function endOf({ logStart, nextOffset, logUid }: LogState): object {
+  return { logStart, committedEnd: nextOffset, logUid: logUid.toString('hex') };
+}

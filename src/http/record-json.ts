@@ -1,0 +1,121 @@
+// A record as JSON, for HTTP, `produce --input json` and `consume --format json`. Valid UTF-8 is a string,
+// other bytes are {"base64":"…"}, so that every record can be printed and written again unchanged.
+// On input any other JSON value stands for its own text. What a record cannot hold is refused, never changed.
+import { isUtf8 } from 'node:buffer';
+import type { LogRecord } from '../client/types.ts';
+import { compactText, kindOf, membersOf, parsed, partsOf, stringBytes } from '../text/json.ts';
+import type { JsonValue } from '../text/json.ts';
+import { excerpt } from '../text/lines.ts';
+import { U16_MAX } from '../wire/limits.ts';
+import type { RecordBytes } from '../wire/record.ts';
+
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+/** `offset` and `appendTime` are in what `consume` prints, and are ignored. */
+const FIELDS = ['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime'];
+/** Bytes of a name that are decoded: more than a field or header name can have. */
+const NAME_SIZE_SHOWN = 1024;
+
+/** `wholeLines` names the way to store lines as they are. Throws RangeError. */
+export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16_MAX): RecordBytes {
+  if (kindOf(object) !== 'object') {
+    throw new RangeError('expected an object with "value", and "key" and "headers" if wanted');
+  }
+  const fields = new Map<string, JsonValue>();
+  for (const [written, value] of membersOf(object, FIELDS.length)) {
+    const name = nameOf(written);
+    if (!FIELDS.includes(name)) {
+      const known = 'there are value, key, headers and clientTime';
+      throw new RangeError(
+        `unknown field "${excerpt(name)}"; ${known}; to store whole lines use ${wholeLines}`,
+      );
+    }
+    if (fields.has(name)) throw new RangeError(`"${name}" is there twice`);
+    fields.set(name, value);
+  }
+  const value = fields.get('value');
+  if (value === undefined) throw new RangeError('"value" is missing');
+  return {
+    value: bytesOf(value, 'value'),
+    key: bytesOf(fields.get('key'), 'key') ?? undefined,
+    headers: headersOf(fields.get('headers'), headersMax),
+    clientTime: clientTimeOf(fields.get('clientTime')),
+  };
+}
+
+/** The JSON object of a record; headers as pairs, because a name may come twice. */
+export function formatJsonRecord(record: Omit<LogRecord, 'term'>): string {
+  return JSON.stringify({
+    offset: record.offset,
+    appendTime: record.appendTime,
+    ...(record.clientTime === 0 ? {} : { clientTime: record.clientTime }),
+    ...(record.key === null ? {} : { key: textOf(record.key) }),
+    ...(record.headers.length === 0
+      ? {}
+      : { headers: record.headers.map(([name, value]) => [name, textOf(value)]) }),
+    value: record.value === null ? null : textOf(record.value),
+  });
+}
+
+function headersOf(headers: JsonValue | undefined, countMax: number): [string, Buffer][] | undefined {
+  if (headers === undefined || kindOf(headers) === 'null') return undefined;
+  const isList = kindOf(headers) === 'array';
+  if (!isList && kindOf(headers) !== 'object') {
+    throw new RangeError('"headers" must be an object or a list of pairs');
+  }
+  const pairs = isList ? partsOf(headers, countMax).map(pairOf) : membersOf(headers, countMax);
+  if (pairs.length > countMax) throw new RangeError(`a record has at most ${countMax} headers`);
+  return pairs.map(([written, value]) => {
+    const name = nameOf(written);
+    const bytes = bytesOf(value, `header ${excerpt(name)}`);
+    if (bytes !== null) return [name, bytes];
+    throw new RangeError(
+      `header "${excerpt(name)}" is null, which a header cannot be; give "" or leave it out`,
+    );
+  });
+}
+
+function pairOf(pair: JsonValue): [JsonValue, JsonValue] {
+  const parts = kindOf(pair) === 'array' ? partsOf(pair, 2) : [];
+  if (parts.length === 2 && kindOf(parts[0]!) === 'string') return [parts[0]!, parts[1]!];
+  throw new RangeError('each header must be a pair of name and value');
+}
+
+function nameOf(name: JsonValue): string {
+  return utf8Of(name, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
+}
+
+function clientTimeOf(value: JsonValue | undefined): number | undefined {
+  if (value === undefined || kindOf(value) === 'null') return undefined;
+  const ms = kindOf(value) === 'scalar' ? parsed(value) : null;
+  if (typeof ms === 'number' && Number.isSafeInteger(ms) && ms >= 0) return ms;
+  throw new RangeError('"clientTime" must be milliseconds since 1970');
+}
+
+function bytesOf(value: JsonValue | undefined, field: string): Buffer | null {
+  if (value === undefined || kindOf(value) === 'null') return null;
+  if (kindOf(value) === 'string') return utf8Of(value, `"${field}"`);
+  const base64 = base64In(value);
+  if (base64 === null) return compactText(value);
+  // Buffer.from skips what is not base64; a record must not lose bytes in silence.
+  if (!BASE64.test(base64) || base64.length % 4 !== 0) throw new RangeError(`"${field}" is not base64`);
+  return Buffer.from(base64, 'base64');
+}
+
+/** The string of an object that is exactly {"base64":"…"}; null for any other value. */
+function base64In(value: JsonValue): string | null {
+  const [member, second] = kindOf(value) === 'object' ? membersOf(value, 1) : [];
+  if (member === undefined || second !== undefined || kindOf(member[1]) !== 'string') return null;
+  const isBase64 = stringBytes(member[0])?.toString('latin1', 0, NAME_SIZE_SHOWN) === 'base64';
+  return isBase64 ? utf8Of(member[1], '"base64"').toString('latin1') : null;
+}
+
+function utf8Of(text: JsonValue, what: string): Buffer {
+  const bytes = stringBytes(text);
+  if (bytes === null)
+    throw new RangeError(`${what} contains half of a surrogate pair, which is no character`);
+  return bytes;
+}
+
+function textOf(bytes: Buffer): string | { base64: string } {
+  return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') };
+}

@@ -1,0 +1,225 @@
+// /v1/logs/NAME/records: append and read whole records, with keys, headers and offsets, in JSON.
+import { readJson } from '../text/json.ts';
+import type { JsonValue } from '../text/json.ts';
+import { parseDuration, parseTime } from '../text/units.ts';
+import { Writer } from '../wire/bytes.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import { NONE, U16_MAX, U64_MAX } from '../wire/limits.ts';
+import { From } from '../wire/ops.ts';
+import type { RecordBytes } from '../wire/record.ts';
+import type { ReadStart } from '../wire/session/logs.ts';
+import { Outcome } from '../wire/stream.ts';
+import { batchCount } from '../wire/batch.ts';
+import { answerJson, JSON_TYPE } from './answer.ts';
+import { checkName } from './call.ts';
+import type { Call, Methods } from './call.ts';
+import { CHUNK_SIZE } from './chunk.ts';
+import type { ScannedRecord } from './chunk.ts';
+import { refuseConditions } from './conditions.ts';
+import { LOG_UID, oneOf, queryOf, text, whole } from './fields.ts';
+import { hasCode, HttpError, quoted } from './http-error.ts';
+import { itemsOf, jsonOf } from './json-body.ts';
+import { afterByteOrderMark, batchOf, linesOf } from './new-batch.ts';
+import type { RecordSource } from './new-batch.ts';
+import { formatJsonRecord, recordOf } from './record-json.ts';
+import { mediaTypeOf } from './stream-format.ts';
+import { noteOf, traceOf } from './stream-headers.ts';
+import { rangeError } from './stream-read.ts';
+import { refusalOf } from './stream-write.ts';
+
+const LIMIT_DEFAULT = 1000;
+const WAIT_MS_MAX = 60_000;
+/** Of one record. Each takes far more heap than its few bytes of JSON. */
+const HEADERS_MAX = 4096;
+
+export const READ_QUERY = {
+  from: text(
+    'An offset, earliest (default), next, time:2026-01-31T12:00:00Z or position:NAME.',
+    /^([0-9]{1,16}|earliest|next|time:[0-9][0-9A-Za-z:.+ -]*|position:[A-Za-z0-9_-][A-Za-z0-9._-]{0,199})$/,
+    'an offset, earliest, next, time:2026-01-31T12:00:00Z or position:NAME',
+    startOf,
+  ),
+  limit: whole(
+    `Records in the answer, ${LIMIT_DEFAULT} by default. It also ends after about 1 MiB of them.`,
+    1,
+  ),
+  wait: text(
+    'How long to wait at the end for a record, as 500ms or 20s; a plain number is seconds. Cut to a minute.',
+    /^[0-9]{1,6}(ms|s|m)?$/,
+    'a time like 500ms or 20s',
+    (time) => Math.min(WAIT_MS_MAX, parseDuration(/\d$/.test(time) ? `${time}s` : time)),
+  ),
+  logUid: LOG_UID,
+};
+
+export const APPEND_QUERY = {
+  format: oneOf('lines: each line is the value of a record. By default the Content-Type decides.', [
+    'json',
+    'lines',
+  ]),
+  expectedOffset: whole('Only if the log ends at this offset.'),
+  logUid: LOG_UID,
+};
+
+/** The second is what `curl -d` sends. */
+const JSON_TYPES = ['', 'application/x-www-form-urlencoded', JSON_TYPE];
+export const JSON_LINES_TYPES = [
+  'application/x-ndjson',
+  'application/jsonl',
+  'application/ndjson',
+  'application/jsonlines',
+];
+
+export const RECORDS: Methods = { GET: read, HEAD: read, POST: append };
+
+function startOf(from: string): ReadStart | undefined {
+  if (from === 'earliest') return { from: From.EARLIEST };
+  if (from === 'next') return { from: From.NEXT };
+  const rest = from.slice(from.indexOf(':') + 1);
+  if (from.startsWith('position:')) return { from: From.POSITION, positionName: checkName('position', rest) };
+  // A plus sign that was not escaped arrives as a space.
+  if (from.startsWith('time:')) return { from: From.TIME, value: parseTime(rest.replace(/(?<=T.*) /i, '+')) };
+  return Number(from) <= U64_MAX ? { from: From.OFFSET, value: Number(from) } : undefined;
+}
+
+async function read(call: Call): Promise<void> {
+  const {
+    from = { from: From.EARLIEST },
+    limit = LIMIT_DEFAULT,
+    wait: waitMs = 0,
+    logUid,
+  } = queryOf(call, READ_QUERY);
+  if (waitMs > 0) call.willWait(waitMs);
+  const state = await call.logs.state({ log: call.log, logUid });
+  const found = await call.logs
+    .read(state, from, { maxBytes: CHUNK_SIZE, waitMs })
+    .catch((error: unknown) => {
+      throw readError(error, from);
+    });
+  if (waitMs > 0) call.identifyAgain();
+  const body = new Writer();
+  addText(body, '{"records":[');
+  const chunk = await call.scan(found, limit, (record) => {
+    addText(body, record.offset === found.startOffset ? jsonOfRecord(record) : `,${jsonOfRecord(record)}`);
+  });
+  const { nextOffset, logStart, committedEnd, upToDate, closed } = chunk;
+  const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: state.logUid.toString('hex') };
+  addText(body, `],${JSON.stringify(end).slice(1)}\n`);
+  call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
+}
+
+function readError(error: unknown, start: ReadStart): unknown {
+  if (!hasCode(error, ErrorCode.POSITION_NOT_FOUND))
+    return rangeError(error, start.value ?? 0, 'from=earliest');
+  const message = `the log has no position ${start.positionName}: read from=earliest, then PUT the position`;
+  return new HttpError(404, message, {}, { code: error.code });
+}
+
+function jsonOfRecord(record: ScannedRecord): string {
+  const { offset, appendTime, clientTime } = record;
+  const headers = record.ownHeaders();
+  return formatJsonRecord({
+    offset,
+    appendTime,
+    clientTime,
+    key: record.key(),
+    headers,
+    value: record.value(),
+  });
+}
+
+function addText(body: Writer, text: string): void {
+  const at = body.reserve(Buffer.byteLength(text));
+  body.buffer.write(text, at);
+}
+
+async function append(call: Call): Promise<void> {
+  const { request, response, logs, log, ports } = call;
+  const { headers } = request;
+  const {
+    format = formatOf(headers['content-type']),
+    expectedOffset = NONE,
+    logUid,
+  } = queryOf(call, APPEND_QUERY);
+  refuseConditions(headers, 'expectedOffset or logUid');
+  if (headers['stream-expected-offset'] !== undefined) {
+    throw new HttpError(400, 'Stream-Expected-Offset is for /v1/stream/: here it is ?expectedOffset=N');
+  }
+  const note = noteOf(headers);
+  const body = await call.body();
+  const source = format === 'lines' ? linesOf(body) : jsonRecordsOf(body);
+  const batch = call.keep(batchOf(source, note, traceOf(headers), ports.maxBatch));
+  if (batch.length === 0) throw new HttpError(400, 'the body has no records: send one like {"value":"text"}');
+  const acked = await logs.append({ log, logUid }, { batch, note, expectedOffset });
+  if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);
+  const duplicate = acked.outcome === Outcome.DUPLICATE;
+  answerJson(response, 200, {
+    // The log remembers a producer's last request, and not where its records went.
+    baseOffset: duplicate ? null : acked.nextOffset - batchCount(batch, 0),
+    nextOffset: acked.nextOffset,
+    duplicate,
+    logUid: acked.logUid.toString('hex'),
+  });
+}
+
+function formatOf(contentType = ''): 'json' | 'lines' {
+  const type = mediaTypeOf(contentType);
+  if (type === 'text/plain') return 'lines';
+  if (JSON_TYPES.includes(type) || JSON_LINES_TYPES.includes(type)) return 'json';
+  const taken = `${JSON_TYPE}, ${JSON_LINES_TYPES[0]} or text/plain`;
+  throw new HttpError(
+    415,
+    `Content-Type ${quoted(type)} is not accepted; expected ${taken}, or ?format=lines`,
+  );
+}
+
+/** One record, an array of records, or a record on each line. */
+function jsonRecordsOf(body: Buffer): RecordSource {
+  const bytes = body.subarray(afterByteOrderMark(body));
+  return (add) => {
+    if (!hasLinesOfJson(bytes)) {
+      for (const [i, item] of itemsOf(jsonOf(bytes, 'the body')).entries())
+        add(checkedRecord(item, `record ${i + 1}`));
+      return;
+    }
+    let number = 0;
+    linesOf(bytes)(({ value }) => {
+      const line = value as Buffer;
+      number++;
+      if (!isBlank(line)) add(checkedRecord(jsonOf(line, `line ${number}`), `line ${number}`));
+    });
+  };
+}
+
+/** The first line is a whole value, or there is none, and more follows it. */
+function hasLinesOfJson(bytes: Buffer): boolean {
+  const start = bytes.findIndex((byte) => byte > SPACE);
+  const end = bytes.indexOf('\n', start);
+  if (start < 0) return true;
+  if (end < 0 || isBlank(bytes.subarray(end))) return false;
+  try {
+    readJson(bytes.subarray(start, end));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const SPACE = 0x20;
+
+function isBlank(bytes: Buffer): boolean {
+  return bytes.every((byte) => byte === SPACE || byte === 0x09 || byte === 0x0a || byte === 0x0d);
+}
+
+/** Throws HttpError 400, which begins with `where`. */
+function checkedRecord(item: JsonValue, where: string): RecordBytes {
+  try {
+    const record = recordOf(item, '?format=lines', HEADERS_MAX);
+    const parts = [record.key ?? '', ...(record.headers ?? []).flat()];
+    if (parts.every((part) => Buffer.byteLength(part) <= U16_MAX)) return record;
+    throw new RangeError(`a key and a header have at most ${U16_MAX} bytes each`);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new HttpError(400, `${where}: ${error.message}`);
+  }
+}

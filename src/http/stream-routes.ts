@@ -1,0 +1,107 @@
+// Logs as streams, at /v1/stream/NAME: the published Durable Streams protocol, and the plain way for curl.
+import type { IncomingMessage } from 'node:http';
+import { TLSSocket } from 'node:tls';
+import { Writer } from '../wire/bytes.ts';
+import type { LogRef } from '../wire/session/logs.ts';
+import { answer, answerJson } from './answer.ts';
+import { NO_BODY } from './body.ts';
+import type { Call, Methods } from './call.ts';
+import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
+import { HttpError } from './http-error.ts';
+import type { Headers } from './http-error.ts';
+import { bufferChangeOf, describeBuffer } from './stream-buffer.ts';
+import { sendEvents } from './stream-events.ts';
+import { formatOf } from './stream-format.ts';
+import { propertyHeaders } from './stream-headers.ts';
+import { formatOffset, formatTag, nextCursor, tagsOf } from './stream-offset.ts';
+import { findStart, offsetAsked, readStream } from './stream-read.ts';
+import { appendTo, makeStream } from './stream-write.ts';
+
+/** How long a long-poll waits for a record. */
+const LONG_POLL_MS = 15_000;
+
+export const STREAM: Methods = {
+  GET: (call) => (call.query.has('buffer') ? buffer(call) : get(call)),
+  HEAD: head,
+  async PUT(call) {
+    const { status, headers } = await makeStream(call, await call.body(), urlOf(call.request));
+    answer(call.response, status, headers);
+  },
+  async POST(call) {
+    const { status, headers } = await appendTo(call, await call.body());
+    answer(call.response, status, headers);
+  },
+  async PATCH(call) {
+    const change = bufferChangeOf(call.query);
+    await call.logs.alter(await targetOf(call), change);
+    await buffer(call);
+  },
+  async DELETE(call) {
+    if (call.query.has('buffer') || call.query.has('offset')) {
+      throw new HttpError(400, 'DELETE takes the whole log; for less, see sidelog log trim and log buffer');
+    }
+    await call.logs.delete(await targetOf(call));
+    answer(call.response, 204);
+  },
+};
+
+async function get(call: Call): Promise<void> {
+  const { request, response, query, ports } = call;
+  const live = query.get('live');
+  if (live === 'sse') return sendEvents(call);
+  if (live !== null && live !== 'long-poll')
+    throw new HttpError(400, 'live is not accepted; expected long-poll or sse');
+  const wanted = offsetAsked(query, live !== null);
+  if (live !== null) call.willWait(LONG_POLL_MS);
+  const { state, start } = await findStart(call, wanted);
+  const read = await readStream(call, state, start, live === null ? 0 : LONG_POLL_MS);
+  if (live !== null) call.identifyAgain();
+  const format = formatOf(state.contentType);
+  const body = new Writer();
+  const chunk = await call.scan(read, Infinity, (record) => format.add(body, record.value() ?? NO_BODY));
+  const headers: Headers = { 'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset) };
+  if (chunk.upToDate) headers['Stream-Up-To-Date'] = 'true';
+  if (chunk.closed) headers['Stream-Closed'] = 'true';
+  if (live !== null)
+    headers['Stream-Cursor'] = nextCursor(query.get('cursor'), ports.nowMs(), ports.random());
+  if (live !== null && chunk.nextOffset === chunk.startOffset) return answer(response, 204, headers);
+  // "now" names another place each time, so its answer is not kept.
+  if (wanted !== 'now') {
+    const tag = formatTag(state.logUid, chunk.startOffset, chunk.nextOffset, chunk.closed);
+    headers.ETag = `"${tag}"`;
+    // "Unchanged" is a final answer too, which a node that may lack records does not give.
+    const isCertain = chunk.upToDate || chunk.nextOffset < chunk.committedEnd;
+    if (isCertain && isUnchanged(request.headers, (sent) => sent === tag))
+      return answer(response, 304, headers);
+  }
+  headers['Content-Type'] = format.type;
+  call.answerRecords(headers, format.finish(body));
+}
+
+async function head({ request, response, logs, log }: Call): Promise<void> {
+  const state = await logs.confirmedState({ log });
+  const { logUid, logStart, nextOffset, closed } = state;
+  answer(response, isUnchanged(request.headers, tagsOf(state)) ? 304 : 200, {
+    'Content-Type': formatOf(state.contentType).type,
+    'Stream-Next-Offset': formatOffset(logUid, nextOffset),
+    ETag: `"${formatTag(logUid, logStart, nextOffset, closed)}"`,
+    ...(closed ? { 'Stream-Closed': 'true' } : {}),
+    ...propertyHeaders(state),
+  });
+}
+
+async function buffer({ response, logs, log }: Call): Promise<void> {
+  answerJson(response, 200, describeBuffer(await logs.confirmedState({ log })));
+}
+
+/** The log that a change is for, once the request's conditions hold. */
+async function targetOf({ request, logs, log }: Call): Promise<LogRef> {
+  if (!isConditional(request.headers)) return { log };
+  const state = await logs.confirmedState({ log });
+  checkConditions(request.headers, tagsOf(state));
+  return state;
+}
+
+function urlOf({ socket, headers, url }: IncomingMessage): string {
+  return `${socket instanceof TLSSocket ? 'https' : 'http'}://${headers.host}${url!.split('?', 1)[0]}`;
+}
