@@ -17,6 +17,11 @@ import { RecordReader } from '../wire/record.ts';
 import type { CompressionName, LogRecord } from './types.ts';
 
 const NO_HEADERS: readonly [string, Buffer][] = Object.freeze([]) as never;
+/** Headers of a batch that are decoded with their records. Each takes 200 bytes of heap for as few as 4. */
+const EAGER_HEADERS_MAX = 65_535;
+/** What zlib allows as the size of an output buffer, and the most that is allocated on a header's word. */
+const CHUNK_SIZE_MIN = 64;
+const CHUNK_SIZE_MAX = 64 * 1024;
 
 /** One batch with a valid header. */
 export class BatchSpan {
@@ -34,6 +39,14 @@ export class BatchSpan {
     this.baseOffset = baseOffset(buffer, at);
     this.nextOffset = this.baseOffset + batchCount(buffer, at);
     this.term = batchTerm(buffer, at);
+  }
+
+  /** Bytes that its records take once they are decompressed, as the batch says; 0 if it is not compressed. */
+  get rawSize(): number {
+    const buffer = this.#buffer, at = this.#at;
+    const isPacked = batchCompression(buffer, at) !== Compression.NONE;
+    const hasRawSize = isPacked && batchSize(buffer, at) >= BATCH_HEADER_SIZE + 4;
+    return hasRawSize ? readU32(buffer, at + BATCH_HEADER_SIZE) : 0;
   }
 
   /**
@@ -125,20 +138,42 @@ function parseRecords(
   const records: LogRecord[] = [];
   let offset = baseOffset(header, at);
   const endOffset = offset + count;
-  for (; reader.next(); offset++) {
+  let headersCount = 0;
+  for (let recordAt = start; reader.next(); recordAt += 4 + readU32(body, recordAt), offset++) {
     if (offset < wanted) continue;
-    records.push({
+    headersCount += reader.headersCount;
+    const isLazy = reader.headersCount > 0 && headersCount > EAGER_HEADERS_MAX;
+    const record: LogRecord = {
       offset,
       value: reader.value(),
       key: reader.key(),
-      headers: reader.headersCount === 0 ? NO_HEADERS : reader.headers(),
+      headers: reader.headersCount === 0 || isLazy ? NO_HEADERS : reader.headers(),
       appendTime: time,
       clientTime: reader.clientTime,
       term,
-    });
+    };
+    records.push(isLazy ? withLazyHeaders(record, body, recordAt) : record);
   }
   return reader.corrupt || offset !== endOffset ? null : records;
 }
+
+/** The record at `at`, whose headers are decoded whenever they are read. */
+function withLazyHeaders(record: LogRecord, body: Buffer, at: number): LogRecord {
+  const { headers: _none, ...rest } = record;
+  return Object.defineProperties(rest, { [SOURCE]: { value: [body, at] }, headers: LAZY }) as LogRecord;
+}
+
+const SOURCE = Symbol('source');
+/** One getter for all records, so that they share their shape. */
+const LAZY = {
+  enumerable: true,
+  get(this: { [SOURCE]: [Buffer, number] }): [string, Buffer][] {
+    const [body, at] = this[SOURCE];
+    const reader = new RecordReader().reset(body, at, body.length);
+    reader.next();
+    return reader.headers();
+  },
+};
 
 function corrupt(what: string): ProtocolError {
   return new ProtocolError(ErrorCode.CORRUPT_BATCH, { message: what });
@@ -190,7 +225,10 @@ export function decompress(code: number, packed: Buffer, rawLen: number): Promis
       reject(new ProtocolError(ErrorCode.CORRUPT_BATCH, { message, cause: error ?? undefined }));
     };
     // zlib wants a limit of at least 1.
-    const options = { maxOutputLength: Math.max(1, rawLen) };
+    const maxOutputLength = Math.max(1, rawLen);
+    // The records keep their buffer alive, and zlib's would have 16 KiB for the smallest batch.
+    const chunkSize = Math.min(CHUNK_SIZE_MAX, Math.max(CHUNK_SIZE_MIN, rawLen + 1));
+    const options = { maxOutputLength, chunkSize };
     if (code === Compression.GZIP) zlib.gunzip(packed, options, done);
     else if (code === Compression.ZSTD && hasZstd()) zlib.zstdDecompress(packed, options, done);
     else reject(unsupported(code));

@@ -11,6 +11,12 @@ import { checkName, checkOptions, FETCH, readStart } from './options.ts';
 import type { FetchOptions, FetchResult, LogRecord } from './types.ts';
 
 const MAX_BYTES_DEFAULT = 1024 * 1024;
+/**
+ * `maxBytes` counts compressed bytes, and a megabyte of them can hold a gigabyte. So no further batch is
+ * decompressed once this much is; the next fetch goes on there.
+ */
+export const UNPACKED_SIZE_MAX = 16 * 1024 * 1024;
+export const UNPACKED_RECORDS_MAX = 65_535;
 
 /** Reads from a log; see Client.fetch. */
 export async function fetchRecords(context: ClientContext, log: string, given: FetchOptions | undefined): Promise<FetchResult> {
@@ -60,12 +66,17 @@ async function open(batches: Buffer, startOffset: number, options: FetchOptions)
   const parts: LogRecord[][] = [];
   let nextOffset = startOffset;
   let lastTerm: number | undefined;
+  let unpackedSize = 0;
+  let unpackedRecords = 0;
   for (const span of walk.spans) {
+    if (unpackedSize >= UNPACKED_SIZE_MAX || unpackedRecords >= UNPACKED_RECORDS_MAX) break;
     const records = await openSpan(span, options);
     if (records instanceof ProtocolError) {
       if (parts.length === 0) throw records;
       return { records: parts.flat(), nextOffset, lastTerm };
     }
+    unpackedSize += span.rawSize;
+    if (span.rawSize > 0) unpackedRecords += records.length;
     parts.push(records);
     nextOffset = span.nextOffset;
     lastTerm = span.term;

@@ -1,0 +1,124 @@
+// The policy, the tokens and the secret as spreadsheets and editors save them.
+import { readFileSync } from 'node:fs';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { readClusterSecret } from '../../src/access/secret.ts';
+import { parseTokens } from '../../src/access/tokens.ts';
+import { FilePolicy } from '../../src/serve/policy.ts';
+import { parseRules } from '../../src/serve/rules.ts';
+import { decodeText } from '../../src/text/lines.ts';
+import { endAll, run, serve } from '../support/sidecar.ts';
+import { fileWith, refusalOf, savedForms } from './support.ts';
+
+const test = suite('access files');
+test.after(endAll);
+
+const HASH = 'ab'.repeat(32);
+
+test('a policy allows the same however it was saved', () => {
+  const typed = '# staff\np, staff, orders*, admin\ng, jörg, staff\n';
+  const forms = [
+    ...savedForms(typed).map(([, bytes]) => decodeText(bytes)),
+    'p,staff,orders*,admin,,\n,,,,,\ng,jörg,staff,,,\n',
+    '"# all, really","",""\n"p","staff","orders*","admin"\n"g", "jörg", "staff", ""\n',
+    'sep=;\np;staff;orders*;admin\ng;jörg;staff;\n',
+    'p\tstaff\torders*\tadmin\ng\tjörg\t\tstaff\t\n',
+    'p\t, staff, orders*, admin\ng,\u00A0jörg\u00A0, staff\n\x1a',
+    'ptype,v0,v1,v2\nP,staff,orders*,Admin\nG,jörg,staff,\n',
+    ',p,staff,orders*,admin\n,g,jörg,staff,\n',
+    '"p, staff, orders*, admin";;\ng, jörg, staff;;\n',
+  ];
+  for (const text of forms) {
+    const rules = parseRules(text);
+    assert.is(rules.size, 1, text);
+    assert.ok(rules.find('jörg', 'admin', 'orders-eu'), text);
+    assert.is(rules.find('jörg', 'admin', 'other'), null, text);
+  }
+});
+
+test('names keep their separators, quotes and number signs', () => {
+  const names = [
+    ['"Doe, Jane"', 'Doe, Jane'],
+    ['"the ""A"" team"', 'the "A" team'],
+    ['a;b|c', 'a;b|c'],
+    ["O'Brien", "O'Brien"],
+    ['Team #one', 'Team #one'],
+  ];
+  for (const [written, name] of names) {
+    const rules = parseRules(`p, ${written}, x, consume\ng, anna, ${written}`);
+    assert.ok(rules.find(name, 'consume', 'x') && rules.find('anna', 'consume', 'x'), written);
+  }
+});
+
+test('what is wrong in a policy is refused with its line and its cause', () => {
+  const wrong = [
+    ['p, staff, *, admin\ng, anna, staff # since May', /^line 2: .*a comment needs a line of its own/],
+    ['p, staff, *, admin # all, really', /^line 1: .*a comment needs a line of its own/],
+    ['\rp, "staff, *, admin', /^line 2: a quote is not closed/],
+    ['Our policy,,,\np,a,b,admin', /^line 1: .*a title or comment begins with #/],
+    ['p,,orders,admin', /^line 1: .*expected p, SUBJECT, LOG, ACTION/],
+    ['p, “anna”, x, admin', /^line 1: it has typographic quotes/],
+    [decodeText(Buffer.from('g, jörg, staff', 'latin1')), /^line 1: it is not in UTF-8/],
+    ['p, \x1b[2Janna, x, admin', /^line 1: it has the invisible character U\+001B/],
+  ];
+  for (const [text, message] of wrong) assert.match(refusalOf(() => parseRules(text)) ?? '', message);
+});
+
+test('a new policy takes a permission away exactly when no rule covers the old one', () => {
+  const hasLost = (old, renewed) =>
+    new FilePolicy(parseRules(`p, a, ${old}`)).replace(parseRules(`p, a, ${renewed}`))('a');
+  assert.not.ok(hasLost('ab, consume', 'ab, consume'));
+  assert.not.ok(hasLost('ab, consume', 'ab*, consume'));
+  assert.not.ok(hasLost('ab*, consume', '*, consume'));
+  assert.ok(hasLost('ab*, consume', 'ab, consume'));
+  assert.ok(hasLost('ab*, consume', 'abc*, consume'));
+  assert.ok(hasLost('ab, consume', '*, admin'));
+});
+
+test('tokens are read from a spreadsheet, and what it has spoiled is named', () => {
+  const [token] = parseTokens(`ID;Name;SHA-256;Expires\r\n"0123456789AB";"app";"${HASH}";"Never";\r\n`);
+  assert.equal(token, { line: 2, id: '0123456789ab', name: 'app', hash: HASH, expiresMs: Infinity });
+  const wrong = [
+    [`1.23457E+11,app,${HASH},never`, 'a spreadsheet has turned the ID into a number'],
+    [`0123456789ab,app,${HASH},01/02/2030`, 'EXPIRES is neither'],
+    [`0123456789ab,app,${HASH},47484`, 'EXPIRES is neither'],
+  ];
+  for (const [text, cause] of wrong) assert.match(refusalOf(() => parseTokens(text)) ?? '', cause);
+});
+
+test('tokens are added to, and revoked from, a file that a spreadsheet has saved', async () => {
+  const rows = `"0123456789ab";"old";"${HASH}";"never"\r\n"0123456789ac";"kept";"${HASH}";"never"\r\n`;
+  const file = fileWith(Buffer.from(`\uFEFF${rows}`, 'utf16le'));
+  const secret = (await run(['token', 'create', 'new', '--tokens', file])).stdout.trim();
+  assert.is((await run(['token', 'revoke', 'old', '--tokens', file])).code, 0);
+  const names = parseTokens(decodeText(readFileSync(file))).map(({ name }) => name);
+  assert.equal(names, ['kept', 'new']);
+
+  const policy = fileWith(Buffer.from('\uFEFFp\tnew\tdefault\tproduce\r\n', 'utf16le'));
+  const server = await serve({ args: ['--tokens', file, '--policy', policy, '--no-local-identity'] });
+  const { code, stderr } = await run(['produce', 'default', '--to', server.address, '--token', secret], {
+    input: 'a\n',
+  });
+  assert.is(code, 0, stderr);
+  await server.end();
+});
+
+test('a secret is its bytes less white space at the ends, and formatting in it is named', async () => {
+  const secret = '0123456789abcdef'.repeat(2);
+  const read = async (content) => {
+    const reasons = [];
+    const logger = { log: (_level, _event, { reason }) => reasons.push(reason) };
+    return [await readClusterSecret(fileWith(content), logger), reasons];
+  };
+  assert.equal(await read(` ${secret}\r\n\r\n`), [Buffer.from(secret), []]);
+  const formatted = [
+    [Buffer.from(`\uFEFF${secret}`), 'line 1 begins with a byte order mark (BOM)'],
+    [Buffer.from(`\uFEFF${secret}`, 'utf16le'), 'line 1: the file is in UTF-16LE, not in UTF-8'],
+    [Buffer.from(`${secret}\r\n${secret}`), 'line 1 ends with a carriage return (CRLF)'],
+    [Buffer.from(`"${secret}"`), 'line 1 has quotes around the secret'],
+    [Buffer.from(`${secret}\n# of production`), 'line 2 has a comment'],
+  ];
+  for (const [bytes, reason] of formatted) assert.equal(await read(bytes), [bytes, [reason]]);
+});
+
+test.run();
