@@ -1,13 +1,20 @@
 // `sidelog consume`: each value and a newline, byte for byte, or a JSON object per record. It stops at the
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
+import { fstatSync } from 'node:fs';
 import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../client/client.ts';
+import type { BufferPage } from '../http/stream-buffer.ts';
+import { parseDuration, parseTime } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode } from './command.ts';
-import { choiceOption, CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from './connection.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
+import {
+  choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
+} from './connection.ts';
+import { consumeInto } from './consume-exec.ts';
 import { Interrupt } from './interrupt.ts';
+import { jsonLine } from './large-json.ts';
 import { checkName, parseWhere } from './operands.ts';
+import { fetchPage } from './page.ts';
 import { ReaderPosition } from './reader-position.ts';
-import { formatJsonRecord } from './record-json.ts';
 import { isStdoutGone, outputTaken, stopWaiting, whenStdoutGone, writeStdout } from './stdout.ts';
 import { Progress } from './terminal.ts';
 
@@ -24,8 +31,17 @@ export const consumeCommand: Command = {
   options: {
     from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next, time:ISO or position:NAME' },
     offset: { type: 'string', help: 'the old name of --from', unlisted: true },
+    since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
     last: { type: 'string', hint: 'N', help: 'begin with the last N records' },
     position: { type: 'string', hint: 'NAME', help: 'go on where the last reader of this name ended, and store how far it went' },
+    exec: {
+      type: 'string', hint: 'COMMAND',
+      help: 'with --position: give the records to this shell command, and move on only if it exits with 0',
+    },
+    until: {
+      type: 'string', hint: 'WHERE',
+      help: 'stop before this offset, or before the first record of this time: ISO, or how long ago',
+    },
     count: { type: 'string', hint: 'N', help: 'stop after N records' },
     follow: { type: 'boolean', short: 'f', help: 'go on with records as they come, until interrupted' },
     format: { type: 'string', hint: 'FORMAT', help: 'value (default): the bytes and a newline; json: an object per record' },
@@ -35,12 +51,18 @@ export const consumeCommand: Command = {
 printed. A record without a value is an empty line; --format json shows the difference. Exits 130 when
 interrupted, and 0 when the reader of stdout leaves.
 
---position begins a new name at the earliest record. What stdout took is stored every second and at the end, so
-after a crash the last second may come again, and nothing is left out. One reader per name: a second one ends.
-A pipe takes up to 64 KiB that its reader may not have read when it leaves: to take some, use --count.`,
+--position begins a new name at the earliest record. What stdout took is stored every second and at the
+end, so after a crash the last second may come again. One reader per name: a second one ends.
+
+What a pipe took counts as read, so records are lost to a reader of the pipe that fails. --exec loses none:
+it runs COMMAND once for each portion of about 1 MiB, and repeats a portion next time if COMMAND failed.
+  sidelog consume readings --position shipper --exec 'sidelog produce readings --to central:8400'`,
   run(input) {
     const plan = planOf(input);
-    return withClient(input.values, (client) => consume(client, plan));
+    return withClient(input.values, async (client) => {
+      if (plan.position !== undefined && plan.exec === undefined) await warnOfPipe(input.values, plan.log);
+      return consume(client, plan);
+    });
   },
 };
 
@@ -50,6 +72,10 @@ interface ConsumePlan {
   /** Begin this many records before the end. */
   readonly last: number | undefined;
   readonly position: string | undefined;
+  readonly exec: string | undefined;
+  /** The read ends before this offset, and before the first record of this time (Unix ms). */
+  readonly untilOffset: number;
+  readonly untilMs: number;
   readonly count: number;
   readonly follow: boolean;
   readonly format: (record: LogRecord) => Buffer | string;
@@ -57,25 +83,63 @@ interface ConsumePlan {
 
 function planOf({ values, operands }: CommandInput): ConsumePlan {
   if (values['from'] !== undefined && values['offset'] !== undefined) throw new CliError('--offset is the old name of --from: give one of them', Exit.usage);
-  const starts = ['from', 'offset', 'last', 'position'].filter((name) => values[name] !== undefined);
+  const starts = ['from', 'offset', 'since', 'last', 'position'].filter((name) => values[name] !== undefined);
   if (starts.length > 1) throw new CliError(`${starts.map((name) => `--${name}`).join(' and ')} do not go together: each says where to begin`, Exit.usage);
   const position = values['position'] as string | undefined;
   if (position !== undefined) checkName('--position', position);
+  const exec = values['exec'] as string | undefined;
+  if (exec !== undefined && (position === undefined || exec.trim() === '')) {
+    throw new CliError('--exec needs a command and --position NAME, which keeps how far it got', Exit.usage);
+  }
+  const from = parsedOption(values, 'from', parseWhere) ?? parsedOption(values, 'offset', parseWhere);
+  const since = parsedOption(values, 'since', (text) => ({ time: parseMoment(text) }));
+  const until = parsedOption(values, 'until', parseUntil);
   const json = choiceOption(values, 'format', ['value', 'json'], 'value') === 'json';
   return {
     log: operands[0]!,
-    from: parsedOption(values, 'from', parseWhere) ?? parsedOption(values, 'offset', parseWhere) ?? 'earliest',
+    from: from ?? since ?? 'earliest',
     last: numberOption(values, 'last'),
     position,
+    exec,
+    untilOffset: until?.offset ?? Number.POSITIVE_INFINITY,
+    untilMs: until?.ms ?? Number.POSITIVE_INFINITY,
     count: numberOption(values, 'count') ?? Number.POSITIVE_INFINITY,
     follow: values['follow'] === true,
-    format: json ? formatJsonRecord : (record) => record.value ?? NO_VALUE,
+    format: json ? jsonLine : (record) => record.value ?? NO_VALUE,
   };
+}
+
+/** Unix ms from how long ago it was (`5m`), or from a time with or without `time:`. Throws RangeError. */
+function parseMoment(text: string): number {
+  try {
+    if (/^[\d.]+ ?[a-z]+$/.test(text)) return Math.max(0, Date.now() - parseDuration(text));
+    return parseTime(text.replace(/^time:/, ''));
+  } catch {
+    throw new RangeError('how long ago, such as 30s, 5m or 7d, or a time such as 2026-01-31T12:00:00Z');
+  }
+}
+
+function parseUntil(text: string): { offset?: number; ms?: number } {
+  return /^\d{1,15}$/.test(text) ? { offset: Number(text) } : { ms: parseMoment(text) };
+}
+
+/** Where read records are deleted, what the reader of a pipe drops cannot be read again. */
+async function warnOfPipe(values: OptionValues, log: string): Promise<void> {
+  const stdout = fstatSync(1);
+  if (!stdout.isFIFO() && !stdout.isSocket()) return;
+  const path = `/v1/stream/${encodeURIComponent(log)}?buffer`;
+  const isBuffer = (page: BufferPage): boolean => page.dropRead !== undefined;
+  // A server that cannot tell is no reason not to read.
+  const page = await fetchPage(connectOptions(values), path, isBuffer).catch(() => null);
+  if (page?.dropRead !== true) return;
+  const risk = `log "${log}" deletes what was read, even if the reader of this pipe fails`;
+  process.stderr.write(`sidelog: warning: ${risk}; --exec COMMAND loses nothing\n`);
 }
 
 async function consume(client: Client, plan: ConsumePlan): Promise<ExitCode> {
   const position = plan.position === undefined ? null : await ReaderPosition.open(client, plan.log, plan.position);
   try {
+    if (plan.exec !== undefined) return await consumeInto(plan.exec, client, plan, position!);
     return await read(client, plan, position);
   } catch (error) {
     throw position === null ? error : position.explain(error);
@@ -85,7 +149,7 @@ async function consume(client: Client, plan: ConsumePlan): Promise<ExitCode> {
 async function read(client: Client, plan: ConsumePlan, position: ReaderPosition | null): Promise<ExitCode> {
   const first = await firstAnswer(client, plan, position?.start ?? plan.from);
   const start = plan.last === undefined ? first.startOffset : Math.max(first.logStart, first.committedEnd - plan.last);
-  const end = plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd;
+  const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
   if (plan.count === 0 || start >= end) return Exit.ok;
   const interrupt = new Interrupt();
   const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid });
@@ -125,7 +189,7 @@ async function print(subscription: Subscription, plan: ConsumePlan, end: number,
   try {
     for await (const records of subscription.chunks()) {
       for (const record of records) {
-        if (record.offset >= end) return;
+        if (record.offset >= end || record.appendTime >= plan.untilMs) return;
         const slow = output.add(record);
         if (slow !== null) await slow;
         if (--left === 0 || isStdoutGone() || interrupt.raised) return;

@@ -3,10 +3,11 @@
 import { fstatSync } from 'node:fs';
 import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../client/client.ts';
+import { excerpt } from '../text/lines.ts';
 import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { durationOption } from './amounts.ts';
 import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode } from './command.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, withClient } from './connection.ts';
 import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
@@ -29,10 +30,12 @@ const INPUT_HELP = [
 
 export const produceCommand: Command = {
   name: 'produce',
-  operands: 'LOG',
-  summary: 'append a record per line of stdin',
-  arity: [1, 1],
+  operands: 'LOG [VALUE]',
+  summary: 'append a value, or a record per line of stdin',
+  arity: [1, 2],
   options: {
+    key: { type: 'string', hint: 'KEY', help: 'the key of each record' },
+    header: { type: 'string', multiple: true, hint: 'NAME=VALUE', help: 'a header of each record (repeatable)' },
     batch: { type: 'string', hint: 'N', help: `records per batch at most (default ${BATCH_RECORDS_DEFAULT})` },
     producer: { type: 'string', hint: 'NAME', help: 'idempotent producer: retries and reconnects never double a record' },
     resume: { type: 'string', hint: 'NAME', help: 'the input starts at its first line again: leave out what is stored of it (see below)' },
@@ -43,8 +46,11 @@ export const produceCommand: Command = {
     compression: { type: 'string', hint: 'NAME', help: 'none (default), gzip or zstd' },
     ...CONNECTION_OPTIONS,
   },
-  details: `JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects, arrays,
-numbers and booleans are stored as their JSON text. A value may be null, a header may not.
+  details: `VALUE is one record, even with newlines in it, and stdin is not read. With --input json, a key in the
+input wins over --key, and headers in the input follow those of --header.
+
+JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
+arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
 
 At the end one line on stdout: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}; records counts those
 that were acked: always the first ones of the input. Exits 0 only if that is all of them. Without --producer a lost
@@ -71,6 +77,8 @@ interface ProducePlan {
   readonly fence: number | undefined;
   readonly compression: CompressionName;
   readonly timeoutMs: number;
+  /** Given as an argument; undefined: the records come from stdin. */
+  readonly value: string | undefined;
   readonly split: typeof textLines;
   /** Null for an empty line. */
   readonly parse: (line: Buffer, number: number) => RecordInput | null;
@@ -78,7 +86,8 @@ interface ProducePlan {
 
 function planOf({ values, operands }: CommandInput): ProducePlan {
   const format = choiceOption(values, 'input', ['lines', 'text', 'json'], 'lines');
-  const plain = values['input'] === undefined ? warningOfFormatting() : asValue;
+  const value = operands[1];
+  const plain = values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
   const plan: ProducePlan = {
     log: operands[0]!,
     batchRecords: numberOption(values, 'batch', 1, BATCH_RECORDS_MAX) ?? BATCH_RECORDS_DEFAULT,
@@ -88,17 +97,37 @@ function planOf({ values, operands }: CommandInput): ProducePlan {
     fence: numberOption(values, 'fence'),
     compression: choiceOption(values, 'compression', ['none', 'gzip', 'zstd'], 'none'),
     timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
+    value,
     split: format === 'lines' ? splitLines : textLines,
-    parse: format === 'json' ? parseJsonRecord : plain,
+    parse: withKeyAndHeaders(values, format === 'json' ? parseJsonRecord : plain),
   };
   if (plan.producer !== undefined) checkName('--producer', plan.producer);
   if (plan.resume !== undefined) {
     checkName('--resume', plan.resume);
+    if (value !== undefined) throw new CliError('--resume reads stdin; leave out VALUE', Exit.usage);
     const other = ['producer', 'expect', 'batch'].find((name) => values[name] !== undefined);
     if (other !== undefined) throw new CliError(`--resume and --${other} do not go together`, Exit.usage);
   }
   if (plan.expect !== undefined && plan.producer !== undefined) throw new CliError('--expect and --producer do not go together', Exit.usage);
   return plan;
+}
+
+function withKeyAndHeaders(values: OptionValues, parse: ProducePlan['parse']): ProducePlan['parse'] {
+  const key = values['key'] as string | undefined;
+  const headers = ((values['header'] ?? []) as string[]).map(parseHeader);
+  if (key === undefined && headers.length === 0) return parse;
+  return (line, number) => {
+    const record = parse(line, number);
+    if (record === null) return null;
+    return { ...record, key: record.key ?? key, headers: [...headers, ...(record.headers ?? [])] };
+  };
+}
+
+/** `NAME=VALUE`, or `NAME: VALUE` as curl takes it. The name ends at whichever comes first. */
+function parseHeader(text: string): [string, string] {
+  const [, name, value] = /^([^=:]+)(?:=|: ?)(.*)$/s.exec(text) ?? [];
+  if (name !== undefined) return [name, value!];
+  throw new CliError(`--header: "${excerpt(text)}" is not accepted; expected NAME=VALUE`, Exit.usage);
 }
 
 function asValue(line: Buffer): RecordInput {
@@ -183,20 +212,22 @@ class Stop {
 
 /** Appends a record for each line; returns what is wrong with the input, or null. Throws the producer's error. */
 async function appendAll(
-  { split, parse, resume }: ProducePlan,
+  { value, split, parse, resume }: ProducePlan,
   producer: Producer,
   stop: Stop,
   tally: Tally,
 ): Promise<CliError | null> {
-  if (fstatSync(0).isDirectory()) return new CliError('cannot read stdin: it is a directory');
-  const inputSize = stdinSize();
+  if (value === undefined && fstatSync(0).isDirectory()) return new CliError('cannot read stdin: it is a directory');
+  const inputSize = value === undefined ? stdinSize() : null;
   const resumed = resume === undefined ? null : new ResumedInput(resume, (await producer.ready())!.nextSeq);
   const progress = new Progress();
   let number = 0;
   let bytes = 0;
   let sent = 0;
   try {
-    for await (const lines of split(process.stdin, resumed === null ? undefined : tellUnfinished)) {
+    const unfinished = resumed === null ? undefined : tellUnfinished;
+    const input = value === undefined ? split(process.stdin, unfinished) : [[Buffer.from(value)]];
+    for await (const lines of input) {
       for (const line of lines) {
         bytes += line.length + 1;
         number++;

@@ -70,6 +70,13 @@ export class ReaderPosition {
     if (this.#failure !== null) throw this.#failure;
   }
 
+  /** For a reader that stores after each portion of its work, and not by the clock. Throws as `end` does. */
+  storeNow(logUid: string, nextOffset: number): Promise<void> {
+    this.#logUid = logUid;
+    this.passed(nextOffset);
+    return this.end();
+  }
+
   /** The message for a user who did not wait for the end. */
   unstored(): string {
     return `position "${this.#name}" was not stored in time: the next reader begins at ${this.#stored ?? 'the earliest record'}`;

@@ -34,7 +34,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'alter', 'a', '--retan-time', '7d'], "Unknown option '--retan-time'; did you mean --retain-time?"],
     [['log'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, trim'],
     [['produce'], 'something is missing; usage: sidelog produce LOG [OPTIONS]'],
-    [['produce', 'a', 'b'], '"b" is one too many; usage: sidelog produce LOG [OPTIONS]'],
+    [['produce', 'a', 'b', 'c'], '"c" is one too many; usage: sidelog produce LOG [VALUE] [OPTIONS]'],
     [['produce', 'a', '--nope'], "Unknown option '--nope'; see: sidelog produce --help"],
     [['produce', 'a', '--batch', '0'], '--batch: "0" is not accepted; expected a whole number from 1 to 65535'],
     [['produce', 'a', '--expect', '-1'], "Option '--expect' argument is ambiguous"],
