@@ -70,6 +70,7 @@ export interface Settings {
   maxFrame: number;
   maxInflight: number;
   maxConnections: number;
+  maxWaitingReads: number;
   clientRate: number | null;
   clientConnections: number | null;
   clientSubscriptions: number | null;
@@ -131,6 +132,10 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'maxFrame', kind: 'size', fallback: '4MiB', min: 64 * 1024 + 8192, max: 64 * MIB, help: 'largest frame; at least the largest batch + 8 KiB' },
   { key: 'maxInflight', kind: 'count', fallback: 1024, min: 1, max: 65_535, help: 'unanswered requests per connection before reading stops' },
   { key: 'maxConnections', kind: 'count', fallback: 10_000, min: 1, max: 1_000_000, help: 'open connections; further ones are refused' },
+  {
+    key: 'maxWaitingReads', kind: 'count', fallback: 40_000, min: 512,
+    help: 'subscriptions and waiting fetches of all connections together; further ones are refused',
+  },
   { key: 'clientRate', kind: 'size', fallback: null, min: 1024, hint: 'SIZE', help: 'bytes a second that one client may append, over all its connections' },
   { key: 'clientConnections', kind: 'count', fallback: null, min: 1, max: 1_000_000, hint: 'N', help: 'connections that one client may have, requests over HTTP among them' },
   { key: 'clientSubscriptions', kind: 'count', fallback: null, min: 1, max: 1_000_000, hint: 'N', help: 'subscriptions that one client may have' },
@@ -220,7 +225,8 @@ function withDefaults(given: GivenSettings, warn: Warn): Settings {
 }
 
 /** Variables that are no settings but may be set: those of the client commands, and those of container platforms. */
-const OTHER_VARIABLES = /^SIDELOG_(CONFIG|TO|FROM|TOKEN|TLS(_CA|_SERVERNAME)?|(.*_)?SERVICE_.*|PORT(_.*)?|.*_PORT(_.*)?)$/;
+const OTHER_VARIABLES =
+  /^SIDELOG_(CONFIG|TO|FROM|TOKEN|TLS(_CA|_SERVERNAME)?|(.*_)?SERVICE_.*|PORT(_.*)?|.*_PORT(_.*)?)$/;
 
 /** Variables that look like settings but are none, probably mistyped. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): string[] {
@@ -257,7 +263,8 @@ function givenInFile(text: string, source: string, warn: Warn): GivenSettings {
       given.delete(setting.key);
       if (value === null) continue;
       const where = `${at}: ${key}`;
-      const entry = { raw: setting.kind === 'path' ? expandedPath(value, where, warn) : value, source: where };
+      const raw = setting.kind === 'path' ? expandedPath(value, where, warn) : value;
+      const entry = { raw, source: where };
       // Also a line that a flag overrides must be right.
       if (isYaml) check(setting, entry, IGNORE);
       given.set(setting.key, entry);

@@ -4,12 +4,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, statSync 
 import { dirname, join, resolve } from 'node:path';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
-import { HANDLES_CROWDED } from '../segment/handles.ts';
 import { UnixSocketError } from '../tls/unix-socket.ts';
 import { exactSize, formatAddress, formatSize, isLoopback } from '../text/units.ts';
-
-/** File descriptors that connections must leave free for segments, indexes and the process itself. */
-const DESCRIPTORS_RESERVED = 1024;
 
 /** The sidecar cannot start here and now; `message` says what to do. */
 export class StartError extends Error {
@@ -130,40 +126,6 @@ export function threadPoolSize(variable: string | undefined): number {
   if (variable === undefined) return POOL_DEFAULT;
   const threads = Number.parseInt(variable, 10) || 1;
   return threads < 0 ? POOL_MAX : Math.min(threads, POOL_MAX);
-}
-
-/** How many connections may be open: the setting, or fewer if file descriptors would run out. */
-export function connectionsWithin(connectionsMax: number, descriptors: number | null): number {
-  if (descriptors === null) return connectionsMax;
-  const left = Math.max(Math.floor(descriptors / 4), descriptors - DESCRIPTORS_RESERVED);
-  return Math.min(connectionsMax, left);
-}
-
-/** Descriptors of the process itself, and of the sealed segments that stay open even when descriptors are scarce. */
-const DESCRIPTORS_BESIDE_LOGS = 64 + 2 * HANDLES_CROWDED;
-/** The newest segment, its index, and one file that is being made, sealed or closed. */
-const DESCRIPTORS_PER_LOG = 3;
-const OPEN_LOGS_MIN = 16;
-
-/** How many logs may be open at once, besides so many connections. */
-export function openLogsWithin(connections: number, descriptors: number | null): number {
-  if (descriptors === null) return Infinity;
-  const left = descriptors - connections - DESCRIPTORS_BESIDE_LOGS;
-  return Math.max(OPEN_LOGS_MIN, Math.floor(left / DESCRIPTORS_PER_LOG));
-}
-
-/** Descriptors for files that are open for a moment: certificates, /proc, refused connections. */
-const DESCRIPTORS_SPARE = 32;
-/** The part of all descriptors that is kept for files, however many connections there are. */
-const FILES_SHARE_MIN = 0.25;
-
-/** Returns a function that tells how many data files may be open, given what is open now and the present `sockets`. */
-export function filesLimit(sockets: () => number): () => number {
-  const descriptors = descriptorLimit();
-  const open = openDescriptors();
-  if (descriptors === null || open === null) return () => Infinity;
-  const left = descriptors - open - DESCRIPTORS_SPARE;
-  return () => Math.max(Math.floor(descriptors * FILES_SHARE_MIN), left - sockets());
 }
 
 /** The process's limit of open files; null if the system does not tell. */

@@ -43,6 +43,7 @@ const COMPANIONS: Partial<Record<keyof Settings, Record<string, string>>> = {
 /** For bounds that the samples of their kind do not meet. */
 const WITHIN: Partial<Record<keyof Settings, [string, unknown][]>> = {
   catchUpRate: [['9MiB', 9 * 1024 ** 2]],
+  maxWaitingReads: [['512', 512]],
   memoryLimit: [['9MiB', 9 * 1024 ** 2]],
 };
 

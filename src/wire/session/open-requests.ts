@@ -14,11 +14,27 @@ const KIND_MASK = KIND_WAIT | KIND_SUBSCRIPTION;
 /** An answer with MORE was sent. */
 const ANSWERED = 0x200;
 
+/** Subscriptions and waiting FETCHes of all connections of a node. */
+export interface WaitingReads {
+  count: number;
+  readonly max: number;
+}
+
 export class OpenRequests {
   inFlight = 0;
   waits = 0;
   subscriptions = 0;
   readonly #ids = new IdSet();
+  readonly #shared: WaitingReads;
+
+  constructor(shared: WaitingReads = { count: 0, max: Infinity }) {
+    this.#shared = shared;
+  }
+
+  /** The limit of all connections together, if it is reached; else null. */
+  get sharedLimitReached(): number | null {
+    return this.#shared.count >= this.#shared.max ? this.#shared.max : null;
+  }
 
   get size(): number {
     return this.#ids.size;
@@ -69,6 +85,8 @@ export class OpenRequests {
       return true;
     }
     if ((kind === 'fetch' ? this.waits : this.subscriptions) >= max) return false;
+    if (this.sharedLimitReached !== null) return false;
+    this.#shared.count++;
     this.#ids.set(id, value | bit);
     this.inFlight--;
     if (kind === 'fetch') this.waits++;
@@ -79,6 +97,7 @@ export class OpenRequests {
   /** Ends all that waits, without an answer. */
   dropWaiting(): void {
     this.#ids.removeWhere((value) => (value & KIND_MASK) !== 0);
+    this.#shared.count -= this.waits + this.subscriptions;
     this.waits = 0;
     this.subscriptions = 0;
   }
@@ -88,6 +107,7 @@ export class OpenRequests {
   }
 
   #uncount(value: number): void {
+    if ((value & KIND_MASK) !== 0) this.#shared.count--;
     if ((value & KIND_MASK) === 0) this.inFlight--;
     else if ((value & KIND_WAIT) !== 0) this.waits--;
     else this.subscriptions--;

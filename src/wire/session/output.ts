@@ -4,8 +4,8 @@
 // Invariant: a frame is queued only for an open request, and none at all from CLOSING on.
 import { assert } from '../assert.ts';
 import type { Writer } from '../bytes.ts';
-import { CLASS_FATAL, errorClass } from '../errors.ts';
-import type { ErrorCode, ErrorOptions } from '../errors.ts';
+import { CLASS_FATAL, errorClass, ErrorCode } from '../errors.ts';
+import type { ErrorOptions } from '../errors.ts';
 import { greaseAtRandom } from '../layout.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../limits.ts';
 import { Op } from '../ops.ts';
@@ -33,6 +33,12 @@ const SESSION_FRAMES_WAITING_MAX = 1_000;
 export const State = { PREFACE: 0, HELLO: 1, AUTH: 2, READY: 3, DRAINING: 4, CLOSING: 5, CLOSED: 6 } as const;
 export type State = (typeof State)[keyof typeof State];
 
+/** The service knows only the limit of a connection, and would name that. */
+function tooManyReads(limit: number): ErrorOptions {
+  const message = `this node serves ${limit} subscriptions and waiting fetches; see --max-waiting-reads`;
+  return { limit, message };
+}
+
 export abstract class SessionOutput implements ConnectedSession {
   attachment: unknown = undefined;
   identity: Identity;
@@ -42,7 +48,7 @@ export abstract class SessionOutput implements ConnectedSession {
   protected readonly config: SessionConfig;
   protected readonly host: SessionHost;
   protected readonly out = new OutputQueue();
-  protected readonly requests = new OpenRequests();
+  protected readonly requests: OpenRequests;
   protected state: State = State.PREFACE;
   /** Back-pressure keeps received bytes from being parsed. */
   protected blocked = false;
@@ -56,6 +62,7 @@ export abstract class SessionOutput implements ConnectedSession {
 
   constructor(config: SessionConfig, host: SessionHost, identity: Identity) {
     this.config = config;
+    this.requests = new OpenRequests(config.waitingReads);
     this.host = host;
     this.identity = identity;
   }
@@ -123,7 +130,8 @@ export abstract class SessionOutput implements ConnectedSession {
   error(id: number, op: Op, code: ErrorCode, options: ErrorOptions = {}): void {
     if (!this.#takesAnswer(id, op, false)) return;
     if (((options.class ?? errorClass(code)) & CLASS_FATAL) !== 0) return this.fail(code, options);
-    writeError(this.out, op, id, code, options);
+    const sharedLimit = code === ErrorCode.TOO_MANY_INFLIGHT ? this.requests.sharedLimitReached : null;
+    writeError(this.out, op, id, code, sharedLimit === null ? options : tooManyReads(sharedLimit));
     this.queued();
   }
 

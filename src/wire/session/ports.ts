@@ -6,6 +6,7 @@ import type { Reader, Writer } from '../bytes.ts';
 import type { ErrorCode, ErrorOptions } from '../errors.ts';
 import type { Op } from '../ops.ts';
 import type { AppendStreamResponse } from '../stream.ts';
+import type { WaitingReads } from './open-requests.ts';
 
 /** Who is at the other end, as far as it was proved. */
 export interface Identity {
@@ -91,6 +92,8 @@ export interface SessionConfig {
   maxInflight: number;
   maxWaits: number;
   maxSubscriptions: number;
+  /** Shared by all sessions of a node, which count in it. Missing: no limit over all connections. */
+  waitingReads?: WaitingReads;
   /** Used when the client wishes 0. */
   idleMs: number;
   authRequired: boolean;
