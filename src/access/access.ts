@@ -3,7 +3,7 @@
 //
 // Invariant: a certificate or token that is not believed is refused. It never makes its owner somebody else, not even the
 // local user.
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Audit } from './audit.ts';
 import { readSettingFile } from './certificate.ts';
 import type { TlsFiles } from './certificate.ts';
@@ -11,6 +11,7 @@ import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
 import { FILE_SIZE_MAX } from '../start/input-file.ts';
 import { decodeText } from '../text/lines.ts';
+import { printable } from '../text/printable.ts';
 import type { Logger } from '../text/logger.ts';
 import { FilePolicy, OPEN_POLICY } from '../serve/policy.ts';
 import type { Policy } from '../serve/policy.ts';
@@ -39,6 +40,7 @@ export type Entry = Admission & Pick<SessionConfig, 'authRequired' | 'authMechs'
 
 const ANONYMOUS: Identity = { name: 'anonymous', mechanism: 'anonymous', admin: false };
 const TOKEN = 'token';
+const UNKNOWN_TOKEN = 'this token is not known, or no longer';
 const EXPIRY_LOOK_MS = 1000;
 /** Characters of a path that the audit log gets. */
 const NOTED_PATH_MAX = 100;
@@ -77,19 +79,30 @@ function watch<T extends { readonly size: number }>(
   }, logger);
 }
 
-type ReasonFor = (connection: Connection) => Withdrawal | null;
+/** A session, or a live read over HTTP. */
+type Admitted = Pick<Connection, 'identity' | 'shown'>;
+type ReasonFor = (client: Admitted) => Withdrawal | null;
+
+export interface PageRefusal {
+  /** 401: it has not proved who it is. 403: it lacks the permission. */
+  readonly status: 401 | 403;
+  readonly message: string;
+}
 
 export class Access {
   readonly policy: Policy;
   readonly audit: Audit;
   /** Ends the sessions for which there is a reason. */
   endSessions: (reasonFor: ReasonFor) => void = () => undefined;
+  /** Counts a refusal that does not pass through the service. */
+  countRefusal: (code: ErrorCode) => void = () => undefined;
   readonly #settings: Settings;
   readonly #files: AccessFiles;
   readonly #tls: Watched<TlsFiles> | null;
   readonly #local: Identity;
   /** By what the sessions of clients with a token hold. */
   readonly #tokens = new WeakMap<Identity, Token>();
+  readonly #readers = new Set<Admitted & { end(): void }>();
   #lookAtMs = 0;
 
   constructor(settings: Settings, tls: Watched<TlsFiles> | null, files: AccessFiles, audit: Audit) {
@@ -100,7 +113,7 @@ export class Access {
     // The local user changes the cluster only where no other host can reach the port.
     this.#local = { name: 'local', mechanism: 'local', admin: isLoopback(settings.listen.host) };
     const { rules, tokens } = files;
-    if (tokens !== null) tokens.onChange = () => this.endSessions(this.withdrawn);
+    if (tokens !== null) tokens.onChange = () => this.endWithdrawn();
     if (rules === null) {
       this.policy = OPEN_POLICY;
       return;
@@ -110,14 +123,20 @@ export class Access {
     rules.onChange = (renewed) => {
       const hasLost = policy.replace(renewed);
       // Its client comes back at once, and hears what it may no longer do.
-      this.endSessions(({ identity }) => (identity !== null && hasLost(identity.name) ? { code: ErrorCode.SHUTTING_DOWN, message: 'the policy has changed' } : null));
+      const changed = { code: ErrorCode.SHUTTING_DOWN, message: 'the policy has changed' };
+      this.#end(({ identity }) => (identity !== null && hasLost(identity.name) ? changed : null));
     };
   }
 
   /** How the session of a connection begins. */
   enter({ shown, peer }: Connection, transport: Transport): Entry {
     const admission = this.#admit(shown, transport, peer);
-    const authenticate = (mech: string, data: Buffer): Identity | null => (mech === TOKEN ? this.#byToken(data.toString('latin1'), peer) : null);
+    const authenticate = (mech: string, data: Buffer): Identity | null => {
+      if (mech !== TOKEN || this.#files.tokens === null) return null;
+      const identity = this.#byToken(data.toString('latin1'), peer);
+      if (identity === null) this.audit.unknown(peer, UNKNOWN_TOKEN);
+      return identity;
+    };
     const needsToken = this.#files.tokens !== null && admission.refusal?.code === ErrorCode.AUTH_REQUIRED;
     if (needsToken) return { identity: admission.identity, authRequired: true, authMechs: [TOKEN], authenticate };
     if (admission.refusal !== undefined) this.audit.unknown(peer, admission.refusal.message);
@@ -125,26 +144,65 @@ export class Access {
   }
 
   /** Who sends a request over HTTP. A token counts more than the place that it comes from. */
-  identify({ socket, headers }: IncomingMessage, transport: Transport): Admission {
-    const from = peerOf(socket);
-    const bearer = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
-    if (bearer === undefined || this.#files.tokens === null) {
-      const admission = this.#admit(shownBy(socket), transport, from);
-      if (admission.refusal !== undefined) this.audit.unknown(from, admission.refusal.message);
-      return admission;
-    }
-    const identity = this.#byToken(bearer, from);
-    return identity === null ? { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: 'this token is not known, or no longer' } } : { identity };
+  identify(request: IncomingMessage, transport: Transport): Admission {
+    const admission = this.#admitRequest(request, transport);
+    if (admission.refusal !== undefined) this.audit.unknown(peerOf(request.socket), admission.refusal.message);
+    return admission;
   }
 
-  /** Whether a request may see the pages that name every log, or change what all of them depend on. Changes and refusals are audited. */
-  mayUsePages(request: IncomingMessage, transport: Transport, action: 'describe' | 'admin'): boolean {
+  #admitRequest({ socket, headers }: IncomingMessage, transport: Transport): Admission {
+    const from = peerOf(socket);
+    const bearer = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
+    if (bearer === undefined || this.#files.tokens === null) return this.#admit(shownBy(socket), transport, from);
+    const identity = this.#byToken(bearer, from);
+    if (identity !== null) return { identity };
+    return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: UNKNOWN_TOKEN } };
+  }
+
+  /**
+   * Why a request may not see the pages that name every log, or change what all of them depend on; null = it
+   * may. Changes and refusals are audited.
+   */
+  judgePage(request: IncomingMessage, transport: Transport, action: 'describe' | 'admin'): PageRefusal | null {
     const { identity, refusal } = this.identify(request, transport);
-    if (refusal !== undefined) return false;
+    if (refusal !== undefined) return { status: 401, message: refusal.message };
     const isAllowed = this.policy.allows(identity, action, EVERY_LOG);
-    const { method, url } = request;
-    if (!isAllowed || method === 'POST') this.audit.note(identity, `${method} ${url!.slice(0, NOTED_PATH_MAX).split('?')[0]}`, '', isAllowed);
-    return isAllowed;
+    const op = `${request.method} ${printable(request.url!.slice(0, NOTED_PATH_MAX).split('?')[0]!)}`;
+    if (!isAllowed || request.method === 'POST') this.audit.note(identity, op, '', isAllowed);
+    if (isAllowed) return null;
+    this.countRefusal(ErrorCode.FORBIDDEN);
+    const needed = action === 'admin' ? 'the right admin to *' : 'a right to *: produce, consume or admin';
+    return { status: 403, message: `"${identity.name}" has no right to ${op}: it takes ${needed}` };
+  }
+
+  mayUsePages(request: IncomingMessage, transport: Transport, action: 'describe' | 'admin'): boolean {
+    return this.judgePage(request, transport, action) === null;
+  }
+
+  /** Calls `end` once, if the client of a live read loses its token, its certificate or a permission. */
+  whenWithdrawn(request: IncomingMessage, transport: Transport, response: ServerResponse, end: () => void): void {
+    if (!this.hasFiles && this.#tls === null) return;
+    const { identity, refusal } = this.#admitRequest(request, transport);
+    if (refusal !== undefined) return end();
+    // An answer that is over already tells so no more.
+    if (response.destroyed) return;
+    const reader = { identity, shown: shownBy(request.socket), end };
+    this.#readers.add(reader);
+    response.once('close', () => this.#readers.delete(reader));
+  }
+
+  /** Ends the sessions and live reads whose token or certificate holds no longer. */
+  endWithdrawn(): void {
+    this.#end(this.withdrawn);
+  }
+
+  #end(reasonFor: ReasonFor): void {
+    this.endSessions(reasonFor);
+    for (const reader of this.#readers) {
+      if (reasonFor(reader) === null) continue;
+      this.#readers.delete(reader);
+      reader.end();
+    }
   }
 
   /** Why a session that began earlier must end now. */
@@ -155,8 +213,7 @@ export class Access {
     if (token !== undefined) {
       return this.#files.tokens!.value.holds(token, Date.now()) ? null : { code: ErrorCode.AUTH_REQUIRED, message: 'the token holds no longer' };
     }
-    const certificate = identity.mechanism === 'certificate' ? connection.shown?.certificate : undefined;
-    const isRevoked = certificate !== undefined && this.#tls!.value.trust.isRevoked(certificate);
+    const isRevoked = identity.mechanism === 'certificate' && this.#tls!.value.trust.hasRevoked(connection.shown);
     return isRevoked ? { code: ErrorCode.AUTH_REQUIRED, message: 'the certificate was revoked' } : null;
   };
 
@@ -176,7 +233,7 @@ export class Access {
     this.audit.tick(nowMs);
     if (tokens === null || nowMs < this.#lookAtMs) return;
     this.#lookAtMs = nowMs + EXPIRY_LOOK_MS;
-    this.endSessions(this.withdrawn);
+    this.endWithdrawn();
   }
 
   #admit(shown: Shown | null, transport: Transport, from: string): Admission {
@@ -194,10 +251,7 @@ export class Access {
 
   #byToken(secret: string, from: string): Identity | null {
     const token = this.#files.tokens!.value.find(secret, Date.now());
-    if (token === null) {
-      this.audit.unknown(from, 'a token that is not known, or no longer');
-      return null;
-    }
+    if (token === null) return null;
     const identity: Identity = { name: token.name, mechanism: 'token', admin: true, from };
     this.#tokens.set(identity, token);
     return identity;

@@ -30,11 +30,14 @@ export class Audit {
     this.#path = path;
   }
 
-  readonly judged: Judged = (identity, op, log, isAllowed) => this.note(identity, opName(op), log, isAllowed);
+  readonly judged: Judged = (identity, op, log, isAllowed, effect?: string) => {
+    this.note(identity, opName(op), log, isAllowed, effect);
+  };
 
   /** `op` is the name of an op, or the method and path of a request over HTTP. */
-  note({ name: subject, mechanism, from }: Identity, op: string, log: string, isAllowed: boolean): void {
-    const entry = { event: isAllowed ? 'allowed' : 'refused', subject, mechanism, from, op, log: log || undefined };
+  note({ name: subject, mechanism, from }: Identity, op: string, log: string, isAllowed: boolean, effect?: string): void {
+    const event = isAllowed ? 'allowed' : 'refused';
+    const entry = { event, subject, mechanism, from, op, log: log || undefined, effect };
     if (isAllowed) return this.#write(entry);
     this.#refusals.add(`${subject} ${op} ${log}`, entry);
     this.#subjects.add(subject, { subject, op, log: log || undefined, reason: 'no line of the policy allows it' });

@@ -16,7 +16,7 @@ import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsIdentity } from '../tls/listener.ts';
 import { readRevocationLists } from '../tls/revocation.ts';
 import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
-import { partsOf } from '../tls/x509.ts';
+import { nameKey, partsOf } from '../tls/x509.ts';
 import type { Source } from '../start/watched.ts';
 
 export interface TlsFiles extends TlsIdentity {
@@ -155,13 +155,19 @@ function authoritiesIn(place: Place | null, content: Buffer): X509Certificate[] 
 /** What was revoked, by `revocationKey`. */
 function revokedIn(place: Place | null, content: Buffer, authorities: readonly X509Certificate[]): ReadonlySet<string> {
   if (place === null || content.length === 0) return new Set();
-  const lists = attempt(`${named(place)}: is not a list of revoked certificates in PEM`, () => readRevocationLists(content.toString('latin1')));
-  const keys = lists.flatMap(({ issuer, revoked }) => {
-    const authority = authorities.find(({ raw }) => partsOf(raw).subject.equals(issuer));
-    if (authority === undefined) throw new SettingError(`${named(place)}: is a list of another authority than those of --client-ca and --cluster-ca`);
-    return revoked.map(({ serial }) => revocationKey(authority.subject, serial));
-  });
-  return new Set(keys);
+  const wrong = `${named(place)}: is not a list of revoked certificates in PEM`;
+  const lists = attempt(wrong, () => readRevocationLists(content.toString('latin1')));
+  const issuers = attempt(wrong, () => lists.map(({ issuer }) => nameKey(issuer)));
+  // The list of an intermediate's own issuer can revoke that intermediate.
+  const known = authorities.map(({ raw }) => partsOf(raw)).flatMap(({ subject, issuer }) => [subject, issuer]);
+  // Beside a list that belongs here, the others may be of intermediates that only clients bring along.
+  if (!known.some((name) => issuers.includes(nameKey(name)))) {
+    throw new SettingError(
+      `${named(place)}: is a list of another authority than those of --client-ca and --cluster-ca; ` +
+        "if it is an intermediate's, add that intermediate's certificate to their file",
+    );
+  }
+  return new Set(lists.flatMap(({ issuer, revoked }) => revoked.map(({ serial }) => revocationKey(issuer, serial))));
 }
 
 function attempt<T>(wrong: string, parse: () => T): T {
@@ -170,17 +176,6 @@ function attempt<T>(wrong: string, parse: () => T): T {
   } catch (error) {
     throw new SettingError(`${wrong}: ${(error as Error).message}`, { cause: error });
   }
-}
-
-/** Shorter ones are found by trying. */
-const SECRET_SIZE_MIN = 32;
-
-/** The secret of the cluster, without the line's end; empty when none is set. Rejects with SettingError. */
-export async function readClusterSecret(path: string | null): Promise<Buffer> {
-  if (path === null) return Buffer.alloc(0);
-  const secret = (await readSettingFile('--cluster-secret-file', path)).toString('latin1').trim();
-  if (secret.length >= SECRET_SIZE_MIN) return Buffer.from(secret, 'latin1');
-  throw new SettingError(`--cluster-secret-file ${path}: has ${secret.length} characters, and needs ${SECRET_SIZE_MIN}; make one with: openssl rand -hex 32`);
 }
 
 /** Rejects with SettingError. */

@@ -56,7 +56,9 @@ function requestOptions(address: string, tls: ServerOptions['tls']): RequestOpti
   // Always set, or node:https would verify the certificate against the Host header. An IP address is
   // verified too (as `host`), but must not be sent as a server name.
   const servername = settings.servername ?? (isIP(host) === 0 ? host : '');
-  return { agent: false, ...where, ...settings, servername };
+  // As in the client library, an intermediate is trusted without its root.
+  const partial = { allowPartialTrustChain: settings.ca !== undefined };
+  return { agent: false, ...where, ...settings, ...partial, servername };
 }
 
 function get(address: string, tls: ServerOptions['tls'], what: RequestOptions): Promise<{ status: number; body: string }> {

@@ -1,6 +1,7 @@
 // Why a server cannot be reached, as one line with what to do about it. The messages of sockets and OpenSSL
 // are for experts; the usual reason is TLS on one side only, or another program at that port.
 import { ErrorCode, SidelogError } from '../client/client.ts';
+import { printable } from '../text/printable.ts';
 import { CliError, Exit } from './command.ts';
 
 /** Errors of a socket when no server is there: waiting would not help a user at a terminal. */
@@ -20,7 +21,9 @@ const CANNOT_REACH = 'cannot reach a sidelog server at ';
 
 /** `error` is the client's or a socket's. */
 export function unreachable(address: string, isTls: boolean, error: unknown): CliError {
-  return new CliError(`${CANNOT_REACH}${address}: ${reason(error as Error, isTls)}`, Exit.unreachable, { cause: error });
+  // The reason may quote the names in the server's certificate.
+  const why = printable(reason(error as Error, isTls));
+  return new CliError(`${CANNOT_REACH}${address}: ${why}`, Exit.unreachable, { cause: error });
 }
 
 /** Those errors of several addresses as one line. */

@@ -65,6 +65,8 @@ export function openSocket(target: Target, tls: TlsOptions | undefined, connecte
   const socket = connectTls({
     ...where,
     ca: tls.ca,
+    // An intermediate is trusted without its root, as cert-manager may write it.
+    allowPartialTrustChain: tls.ca !== undefined,
     cert: tls.cert,
     key: tls.key,
     ...(name === undefined ? {} : { servername: name }),

@@ -2,6 +2,7 @@
 // (sidecar.ts) and for one that still waits for its cluster (joining.ts).
 import type { TlsFiles } from '../access/certificate.ts';
 import type { Channel, LinkHost, PeerLink } from '../peers/link.ts';
+import { asTrustAnchor } from '../tls/chain.ts';
 import type { Connection } from '../tls/connection.ts';
 import { dial } from '../tls/dial.ts';
 import type { Turn } from '../tls/turn.ts';
@@ -25,7 +26,8 @@ type Connected = (host: LinkHost, channel: Channel) => PeerLink;
 export function dialer({ tls }: PeerTrust, turn: Turn, channelOf: (connection: Connection) => Channel) {
   return (address: string, attempt: number, connected: Connected, failed: (why: string) => void): void => {
     const files = tls?.value ?? null;
-    const options = { address: parseAddress(address), attempt, tls: files, authorities: files?.trust.nodes.map(String) ?? [] };
+    const authorities = files?.trust.nodes.map(asTrustAnchor) ?? [];
+    const options = { address: parseAddress(address), attempt, tls: files, authorities };
     const ports = { turn, monotonicMs: () => performance.now(), closed: () => {} };
     void dial(options, ports, (connection) => connected(connection, channelOf(connection)), failed);
   };

@@ -1,39 +1,57 @@
-// Whose certificates are believed, and whom they name. TLS has checked the signatures and the time by then; which authority
-// vouches for what, and what was revoked since, is judged here, for connections that are there too.
+// Whose certificates are trusted, and whom they name. TLS has checked by then that some configured authority
+// stands behind a certificate. Which one does (chain.ts), and what was revoked, is judged here, also for
+// connections that are open already.
 //
 // Invariant: only the authority of the nodes vouches for a node, whatever else a certificate of another one says.
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { DetailedPeerCertificate } from 'node:tls';
-import { urisIn } from './x509.ts';
+import { printable } from '../text/printable.ts';
+import { asTrustAnchor, hasIssued, hasPath } from './chain.ts';
+import { nameKey, partsOf, urisIn } from './x509.ts';
+
+/** Certificates of one peer that are looked at, its own included. */
+const CHAIN_LENGTH_MAX = 10;
 
 /** The certificate that the other side of a connection has shown. */
 export interface Shown {
   readonly certificate: X509Certificate;
   /** Why TLS does not believe it, in OpenSSL's word; '' when it does. */
   readonly fault: string;
-  /** Fingerprints (SHA-256) of the certificates from this one up to its authority. */
-  readonly chain: readonly string[];
+  /** The certificates that claim to stand above it. None of these links is verified. */
+  readonly sent: readonly X509Certificate[];
+  /** Unix ms at which it was shown. */
+  readonly atMs: number;
 }
+
+/** HTTP asks with each request of a connection. */
+const shownOn = new WeakMap<TLSSocket, Shown>();
 
 /** Null in plaintext, and where none was shown. */
 export function shownBy(socket: Socket): Shown | null {
   if (!(socket instanceof TLSSocket)) return null;
+  const known = shownOn.get(socket);
+  if (known !== undefined) return known;
   // Not getPeerX509Certificate, which takes the certificate away from a client's socket: a second call finds none.
   // Of a connection that has ended it is null, whatever the types say.
   const first = socket.getPeerCertificate(true) as DetailedPeerCertificate | null;
   if (first?.raw === undefined) return null;
   const { authorized, authorizationError } = socket;
   const fault = authorized ? '' : String((authorizationError as { code?: string } | undefined)?.code ?? authorizationError ?? 'it was not checked');
-  return { certificate: new X509Certificate(first.raw), fault, chain: chainOf(first) };
+  const [certificate, ...sent] = linkedFrom(first).map(({ raw }) => new X509Certificate(raw));
+  const shown = { certificate: certificate!, fault, sent, atMs: Date.now() };
+  shownOn.set(socket, shown);
+  return shown;
 }
 
-function chainOf(first: DetailedPeerCertificate): string[] {
-  const chain: string[] = [];
-  // The authority at the end names itself as its issuer.
-  for (let at: DetailedPeerCertificate | undefined = first; at?.fingerprint256 !== undefined && !chain.includes(at.fingerprint256); at = at.issuerCertificate) {
-    chain.push(at.fingerprint256);
+function linkedFrom(first: DetailedPeerCertificate): DetailedPeerCertificate[] {
+  const chain = [first];
+  while (chain.length < CHAIN_LENGTH_MAX) {
+    const next = chain.at(-1)!.issuerCertificate as DetailedPeerCertificate | undefined;
+    // A root names itself as its issuer.
+    if (next?.raw === undefined || chain.includes(next)) break;
+    chain.push(next);
   }
   return chain;
 }
@@ -44,10 +62,13 @@ export const RESERVED: ReadonlySet<string> = new Set(['local', 'anonymous']);
 /** Either the name of the client, or why it is not believed. */
 export type Verdict = { readonly name: string } | { readonly fault: string };
 
-/** How a certificate is called in a list of revoked ones. */
-export function revocationKey(issuer: string, serial: string): string {
-  return `${issuer}\n${serial.toLowerCase().replace(/^0+(?=.)/, '')}`;
+/** How a certificate is called in a list of revoked ones. `issuer` is a name in DER. Throws RangeError. */
+export function revocationKey(issuer: Buffer, serial: string): string {
+  return `${nameKey(issuer)}\n${serial.toLowerCase().replace(/^0+(?=.)/, '')}`;
 }
+
+/** What some authorities say of a certificate. `revoked`: each path to them has a revoked certificate. */
+type Standing = 'vouched' | 'revoked' | 'unknown';
 
 export class Trust {
   /** Who vouches for clients; empty where certificates tell nothing of them. */
@@ -55,38 +76,83 @@ export class Trust {
   readonly nodes: readonly X509Certificate[];
   /** By `revocationKey`. */
   readonly revoked: ReadonlySet<string>;
+  readonly #configured: readonly X509Certificate[];
+  /** A path costs a signature check for each link, so it is built once for a connection. */
+  readonly #standings = { clients: new WeakMap<Shown, Standing>(), nodes: new WeakMap<Shown, Standing>() };
 
   constructor(clients: readonly X509Certificate[], nodes: readonly X509Certificate[], revoked: ReadonlySet<string>) {
     this.clients = clients;
     this.nodes = nodes;
     this.revoked = revoked;
+    this.#configured = [...new Map([...clients, ...nodes].map((one) => [one.fingerprint256, one])).values()];
   }
 
   /** All authorities as TLS wants them; undefined where there are none, because TLS would then ask those of the system. */
   get authorities(): string[] | undefined {
-    const all = new Set([...this.clients, ...this.nodes].map(String));
-    return all.size === 0 ? undefined : [...all];
+    return this.#configured.length === 0 ? undefined : this.#configured.map(asTrustAnchor);
   }
 
-  isRevoked({ issuer, serialNumber }: X509Certificate): boolean {
-    return this.revoked.has(revocationKey(issuer, serialNumber));
+  /** Whether a list names this very certificate. */
+  isRevoked({ raw, serialNumber }: X509Certificate): boolean {
+    return this.revoked.size > 0 && this.revoked.has(revocationKey(partsOf(raw).issuer, serialNumber));
+  }
+
+  /** Whether the certificate of a connection, or an authority above it, is revoked. */
+  hasRevoked(shown: Shown | null): boolean {
+    if (shown === null || shown.fault !== '' || this.revoked.size === 0) return false;
+    return this.#standing(shown, 'clients') === 'revoked' || this.#standing(shown, 'nodes') === 'revoked';
   }
 
   /** Who a client is: the common name of its certificate, or else its first URI. */
   judgeClient(shown: Shown): Verdict {
     const { certificate, fault } = shown;
     if (fault !== '') return { fault: explain(fault) };
-    if (!isVouchedFor(shown, this.clients)) return { fault: explain('UNABLE_TO_GET_ISSUER_CERT') };
-    if (this.isRevoked(certificate)) return { fault: 'the certificate was revoked' };
-    const name = commonName(certificate) || (uris(certificate)[0] ?? '');
+    const standing = this.#standing(shown, 'clients');
+    if (standing === 'unknown') return { fault: explain('UNABLE_TO_GET_ISSUER_CERT') };
+    if (standing === 'revoked') {
+      const what = this.isRevoked(certificate) ? 'the certificate' : 'the authority of the certificate';
+      return { fault: `${what} was revoked` };
+    }
+    // The name goes into logs and error messages.
+    const name = printable(commonName(certificate) || (uris(certificate)[0] ?? ''));
     if (name === '') return { fault: 'the certificate names nobody: it has no common name and no URI' };
     return RESERVED.has(name) ? { fault: `the certificate names "${name}", which is kept for clients without one` } : { name };
   }
 
   /** The URI `sidelog://[CLUSTER]/node/NAME` of another node; '' when it has not proved to be one. */
   nodeUri(shown: Shown | null): string {
-    if (shown === null || shown.fault !== '' || !isVouchedFor(shown, this.nodes) || this.isRevoked(shown.certificate)) return '';
+    if (shown === null || shown.fault !== '' || this.#standing(shown, 'nodes') !== 'vouched') return '';
     return nodeUriOf(shown.certificate);
+  }
+
+  #standing(shown: Shown, purpose: 'clients' | 'nodes'): Standing {
+    const standing = this.#standings[purpose].get(shown) ?? this.#findStanding(shown, this[purpose]);
+    this.#standings[purpose].set(shown, standing);
+    return standing;
+  }
+
+  #findStanding({ certificate, sent, atMs }: Shown, anchors: readonly X509Certificate[]): Standing {
+    const rules = { configured: this.#configured, sent, atMs };
+    try {
+      const isUsable = (one: X509Certificate): boolean => !this.#isCutOff(one, new Set());
+      if (hasPath(certificate, anchors, { ...rules, isUsable })) return 'vouched';
+      return hasPath(certificate, anchors, { ...rules, isUsable: () => true }) ? 'revoked' : 'unknown';
+    } catch (error) {
+      // OpenSSL reads encodings that are not DER, and Node throws for a key of a type that it does not know.
+      if (error instanceof RangeError || (error as NodeJS.ErrnoException).code !== undefined) return 'unknown';
+      throw error;
+    }
+  }
+
+  /** A path ends at the first configured authority. In a bundle, a revoked one may stand above that. */
+  #isCutOff(certificate: X509Certificate, seen: Set<X509Certificate>): boolean {
+    if (this.revoked.size === 0) return false;
+    if (this.isRevoked(certificate)) return true;
+    const own = this.#configured.find(({ fingerprint256 }) => fingerprint256 === certificate.fingerprint256);
+    if (own === undefined || seen.has(own)) return false;
+    seen.add(own);
+    const issuers = this.#configured.filter((issuer) => hasIssued(issuer, own));
+    return issuers.length > 0 && issuers.every((issuer) => this.#isCutOff(issuer, seen));
   }
 }
 
@@ -98,10 +164,6 @@ function explain(fault: string): string {
   return `the certificate is not accepted: ${fault}`;
 }
 
-function isVouchedFor({ chain }: Shown, authorities: readonly X509Certificate[]): boolean {
-  return authorities.some(({ fingerprint256 }) => chain.includes(fingerprint256));
-}
-
 /** '' when there is none, or several, or the subject cannot be read. */
 function commonName(certificate: X509Certificate): string {
   const { CN } = (certificate.toLegacyObject().subject ?? {}) as { CN?: string | string[] };
@@ -110,7 +172,7 @@ function commonName(certificate: X509Certificate): string {
 
 /** The URI that makes a certificate one of a node; '' when it has none. */
 export function nodeUriOf(certificate: X509Certificate): string {
-  return uris(certificate).find((uri) => /^sidelog:\/\/[^/]*\/node\//.test(uri)) ?? '';
+  return printable(uris(certificate).find((uri) => /^sidelog:\/\/[^/]*\/node\//.test(uri)) ?? '');
 }
 
 function uris({ raw }: X509Certificate): string[] {

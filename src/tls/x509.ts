@@ -42,8 +42,8 @@ const ALTERNATIVE_NAMES = oid('2.5.29.17');
 const BASIC_CONSTRAINTS = oid('2.5.29.19');
 const AUTHORITY_KEY_ID = oid('2.5.29.35');
 const EXTENDED_KEY_USAGE = oid('2.5.29.37');
-const SERVER_AUTH = oid('1.3.6.1.5.5.7.3.1');
-const CLIENT_AUTH = oid('1.3.6.1.5.5.7.3.2');
+export const SERVER_AUTH = oid('1.3.6.1.5.5.7.3.1');
+export const CLIENT_AUTH = oid('1.3.6.1.5.5.7.3.2');
 
 const TRUE = element(Tag.BOOLEAN, Buffer.from([0xff]));
 /** Bits from the highest on: digitalSignature is the first, keyCertSign and cRLSign are the sixth and seventh. */
@@ -141,6 +141,7 @@ function keyId(spki: Buffer): Buffer {
 export interface Parts {
   /** With tag and length. */
   readonly subject: Buffer;
+  readonly issuer: Buffer;
   readonly spki: Buffer;
   readonly extensions: readonly Element[];
 }
@@ -150,11 +151,11 @@ export function partsOf(der: Buffer): Parts {
   const fields = elementsIn(elementAt(elementAt(der).content).content);
   // Version 1 says no version.
   if (fields[0]?.tag !== contextTag(0, true)) fields.unshift(elementAt(element(contextTag(0, true))));
-  const [, , , , , subject, spki, ...optional] = fields;
+  const [, , , issuer, , subject, spki, ...optional] = fields;
   if (subject === undefined || spki === undefined) throw new RangeError('a certificate lacks a field');
   const listed = optional.find(({ tag }) => tag === contextTag(3, true));
   const extensions = listed === undefined ? [] : elementsIn(elementAt(listed.content).content);
-  return { subject: subject.whole, spki: spki.whole, extensions };
+  return { subject: subject.whole, issuer: issuer!.whole, spki: spki.whole, extensions };
 }
 
 function isExtension(whole: Buffer, id: Buffer): boolean {
@@ -175,4 +176,30 @@ export function urisIn(certificate: Buffer): string[] {
   if (found === undefined) return [];
   const names = elementsIn(elementAt(elementsIn(found.content).at(-1)!.content).content);
   return names.filter(({ tag }) => tag === contextTag(6, false)).map(({ content }) => content.toString('latin1'));
+}
+
+/** The fields of a certificate's basic constraints; null when it has none. Throws RangeError. */
+export function basicConstraintsOf(certificate: Buffer): Element[] | null {
+  const found = partsOf(certificate).extensions.find(({ whole }) => isExtension(whole, BASIC_CONSTRAINTS));
+  return found === undefined ? null : elementsIn(elementAt(elementsIn(found.content).at(-1)!.content).content);
+}
+
+/** How many intermediates an authority allows below itself (RFC 5280 §4.2.1.9). Throws RangeError. */
+export function pathLengthOf(certificate: Buffer): number {
+  const limit = basicConstraintsOf(certificate)?.find(({ tag }) => tag === Tag.INTEGER);
+  return limit === undefined ? Infinity : limit.content.reduce((value, byte) => value * 256 + byte, 0);
+}
+
+/**
+ * A distinguished name in DER as a text that is equal for equal names, whatever their string types, case and
+ * spaces are (RFC 5280 §7.1). Throws RangeError.
+ */
+export function nameKey(name: Buffer): string {
+  const attributes = elementsIn(elementAt(name).content).flatMap(({ content }) => elementsIn(content));
+  const parts = attributes.map(({ content }) => {
+    const [type, value] = elementsIn(content);
+    if (value === undefined) throw new RangeError('a name is incomplete');
+    return [type!.content.toString('hex'), value.content.toString().trim().replace(/\s+/g, ' ').toLowerCase()];
+  });
+  return JSON.stringify(parts);
 }

@@ -1,0 +1,77 @@
+// Certification paths (RFC 5280 §6.1): which authorities really stand behind a certificate.
+//
+// TLS says only that one of all the configured authorities does, and `getPeerCertificate(true)` links the
+// certificates that were sent by their names, without checking a signature. So the path is built again here.
+import type { X509Certificate } from 'node:crypto';
+import { pem, sequence } from './der.ts';
+import { basicConstraintsOf, CLIENT_AUTH, pathLengthOf, SERVER_AUTH } from './x509.ts';
+
+export interface PathRules {
+  /** The authorities that the operator has configured, for any purpose. */
+  readonly configured: readonly X509Certificate[];
+  /** What the other side has sent with its own certificate. */
+  readonly sent: readonly X509Certificate[];
+  /** Unix ms at which each certificate of the path must be valid. */
+  readonly atMs: number;
+  /** Whether a certificate may be part of the path. */
+  isUsable(certificate: X509Certificate): boolean;
+}
+
+/** Whether verified links lead from `leaf` to one of `anchors`, which need not be a root. */
+export function hasPath(
+  leaf: X509Certificate,
+  anchors: readonly X509Certificate[],
+  rules: PathRules,
+): boolean {
+  const reached = new Set([leaf.fingerprint256]);
+  // Breadth first, so each certificate is reached once, and with the fewest intermediates below it.
+  const queue = [{ certificate: leaf, intermediates: 0 }];
+  for (const { certificate, intermediates } of queue) {
+    if (!rules.isUsable(certificate)) continue;
+    if (anchors.some((anchor) => anchor.fingerprint256 === certificate.fingerprint256)) return true;
+    for (const issuer of issuersOf(certificate, rules)) {
+      if (reached.has(issuer.fingerprint256) || intermediates > pathLengthOf(issuer.raw)) continue;
+      reached.add(issuer.fingerprint256);
+      // A certificate by which an authority changes its own key does not count (§6.1.4 l).
+      const counted = issuer.subject === issuer.issuer ? 0 : 1;
+      queue.push({ certificate: issuer, intermediates: intermediates + counted });
+    }
+  }
+  return false;
+}
+
+/**
+ * A configured issuer hides those that were sent, as it does in OpenSSL. So the path is the one whose name
+ * constraints and key usages TLS has checked, and no sender can put another authority above a configured one.
+ */
+function issuersOf(certificate: X509Certificate, { configured, sent, atMs }: PathRules): X509Certificate[] {
+  const fits = (issuer: X509Certificate): boolean =>
+    isValidAt(issuer, atMs) && hasIssued(issuer, certificate);
+  const known = configured.filter(fits);
+  return known.length > 0 ? known : sent.filter(fits);
+}
+
+export function hasIssued(issuer: X509Certificate, certificate: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && isAuthority(issuer) && certificate.verify(issuer.publicKey);
+}
+
+/** OpenSSL also takes an old root without basic constraints, such as one of version 1. */
+function isAuthority({ ca, subject, issuer, raw }: X509Certificate): boolean {
+  return ca || (subject === issuer && basicConstraintsOf(raw) === null);
+}
+
+function isValidAt({ validFrom, validTo }: X509Certificate, atMs: number): boolean {
+  // The times of a certificate are whole seconds, and the last one is included.
+  return Date.parse(validFrom) <= atMs && atMs < Date.parse(validTo) + 1000;
+}
+
+/**
+ * An authority as TLS wants it. OpenSSL ends a chain only at a root, or at a certificate that is marked as
+ * trusted (openssl-verification-options(1), "Trust Anchors"). Node's `allowPartialTrustChain` would do the
+ * same, but a tls.Server does not pass it on.
+ */
+export function asTrustAnchor(authority: X509Certificate): string {
+  if (!authority.ca || hasIssued(authority, authority)) return authority.toString();
+  const trustedFor = sequence(sequence(SERVER_AUTH, CLIENT_AUTH));
+  return pem('TRUSTED CERTIFICATE', Buffer.concat([authority.raw, trustedFor]));
+}
