@@ -20,6 +20,7 @@ import type { Client } from './client.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
+import { allowUndelete } from './undelete.ts';
 
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
@@ -62,13 +63,17 @@ function work(service: NodeService, client: Client, op: Op, id: number, begin: (
 
 function createLog(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = createLogRequest.read(payload);
-  const { directory, context, cluster } = service.parts;
+  const { directory, context, cluster, policy } = service.parts;
+  const { identity } = client.session;
   const restoreUid = request.restoreUid?.toString('hex');
-  if (!service.allow(client, Op.CREATE_LOG, id, request.log, 'manage')) return;
+  // An undelete is audited once both of its logs are judged.
+  const isJudgedLater = restoreUid !== undefined && policy.allows(identity, 'manage', request.log);
+  if (!isJudgedLater && !service.allow(client, Op.CREATE_LOG, id, request.log, 'manage')) return;
   const settings = settingsFromWish(request, cluster.segmentBytes);
   // Checked even for a restored log, which keeps its own settings (SL-LOG-50).
   if (isFault(settings)) return client.fail(id, Op.CREATE_LOG, ErrorCode.INVALID_ARGUMENT, settings);
   work(service, client, Op.CREATE_LOG, id, async () => {
+    if (restoreUid !== undefined) await allowUndelete(service, identity, request.log, restoreUid);
     if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE)) {
       throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
     }
