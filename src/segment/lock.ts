@@ -2,6 +2,7 @@
 // to clean up by hand after kill -9. It takes two locks: flock on the directory, where the file system has it, and
 // always a listening Unix socket `lock`. Every process can see whether its holder lives, because a connect to a
 // dead one is refused. The holder looks at `lock` now and then (ownership.ts), and makes it again if it was removed.
+// Neither lock reaches another host of a shared file system; a lease does (lock-lease.ts).
 //
 // The socket listens under a name of its own, `lock.new.*`, and is linked to `lock`. A link never replaces a file,
 // so of many starters one succeeds. A dead `lock` is first renamed to `lock.old.*` and asked once more under that
@@ -20,6 +21,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askSocket, CannotLockError, DirectoryInUseError, FlockResult, tryFlock } from './lock-holds.ts';
 import type { Asked, LockHolder } from './lock-holds.ts';
+import { DirectoryLease } from './lock-lease.ts';
 
 const LOCK_NAME = 'lock';
 const NEW_PREFIX = 'lock.new.';
@@ -41,6 +43,8 @@ export interface LockOptions {
   /** Tests only: without flock, as on a file system that has none. */
   flock?: boolean;
   settleMs?: number;
+  /** Tests only: as if the directory were on a shared file system, and this were one of its mounts. */
+  mount?: string;
 }
 
 /**
@@ -65,6 +69,7 @@ export class DirectoryLock {
   readonly #identity: string;
   /** A path to this very directory, even if another one takes its name. */
   readonly stablePath: string;
+  readonly lease: DirectoryLease;
   #server: Server | null = null;
   /** Our socket's own name until the lock is settled. */
   #newName = '';
@@ -79,6 +84,7 @@ export class DirectoryLock {
     this.#identity = identityOf(fs.fstatSync(this.#directoryFd, { bigint: true }));
     const byDescriptor = `/proc/self/fd/${this.#directoryFd}`;
     this.stablePath = process.platform === 'linux' && fs.existsSync(byDescriptor) ? byDescriptor : directory;
+    this.lease = new DirectoryLease(directory, this.stablePath, options.mount);
   }
 
   /** Name and address for processes that want the lock too. */
@@ -136,6 +142,7 @@ export class DirectoryLock {
   /** Gives the lock up. */
   async release(): Promise<void> {
     try {
+      this.lease.release();
       await this.#removeOwn();
     } catch (error) {
       // The directory is gone or read-only. Whoever asks the lock will find it dead.
@@ -148,6 +155,10 @@ export class DirectoryLock {
   /** Used by lockDirectory. */
   async take(): Promise<void> {
     await this.#takeFlock();
+    await this.lease.take(() => this.#takeSocket());
+  }
+
+  async #takeSocket(): Promise<void> {
     try {
       await this.#listen();
     } catch (error) {

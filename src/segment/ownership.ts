@@ -4,6 +4,7 @@
 //
 // Invariant: a sync resolves only if the directory was ours after all data that it covers was written. So the next
 // owner finds everything that was acknowledged.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DiskError } from '../index/disk.ts';
 import type { Disk, DiskFile, Mapping } from '../index/disk.ts';
 import type { DirectoryLock } from './lock.ts';
@@ -13,6 +14,8 @@ export interface Ownership {
   readonly lost: string;
   /** Null when `lost` is up to date, else a promise of that. Never rejects. */
   confirm(): Promise<void> | null;
+  /** Brings `lost` up to date without waiting, if this process has stood still. */
+  confirmNow?(): void;
 }
 
 /** Time between two looks. While nothing is written only one of so many is taken, and the next write waits for one. */
@@ -47,7 +50,7 @@ export class LockWatch implements Ownership {
       return;
     }
     // Without flock a starter counts on several looks while it waits (lock.ts).
-    this.#looksToSkip = this.#lock.usesFlock ? IDLE_LOOKS - 1 : 0;
+    this.#looksToSkip = this.#lock.usesFlock && !this.#lock.lease.isShared ? IDLE_LOOKS - 1 : 0;
     this.#asking = true;
     await this.#lock.whenAnswering();
     this.#asking = false;
@@ -64,13 +67,30 @@ export class LockWatch implements Ownership {
         this.#lose('it was removed, renamed or replaced while the server ran');
         return null;
       }
-      if (lock.isInPlace) return null;
+      if (!this.#renewLease() || lock.isInPlace) return null;
     } catch (error) {
       this.#cannotLook(error as NodeJS.ErrnoException);
       return null;
     }
     this.#making = this.#makeAgain();
     return this.#making;
+  }
+
+  /** False when another process has the directory. */
+  #renewLease(): boolean {
+    const { lease } = this.#lock;
+    try {
+      const other = lease.renew();
+      if (other === null) return true;
+      const who = other.pid === 0 ? 'another process' : `process ${other.pid} on ${other.host}`;
+      this.#lose(`it is in use by ${who}, which has taken it over because this one did not answer`);
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      // A lack of descriptors or an I/O error may pass. Until then `#isConfirmed` is false.
+      if (code !== 'DIRECTORY_IN_USE') return true;
+      this.#lose(message);
+    }
+    return false;
   }
 
   /** Without the right to look, the directory is lost to another user. After other errors it still belongs to a holder of flock. */
@@ -81,8 +101,31 @@ export class LockWatch implements Ownership {
 
   confirm(): Promise<void> | null {
     this.#looksToSkip = 0;
-    // With flock no other process can have the directory, whatever happened to the socket.
-    return this.#lock.usesFlock && !this.#isStale ? null : this.look();
+    const { usesFlock, lease } = this.#lock;
+    // With flock no other process of this mount can have the directory, whatever happened to the socket.
+    if (usesFlock && !this.#isStale && lease.isCurrent) return null;
+    const making = this.look();
+    return this.#isConfirmed && making === null ? null : this.#untilConfirmed(making);
+  }
+
+  confirmNow(): void {
+    if (!this.#lock.lease.isCurrent) void this.look();
+  }
+
+  /** A local directory is locked without the lease too. */
+  get #isConfirmed(): boolean {
+    const { lease } = this.#lock;
+    return this.lost !== '' || !lease.isShared || lease.isCurrent;
+  }
+
+  /** Changes wait while the lease cannot be read, as they would for a disk that does not answer. */
+  async #untilConfirmed(making: Promise<void> | null): Promise<void> {
+    await making;
+    while (!this.#isConfirmed) {
+      if (this.#closed) return this.#lose('its lock could not be read any more');
+      await sleep(LOOK_MS);
+      await this.look();
+    }
   }
 
   /** Stops looking; resolves when no repair is in progress. */
@@ -203,6 +246,7 @@ class OwnedFile implements DiskFile {
   }
 
   writeNow(source: Buffer, offset: number, length: number, position: number): void {
+    this.#owner.confirmNow?.();
     check(this.#owner, 'write', this.path);
     this.#file.writeNow(source, offset, length, position);
   }

@@ -90,7 +90,7 @@ function parent(): void {
       assert.match((await refusedBy(lockDirectory(directory, { flock }))).message, '("node-a", 127.0.0.1:8400)');
       // Who has no flock is stopped by the socket, and the other way round.
       assert.is((await refusedBy(lockDirectory(directory, { flock: !flock }))).holder?.name, 'node-a');
-      assert.equal(readdirSync(directory), ['lock']);
+      assert.equal(readdirSync(directory), ['lock', 'lock.owner']);
       await lock.release();
       assert.equal(readdirSync(directory), []);
     }
@@ -112,7 +112,7 @@ function parent(): void {
       writeFileSync(join(directory, 'lock.old.0'), '');
       symlinkSync('nowhere', join(directory, 'lock.new.0'));
       const lock = await lockDirectory(directory, { settleMs: 0 });
-      assert.equal(readdirSync(directory), ['lock', 'lockfile'], what);
+      assert.equal(readdirSync(directory), ['lock', 'lock.owner', 'lockfile'], what);
       assert.ok(lstatSync(at).isSocket(), what);
       await lock.release();
     }
@@ -139,7 +139,7 @@ function parent(): void {
       assert.is((await refusedBy(newcomer.attempt)).holder?.pid, process.pid);
       await made;
       assert.ok(holder.isInPlace);
-      assert.equal(readdirSync(directory), ['lock', 'node.json']);
+      assert.equal(readdirSync(directory), ['lock', 'lock.owner', 'node.json']);
       await watch.close();
       await holder.release();
     }
@@ -218,7 +218,7 @@ function parent(): void {
       const long = join(directory, `${'x'.repeat(120)}${flock}`, 'y'.repeat(120));
       mkdirSync(long, { recursive: true });
       const lock = await lockDirectory(long, { flock });
-      assert.equal(readdirSync(long), ['lock']);
+      assert.equal(readdirSync(long), ['lock', 'lock.owner']);
       assert.is((await refusedBy(lockDirectory(long, { flock }))).holder?.pid, process.pid);
       await lock.release();
       assert.equal(readdirSync(long), []);
@@ -269,7 +269,7 @@ function parent(): void {
     const { holder, slow } = await slowStarter(directory, 'rename');
     slow.release();
     await refusedBy(slow.attempt);
-    assert.equal(readdirSync(directory), ['lock']);
+    assert.equal(readdirSync(directory), ['lock', 'lock.owner']);
     await refusedBy(lockDirectory(directory, WITHOUT_FLOCK));
     await holder.release();
   });
@@ -302,7 +302,7 @@ function parent(): void {
     const held = await holder.attempt;
     slow.release();
     await refusedBy(slow.attempt);
-    assert.equal(readdirSync(directory), ['lock']);
+    assert.equal(readdirSync(directory), ['lock', 'lock.owner']);
     await held.release();
   });
 
@@ -313,7 +313,7 @@ function parent(): void {
     const second = await lockDirectory(directory, WITHOUT_FLOCK);
     first.release();
     await refusedBy(first.attempt);
-    assert.equal(readdirSync(directory), ['lock']);
+    assert.equal(readdirSync(directory), ['lock', 'lock.owner']);
     await second.release();
   });
 
