@@ -9,8 +9,9 @@
 name: sidelog
 
 x-node: &node
+  # The service `secret` builds it. Several builds of one tag would collide.
   image: sidelog
-  build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
+  pull_policy: never
   depends_on: { secret: { condition: service_completed_successfully } }
   restart: unless-stopped
   read_only: true
@@ -46,9 +47,10 @@ services:
     ports: ["127.0.0.1:8403:8400"]
     volumes: [data-3:/data, secret:/secret:ro]
 
-  # Makes the secret by which the nodes know each other, once.
+  # Builds the image, and makes the secret by which the nodes know each other, once.
   secret:
     image: sidelog
+    pull_policy: build
     build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
     user: root
     entrypoint: [sh, -c, "[ -s /secret/cluster ] || head -c 32 /dev/urandom | base64 > /secret/cluster"]

@@ -23,6 +23,6 @@ USER 1000:1000
 ENV SIDELOG_DATA_DIR=/data
 VOLUME /data
 EXPOSE 8400/tcp 8400/udp
-HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog", "status"]
+HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog", "ready"]
 ENTRYPOINT ["sidelog"]
 CMD ["serve"]

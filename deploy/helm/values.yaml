@@ -9,6 +9,11 @@ imagePullSecrets: []
 # 1, 3 or 5. It may be raised at any time. Before it is lowered, see README.md.
 replicas: 3
 
+rollout:
+  # After an upgrade a job replaces the pods, each only while all others are ready. It has a role for these pods alone.
+  # Without it they go on as they are until you delete them, one at a time.
+  enabled: true
+
 # Who may do what; all else is denied. Each client gets a secret with its certificate.
 #   orders-api: { produce: ["orders*"] }
 #   billing: { consume: ["orders*", "refunds"] }

@@ -12,6 +12,7 @@ import { playgroundCommand } from './playground.ts';
 import { positionCommands } from './position.ts';
 import { policyCommand } from './policy.ts';
 import { produceCommand } from './produce.ts';
+import { readyCommand } from './ready.ts';
 import { recoverCommand } from './offline/recover.ts';
 import { runCommand } from './run.ts';
 import { serveCommand } from './serve.ts';
@@ -28,6 +29,7 @@ export const COMMANDS: readonly Command[] = [
   ...logCommands,
   ...positionCommands,
   statusCommand,
+  readyCommand,
   levelCommand,
   ...clusterCommands,
   ...certsCommands,

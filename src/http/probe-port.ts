@@ -2,6 +2,7 @@
 // Prometheus need neither certificates nor a way to the data.
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
+import { listenOn } from '../tls/any-address.ts';
 import { createProbeHandler, HTTP_STEP_MS } from './handler.ts';
 import type { ProbePorts } from './handler.ts';
 
@@ -22,8 +23,10 @@ export class ProbePort {
   }
 
   /** Rejects when it cannot listen. */
-  listen(host: string, port: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#server.once('error', reject).listen(port, host, resolve));
+  async listen(host: string, port: number): Promise<void> {
+    await listenOn(host, (one) => {
+      return new Promise((resolve, reject) => this.#server.once('error', reject).listen(port, one, resolve));
+    });
   }
 
   close(): void {

@@ -15,6 +15,7 @@ import { isLoopback } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ConnectedSession } from '../wire/session/ports.ts';
+import { listenOn } from './any-address.ts';
 import { Connection } from './connection.ts';
 import type { Trust } from './trust.ts';
 import type { Turn } from './turn.ts';
@@ -117,7 +118,7 @@ export class Listener {
   async start(): Promise<Address> {
     const { address, unixSocket } = this.#options;
     const tcp = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket, isLoopback(socket.remoteAddress ?? ''), this.#tcpTls));
-    await listen(tcp, address);
+    const host = await listenOn(address.host, (one) => listen(tcp, { host: one, port: address.port }));
     this.#servers.push(tcp);
     if (unixSocket !== null) {
       const unix = createServer({ allowHalfOpen: true }, (socket) => this.#accept(socket, true, this.#unixTls));
@@ -130,7 +131,7 @@ export class Listener {
       this.#servers.push(unix);
     }
     for (const server of this.#servers) server.on('error', (error) => this.#ports.acceptFailed(error));
-    return { host: address.host, port: (tcp.address() as AddressInfo).port };
+    return { host, port: (tcp.address() as AddressInfo).port };
   }
 
   /** Stops or resumes reading from all clients, to bound the node's memory. HTTP is still answered. */

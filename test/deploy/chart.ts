@@ -27,7 +27,17 @@ interface PodSpec {
 }
 
 interface Kinds {
-  StatefulSet: { spec: { replicas: number; serviceName: string; podManagementPolicy: string; template: { metadata: { labels: Texts }; spec: PodSpec } } };
+  StatefulSet: {
+    spec: {
+      replicas: number;
+      serviceName: string;
+      podManagementPolicy: string;
+      updateStrategy: { type: string };
+      template: { metadata: { labels: Texts }; spec: PodSpec };
+    };
+  };
+  Job: { spec: { template: { metadata: { labels: Texts } } } };
+  Role: { rules: { verbs: string[]; resourceNames: string[] }[] };
   Service: { spec: { clusterIP?: string; publishNotReadyAddresses?: boolean; type?: string; selector: Texts } };
   PodDisruptionBudget: { spec: { maxUnavailable: number; selector: { matchLabels: Texts } } };
   ConfigMap: { data: Texts };
@@ -81,6 +91,7 @@ export class Release {
 /** The namespace of the switch, the kubelet and the clients. Nothing is added to the network of this host. */
 const OUTSIDE = `slchart${process.pid}`;
 const NETWORK = '10.0.0';
+const NETWORK_6 = 'fd00::';
 const namespaces: string[] = [];
 const ip = (line: string): void => void execFileSync('ip', line.split(' '), { stdio: 'pipe' });
 
@@ -88,6 +99,11 @@ function addNamespace(name: string): void {
   ip(`netns add ${name}`);
   namespaces.push(name);
   ip(`-n ${name} link set lo up`);
+}
+
+/** False where the kernel has no IPv6. Needs `makeNetwork`. */
+export function addIpv6(): boolean {
+  return spawnSync('ip', `-n ${OUTSIDE} addr add ${NETWORK_6}254/64 dev switch nodad`.split(' ')).status === 0;
 }
 
 /** False where that is not permitted. */
@@ -129,13 +145,13 @@ export class Pod {
   }
 
   /** Each start has a new address. */
-  start(): void {
+  start(family: 4 | 6): void {
     const number = namespaces.length;
     this.#netns = `${OUTSIDE}-${number}`;
-    this.address = `${NETWORK}.${number}`;
+    this.address = family === 4 ? `${NETWORK}.${number}` : `${NETWORK_6}${number}`;
     addNamespace(this.#netns);
     ip(`-n ${OUTSIDE} link add pod${number} up master switch type veth peer name eth0 netns ${this.#netns}`);
-    ip(`-n ${this.#netns} addr add ${this.address}/24 dev eth0`);
+    ip(`-n ${this.#netns} addr add ${this.address}${family === 4 ? '/24' : '/64 nodad'} dev eth0`);
     ip(`-n ${this.#netns} link set eth0 up`);
     this.#process = spawnSidelog(this.#container.args.map((arg) => this.#expand(arg)), this.#inside);
     this.#process.stderr!.on('data', (chunk: Buffer) => (this.log += String(chunk)));
@@ -160,7 +176,8 @@ export class Pod {
   /** The status of a GET from another host; 0 without an answer. */
   async get(port: number, path: string): Promise<number> {
     const program = ['curl', '--silent', '--noproxy', '*', '--max-time', '20', '--output', '/dev/null', '--write-out', '%{http_code}'];
-    return Number((await run([`http://${this.address}:${port}${path}`], { program, netns: OUTSIDE })).stdout);
+    const host = this.address.includes(':') ? `[${this.address}]` : this.address;
+    return Number((await run([`http://${host}:${port}${path}`], { program, netns: OUTSIDE })).stdout);
   }
 
   /** Resolves when each of its probes has passed. */
@@ -199,8 +216,8 @@ export class Pods {
   }
 
   /** Resolves when they are ready. */
-  async start(pods = this.all): Promise<void> {
-    for (const pod of pods) pod.start();
+  async start(pods = this.all, family: 4 | 6 = 4): Promise<void> {
+    for (const pod of pods) pod.start(family);
     writeFileSync(this.#hosts, this.all.map(({ address, name }) => `${address} ${name}.${this.#domain} ${this.#domain} sidelog\n`).join(''));
     for (const pod of pods) await pod.ready();
   }

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, hasProgram, skipUnless, until } from '../support/sidecar.ts';
 import type { RunResult } from '../support/sidecar.ts';
-import { helm, makeNetwork, Pods, Release } from './chart.ts';
+import { addIpv6, helm, makeNetwork, Pods, Release } from './chart.ts';
 import type { Pod } from './chart.ts';
 
 const test = suite('deploy/helm');
@@ -58,6 +58,23 @@ rendered('pods start together, are found before they are ready, are evicted one 
   assert.is(release.container.image, `sidelog:${JSON.parse(readFileSync('package.json', 'utf8')).version}`);
 });
 
+rendered('Kubernetes replaces no pod of a cluster by itself; a job does, with a right to these pods alone', () => {
+  const strategyOf = (release: Release) => release.get('StatefulSet').spec.updateStrategy.type;
+  const release = new Release({});
+  const [job] = release.names('Job');
+  assert.is(strategyOf(release), 'OnDelete');
+  const { labels } = release.get('Job', job).spec.template.metadata;
+  assert.not.equal(labels, release.get('Service').spec.selector);
+  const pods = 'sidelog-0,sidelog-1,sidelog-2';
+  const { rules } = release.get('Role', 'sidelog-rollout');
+  const rights = rules.map(({ verbs, resourceNames }) => `${verbs} ${resourceNames}`);
+  assert.equal(rights, ['get sidelog', `get,delete ${pods}`, `create ${pods}`]);
+  assert.not.equal(new Release({ image: { tag: 'next' } }).names('Job'), [job]);
+  const [manual, single] = [new Release({ rollout: { enabled: false } }), new Release({ replicas: 1 })];
+  assert.equal([strategyOf(manual), manual.names('Job')], ['OnDelete', []]);
+  assert.equal([strategyOf(single), single.names('Job')], ['RollingUpdate', []]);
+});
+
 rendered('for the outside each pod has a service, and only the nodes have a certificate for their names', () => {
   const release = new Release({ ...EXTERNAL, clients: { sidelog: {} } });
   for (const name of ['sidelog-0', 'sidelog-1', 'sidelog-2']) {
@@ -104,6 +121,16 @@ running('three pods become a cluster from empty disks, keep strangers out, and l
   await output(first.exec(['produce', 'default', '--producer', 'p'], { input: 'c' }));
   assert.is(await output(first.exec(['consume', 'default'])), 'a\nb\nc\n');
   await until(async () => (await output(pods.client(['consume', 'default', '--tls-dir', billing]))) === 'a\nb\nc\n', 30_000);
+});
+
+running('pods that have only IPv6 become a cluster, and their metrics are reached', async () => {
+  if (!skipUnless(addIpv6(), 'there is no IPv6')) return;
+  const release = new Release({ ...CLIENTS, metrics: { enabled: true } });
+  const pods = new Pods(release);
+  await pods.start(pods.all, 6);
+  const orders = release.mount('Secret', 'sidelog-client-orders');
+  await output(pods.client(['produce', 'default', '--producer', 'p', '--tls-dir', orders], 'a'));
+  assert.is(await pods.all[0]!.get(9400, '/metrics'), 200);
 });
 
 running('as a native sidecar it serves its app on loopback as soon as that may start, and after a kill again', async () => {

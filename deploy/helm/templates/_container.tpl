@@ -1,6 +1,6 @@
 {{- define "sidelog.container" -}}
 - name: sidelog
-  image: {{ print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion) | quote }}
+  image: {{ include "sidelog.image" . }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
   args:
     - serve
@@ -8,7 +8,8 @@
     - --policy=/etc/sidelog/config/policy.csv
     - --cluster-secret-file=/etc/sidelog/cluster/secret
     - --node-name=$(POD)
-    - --listen=0.0.0.0:8400
+    # IPv4 and IPv6 alike, also on a kernel without IPv6.
+    - --listen=[::]:8400
     - --advertise=$(POD).{{ include "sidelog.nodes" . }}:8400
     - --join={{ include "sidelog.nodes" . }}:8400
     - --bootstrap-expect={{ .Values.replicas }}
@@ -17,7 +18,7 @@
     - --no-local-identity
     {{- end }}
     {{- if .Values.metrics.enabled }}
-    - --metrics-listen=0.0.0.0:9400
+    - --metrics-listen=[::]:9400
     {{- end }}
   env:
     - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

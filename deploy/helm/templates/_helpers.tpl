@@ -24,3 +24,21 @@ metadata:
     app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
     app.kubernetes.io/managed-by: {{ $root.Release.Service }}
 {{- end }}
+
+{{- define "sidelog.image" -}}
+{{ print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- end }}
+
+{{/* Not empty when the chart's job replaces the pods in an upgrade. */}}
+{{- define "sidelog.hasRollout" -}}
+{{ if and (dig "enabled" true (.Values.rollout | default dict)) (gt (int .Values.replicas) 1) }}yes{{ end }}
+{{- end }}
+
+{{/* The number of pods of an installed StatefulSet that still has a rolling update; empty for any other. */}}
+{{- define "sidelog.podsToHold" -}}
+{{- if include "sidelog.hasRollout" . }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sidelog.name" .) }}
+{{- if eq .spec.updateStrategy.type "RollingUpdate" }}{{ .spec.replicas }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}

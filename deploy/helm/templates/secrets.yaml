@@ -31,7 +31,7 @@ data:
 
 {{- $service := print $name "." .Release.Namespace }}
 {{- $hosts := list "localhost" $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) (print "*." (include "sidelog.nodes" .)) }}
-{{- $ips := list "127.0.0.1" }}
+{{- $ips := list "127.0.0.1" "::1" }}
 {{- range .Values.external.hosts }}
 {{- if regexMatch "^[0-9.]+$|:" . }}{{ $ips = append $ips . }}{{ else }}{{ $hosts = append $hosts . }}{{ end }}
 {{- end }}

@@ -7,6 +7,19 @@ spec:
   replicas: {{ .Values.replicas }}
   # No pod is ready without the others, so an ordered start would wait for ever.
   podManagementPolicy: Parallel
+  updateStrategy:
+    {{- if eq (int .Values.replicas) 1 }}
+    type: RollingUpdate
+    {{- else if include "sidelog.podsToHold" . }}
+    # Server-side apply cannot turn a rolling update into OnDelete. So this holds all pods, and the job does it.
+    type: RollingUpdate
+    rollingUpdate: { partition: {{ include "sidelog.podsToHold" . }} }
+    {{- else }}
+    # With Parallel, a rolling update stops a pod even while another one is down. rollout.yaml replaces them.
+    type: OnDelete
+    # Removes what Kubernetes has filled in for an earlier rolling update.
+    rollingUpdate: null
+    {{- end }}
   # Time to catch up, before an upgrade stops the next one.
   minReadySeconds: 10
   selector:

@@ -1,0 +1,82 @@
+// `sidelog ready`: the health check of a container. It asks /readyz, which needs no certificate, token or
+// permission, and finds the server by the settings that the server itself has.
+import { get } from 'node:http';
+import { join } from 'node:path';
+import { parseAddress } from '../client/address.ts';
+import { askSocket } from '../segment/lock-holds.ts';
+import type { Settings } from '../start/config.ts';
+import { loadSettings, SettingError } from '../start/config.ts';
+import { formatAddress } from '../text/units.ts';
+import type { Command } from './command.ts';
+import { CliError, Exit } from './command.ts';
+import { connectOptions } from './connection.ts';
+import { writeStdout } from './stdout.ts';
+import { unreachable } from './unreachable.ts';
+
+const TIMEOUT_MS = 5000;
+
+export const readyCommand: Command = {
+  name: 'ready',
+  summary: 'exit 0 when the server on this host is ready; for health checks',
+  options: { to: { type: 'string', hint: 'ADDR', help: 'the server: HOST:PORT, [IPV6]:PORT or unix:PATH' } },
+  details:
+    'Needs no certificate or token. Without --to it asks the server of SIDELOG_DATA_DIR, else at ' +
+    'SIDELOG_LISTEN, else at SIDELOG_TO. Exits 1 when the server is not ready or does not answer.',
+  async run({ values }) {
+    const own = values['to'] === undefined ? await ownAddress() : null;
+    const address = own ?? connectOptions(values).address[0]!;
+    const status = await readyzStatus(address);
+    if (status === 503) throw new CliError(`${address} is not ready; see: sidelog status`);
+    if (status !== 200) throw new CliError(`${address} is no sidelog server: /readyz answered ${status}`);
+    void writeStdout(`${address} is ready\n`);
+    return Exit.ok;
+  },
+};
+
+/** Where the server of this environment listens; null when the environment does not say. */
+async function ownAddress(): Promise<string | null> {
+  const { dataDir, listen } = serverSettings();
+  const isSet = (name: string): boolean => (process.env[`SIDELOG_${name}`] ?? '') !== '';
+  // The holder of the directory knows its address, also one that it was given by a flag.
+  const lock = join(dataDir, 'lock');
+  const asked = isSet('DATA_DIR') || isSet('CONFIG') ? await askLock(lock) : undefined;
+  const address = asked ?? (isSet('LISTEN') || isSet('CONFIG') ? formatAddress(listen) : null);
+  // A server on `::` takes IPv4 too, and a container may have no ::1.
+  return address?.replace(/^(0\.0\.0\.0|\[::\]):/, '127.0.0.1:') ?? null;
+}
+
+async function askLock(path: string): Promise<string | undefined> {
+  try {
+    const found = await askSocket(path, path);
+    return typeof found === 'string' ? undefined : found.holder?.address;
+  } catch {
+    // The directory of another user.
+    return undefined;
+  }
+}
+
+function serverSettings(): Pick<Settings, 'dataDir' | 'listen'> {
+  // The other variables may make sense only beside the server's flags.
+  const { SIDELOG_CONFIG, SIDELOG_DATA_DIR, SIDELOG_LISTEN } = process.env;
+  try {
+    return loadSettings({}, { SIDELOG_CONFIG, SIDELOG_DATA_DIR, SIDELOG_LISTEN });
+  } catch (error) {
+    if (!(error instanceof SettingError)) throw error;
+    throw new CliError(`${error.message}; or name the server with --to`);
+  }
+}
+
+/** Docker knows only the exit codes 0 and 1, so a server that cannot be reached is a plain failure. */
+function readyzStatus(address: string): Promise<number> {
+  const target = parseAddress(address);
+  const where =
+    target.kind === 'tcp' ? { host: target.host, port: target.port } : { socketPath: target.path };
+  return new Promise((resolve, reject) => {
+    const request = get({ ...where, path: '/readyz', agent: false, timeout: TIMEOUT_MS }, (response) => {
+      response.destroy();
+      resolve(response.statusCode ?? 0);
+    });
+    request.on('timeout', () => request.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)));
+    request.on('error', (error) => reject(new CliError(unreachable(address, false, error).message)));
+  });
+}
