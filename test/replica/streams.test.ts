@@ -93,7 +93,7 @@ test('one that ended is brought back for good', async () => {
   await put(world, 's', { 'stream-expires-at': new Date(untilMs).toISOString() }, 'v');
   await world.advance(12_000);
   const [deleted] = world.node.directory.listDeleted('s');
-  await ask(world, async () => {
+  await ask(world, 's', {}, async () => {
     await world.node.directory.undelete('s', deleted!.uid);
     return { status: 200, headers: {} };
   });
