@@ -25,6 +25,7 @@ interface SingleNode {
   readonly isWell: boolean;
   /** '' = none. */
   readonly problem: string;
+  readonly note: string;
 }
 
 type Shown = ClusterStatus | SingleNode;
@@ -81,10 +82,11 @@ async function fetchStatus(server: ServerOptions): Promise<Shown> {
   } catch (error) {
     if (!(error instanceof CliError && error.message.includes('404: this node runs alone'))) throw error;
   }
-  const { node, notReady, storageReason, stopped } = await fetchPage<Status>(server, '/status', 'stopped');
+  const status = await fetchPage<Status>(server, '/status', 'stopped');
+  const { node, notReady, storageReason, stopped, notes = [] } = status;
   const problems = [notReady, storageReason, ...stopped.map(({ log, reason }) => `${log}: ${reason}`)];
   const problem = problems.filter(Boolean).join('; ');
-  return { node, isSingleNode: true, isWell: problem === '', problem };
+  return { node, isSingleNode: true, isWell: problem === '', problem, note: notes.join('; ') };
 }
 
 /** The first status without a problem, or the last one. Rejects with CliError when no node gives one. */
@@ -151,7 +153,8 @@ export function describe(status: Shown): string {
   const verdict = problems.length === 0 ? 'All is well.\n' : `${problems.join('\n')}\n`;
   if ('isSingleNode' in status) {
     const growth = 'To let others join, restart it with --cluster-secret-file or --tls-dir.';
-    return `${status.node} is a single node, with one replica of each log. ${growth}\n\n${verdict}`;
+    const note = status.note === '' ? '' : `Note: ${status.note}\n`;
+    return `${status.node} is a single node, with one replica of each log. ${growth}\n\n${note}${verdict}`;
   }
   const { catalogLeader, doubt, nodes, logs } = status;
   if (doubt) return `Ask another node: ${doubt}\n`;

@@ -59,12 +59,14 @@ function describe(status: Status): string {
     ['thread pool', String(status.threadPool)],
     ...(status.clockSuspect ? [['clock', 'jumped: retention by age is suspended'] as [string, string]] : []),
     ...(status.peers ?? []).map((peer): [string, string] => ['other node', describePeer(peer)]),
+    ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
   ];
   return formatTable(rows) + describeReaders(status);
 }
 
-function describePeer({ node, address, alive, leads, freeBytes }: PeerView): string {
+function describePeer({ node, address, alive, leads, freeBytes, unreachable }: PeerView): string {
+  if (unreachable) return `${node} at ${address}: ${alive ? 'heard, but' : 'NOT HEARD'}: ${unreachable}`;
   const load = leads === null || freeBytes === null ? '' : `, leads ${leads} logs, ${formatSize(freeBytes)} free`;
   return `${node} at ${address}: ${alive ? `heard${load}` : 'NOT HEARD'}`;
 }

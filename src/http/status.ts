@@ -1,12 +1,14 @@
 // The state of the running node, read when asked: for `sidelog status` and /metrics.
 import type { Settings } from '../start/config.ts';
 import type { Node } from '../node/node.ts';
+import { damageIn } from '../node/cluster/inspector.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import type { Gossip } from '../membership/gossip.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
+import { addressWarning } from '../tls/own-address.ts';
 import { ErrorCode } from '../wire/errors.ts';
 
 /** In `sidelog status`. */
@@ -20,6 +22,8 @@ export interface Status {
   readonly ready: boolean;
   /** Why it is not ready. */
   readonly notReady: string | null;
+  /** What is worth knowing, and does not make it unready. The previous release has none. */
+  readonly notes?: readonly string[];
   readonly uptimeSeconds: number;
   readonly runtime: string;
   readonly indexBackend: string;
@@ -82,6 +86,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     address: facts.address,
     ready: facts.notReady === null,
     notReady: facts.notReady,
+    notes: notesOf(facts),
     uptimeSeconds: facts.uptimeSeconds,
     runtime: process.version,
     indexBackend: facts.indexBackend,
@@ -98,6 +103,15 @@ export function nodeStatus(facts: SidecarFacts): Status {
     stopped: stoppedLogs(node),
     readers: nodeLags(node, READERS_SHOWN),
   };
+}
+
+function notesOf({ node, settings }: SidecarFacts): string[] {
+  const damaged = slotsByName(node).flatMap(({ name, replica }) => {
+    const damage = replica && damageIn(replica);
+    return damage ? [`${name} is damaged here: ${damage.detail}`] : [];
+  });
+  const notes = [addressWarning(settings), ...(node.cluster?.notes ?? []), ...damaged];
+  return notes.filter((note) => note !== '');
 }
 
 /** Logs that accept no records, by name. A log that is not served at all is named by its folder. */

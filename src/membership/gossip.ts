@@ -8,6 +8,7 @@ import type { NodeState } from '../wire/ops.ts';
 import type { MemberRecord } from './member.ts';
 import { changeRing, decodeRing, encodeRing, KEY_SIZE, keyIdOf, mergeRings } from './keyring.ts';
 import type { Keyring } from './keyring.ts';
+import { isValidAddress, plainName } from './messages.ts';
 import { Seal } from './seal.ts';
 import { Swim } from './swim.ts';
 import type { Effect, Expected, MemberEvent, MemberState, SwimCounters } from './swim.ts';
@@ -59,7 +60,7 @@ export class Gossip {
     this.#ports = ports;
     this.#ring = ring;
     this.#seal = new Seal(clusterId, ports.randomBytes(SALT_SIZE), ring);
-    this.#swim = new Swim(self, settings, () => ports.random());
+    this.#swim = new Swim({ ...self, name: plainName(self.name) }, settings, () => ports.random());
   }
 
   get figures(): GossipFigures {
@@ -82,9 +83,15 @@ export class Gossip {
     return this.#swim.get(nodeId)?.record.address;
   }
 
+  /** Whether only a connection has answered its last probe. */
+  isDeaf(nodeId: string): boolean {
+    return (this.#swim.get(nodeId)?.deafProbes ?? 0) > 0;
+  }
+
   /** Sets the other nodes of the cluster. */
   expect(nodes: readonly Expected[]): void {
-    this.#swim.expect(nodes);
+    const usable = nodes.filter(({ address }) => isValidAddress(address));
+    this.#swim.expect(usable.map((node) => ({ ...node, name: plainName(node.name) })));
   }
 
   /** This node is reached at another address from now on. */

@@ -90,10 +90,21 @@ function readMessage(r: Reader, kind: Kind): Message {
   return { kind, rumour: { state, from, member: { nodeId, incarnation, name, address } } as Rumour };
 }
 
+/** Whether others would take a rumour with this address. One bad field costs them the whole packet. */
+export function isValidAddress(address: string): boolean {
+  return isValid('address', address);
+}
+
+/** A node's name as a rumour can carry it. */
+export function plainName(name: string): string {
+  return name.replace(/[^\x21-\x7e]/g, '?').slice(0, TEXT_SIZE_MAX);
+}
+
 /** Texts are shown on terminals and handed to commands, so they must be harmless there. An address is `HOST:PORT`. */
 function isValid(field: string, value: string | number): boolean {
   if (field === 'state') return (value as number) >= NodeState.ALIVE && (value as number) <= NodeState.LEFT;
-  if (typeof value === 'number') return true;
+  // A refutation counts on from an incarnation, and must still fit its field.
+  if (typeof value === 'number') return value < 2 ** 52;
   if (value.length > TEXT_SIZE_MAX || !/^[\x21-\x7e]*$/.test(value)) return false;
   const port = Number(/^(?:\[[^\]]+\]|[^:[\]]+):(\d{1,5})$/.exec(value)?.[1]);
   return field !== 'address' || (port > 0 && port < 65_536);

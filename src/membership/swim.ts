@@ -127,7 +127,7 @@ export class Swim {
   }
 
   /** Another member. */
-  get(nodeId: string): Pick<Member, 'record' | 'state'> | undefined {
+  get(nodeId: string): Pick<Member, 'record' | 'state' | 'deafProbes'> | undefined {
     return this.#members.get(nodeId);
   }
 

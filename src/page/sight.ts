@@ -36,6 +36,7 @@ export interface Sight {
     readonly version: string;
     readonly uptimeSeconds: number;
     readonly notReady: string | null;
+    readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
     readonly clockSuspect: boolean;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];

@@ -109,6 +109,7 @@ function showProblems({ status, logs, nodes, isWell }: Sight): void {
     for (const what of [status.notReady, status.storageReason]) add(problems, status.node, what);
     for (const { log, reason } of status.stopped) add(problems, log, reason);
   }
+  for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
   add(notes, status.node, status.clockSuspect && 'its clock has jumped');
   const section = (title: string, found: typeof notes): Element[] => {
     const lines = [...found].map(([what, who]) => {

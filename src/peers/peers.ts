@@ -47,6 +47,12 @@ const BEATS_PER_EMPTY = 5;
 /** A late tick counts as at most this, because messages may wait unread in the sockets. */
 const TICK_MS_MAX = 100;
 
+/** Refusals which say that this process is not the one that counts for its node. */
+const NOT_THIS_NODE: ReadonlySet<number> = new Set([
+  Verdict.UNKNOWN_NODE,
+  Verdict.SECOND_PROCESS,
+]);
+
 /** Another node of the cluster. */
 export interface PeerNode {
   readonly nodeId: NodeId;
@@ -222,7 +228,7 @@ export class Peers implements Transport {
   async askAt(address: string, question: Buffer, timeoutMs: number): Promise<Buffer> {
     const nonce = this.#ports.randomBytes(32);
     const options = { ...this.#options, timeoutMs, nonce, nowMs: this.#nowMs };
-    const asking = askStranger(this.#ports.dial, address, this.#askingCount++, question, options);
+    const asking = askStranger(this.#connect, address, this.#askingCount++, question, options);
     this.#askings.add(asking);
     try {
       return await asking.answer;
@@ -353,7 +359,7 @@ export class Peers implements Transport {
       },
       taken: () => lane.goOn(),
       ended: (link, why) => {
-        if (link.refusal === Verdict.UNKNOWN_NODE || link.refusal === Verdict.SECOND_PROCESS) peer.refusal = why;
+        if (NOT_THIS_NODE.has(link.refusal)) peer.refusal = why;
         if (lane.former === link) lane.former = null;
         if (lane.link !== link) return failed(why);
         // Of any other end the next attempt says more.
@@ -364,8 +370,18 @@ export class Peers implements Transport {
         this.#ports.reset(node.nodeId);
       },
     };
-    this.#ports.dial(address, lane.attempts, (host, channel) => this.#link('dialer', plane.charCodeAt(0), node.nodeId, host, channel, events), failed);
+    this.#connect(address, lane.attempts, (host, channel) => this.#link('dialer', plane.charCodeAt(0), node.nodeId, host, channel, events), failed);
   }
+
+  /** An address comes from the catalog or from another node. One that is none fails like any other. */
+  readonly #connect: PeersPorts['dial'] = (address, attempt, connected, failed) => {
+    try {
+      this.#ports.dial(address, attempt, connected, failed);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      void Promise.resolve().then(() => failed('its address is not of the form HOST:PORT'));
+    }
+  };
 
   #pause(lane: Lane): void {
     const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** Math.min(lane.attempts, 10));

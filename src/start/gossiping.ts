@@ -30,6 +30,8 @@ const INCARNATIONS = 1_000_000;
 const ASK_MS = 2_000;
 /** Between two looks at the addresses of `--join` while a node is missing. */
 const GREET_MS = 5_000;
+/** Datagrams count as blocked only when the member's name has been known for so long. */
+const NAME_SETTLES_MS = 10_000;
 const COMMAND_MS = 30_000;
 /** Events that wait for their command; further ones are only logged. */
 const COMMANDS_MAX = 100;
@@ -63,6 +65,8 @@ export class Gossiping {
   #datagrams: Datagrams | null = null;
   #storing: Promise<void> = Promise.resolve();
   #greetMs = 0;
+  /** Members that datagrams did not reach while their name was not known. */
+  readonly #unresolved = new Map<string, MemberRecord>();
   #commands = Promise.resolve();
   #waitingCommands = 0;
 
@@ -113,7 +117,16 @@ export class Gossiping {
     this.gossip.tick(nowMs);
     if (nowMs < this.#greetMs) return;
     this.#greetMs = nowMs + GREET_MS;
+    for (const member of this.#unresolved.values()) {
+      if (this.#isUnresolved(member)) continue;
+      this.#unresolved.delete(member.nodeId);
+      if (this.gossip.isDeaf(member.nodeId)) this.#tell('deaf', member);
+    }
     if (this.members().some(({ state }) => state !== 'alive')) void this.#greet();
+  }
+
+  #isUnresolved({ address }: MemberRecord): boolean {
+    return (this.#datagrams?.sinceUnknownMs(address) ?? Infinity) < NAME_SETTLES_MS;
   }
 
   /** All nodes may have come back under other addresses, which only a name server knows. */
@@ -138,6 +151,10 @@ export class Gossiping {
 
   #tell(event: MemberEvent, member: MemberRecord): void {
     if (event === 'stranger') return this.#options.meet(member);
+    if (event === 'deaf' && this.#isUnresolved(member)) {
+      this.#unresolved.set(member.nodeId, member);
+      return;
+    }
     const { name, address } = member;
     const { logger, settings: { onMemberEvent } } = this.#options;
     const deaf = event === 'deaf' ? { reason: 'datagrams do not reach it, so TCP is used: open its port for UDP too' } : {};

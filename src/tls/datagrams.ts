@@ -10,6 +10,8 @@ import { resolveHost } from './dial.ts';
 
 /** An address that a name had is used for so long before the name is asked for again. */
 const RESOLVED_MS = 10_000;
+/** A name that is not known, such as that of a new pod, is asked for again sooner. */
+const UNKNOWN_MS = 500;
 /** Names that are remembered. */
 const NAMES_MAX = 10_000;
 
@@ -17,6 +19,8 @@ interface Resolved {
   /** '' = not known yet. */
   ip: string;
   untilMs: number;
+  /** When a packet was last dropped because the name was not known. */
+  missedMs: number;
 }
 
 export class Datagrams {
@@ -24,6 +28,7 @@ export class Datagrams {
   readonly #isIPv6: boolean;
   readonly #monotonicMs: () => number;
   readonly #names = new Map<string, Resolved>();
+  #isClosed = false;
 
   /**
    * `receive` gets each packet, which may be kept, and where it came from. Rejects with the errno error when the port is
@@ -50,26 +55,46 @@ export class Datagrams {
     this.#monotonicMs = monotonicMs;
   }
 
+  /** Never throws: addresses come from other nodes, and a late answer may come after `close`. */
   send(address: string, packet: Buffer): void {
-    const { host, port } = parseAddress(address);
-    const ip = isIPv4(host) || isIPv6(host) ? host : this.#resolve(host);
-    if (ip !== '') this.#socket.send(packet, port, this.#isIPv6 && isIPv4(ip) ? `::ffff:${ip}` : ip, () => {});
+    if (this.#isClosed) return;
+    try {
+      const { host, port } = parseAddress(address);
+      const ip = isIPv4(host) || isIPv6(host) ? host : this.#resolve(host);
+      if (ip === '') return;
+      this.#socket.send(packet, port, this.#isIPv6 && isIPv4(ip) ? `::ffff:${ip}` : ip, () => {});
+    } catch {
+      // dgram throws for some packets that it cannot send, and calls back for others. Both are lost.
+    }
+  }
+
+  /** How long ago a packet for that address was dropped because its name was not known; Infinity = never. */
+  sinceUnknownMs(address: string): number {
+    const missedMs = this.#names.get(address.replace(/:\d+$/, ''))?.missedMs ?? -Infinity;
+    return this.#monotonicMs() - missedMs;
   }
 
   /** What is known of a name; '' while nothing is. */
   #resolve(host: string): string {
     const nowMs = this.#monotonicMs();
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
-    const known = this.#names.get(host) ?? { ip: '', untilMs: -Infinity };
+    const known = this.#names.get(host) ?? { ip: '', untilMs: -Infinity, missedMs: -Infinity };
     this.#names.set(host, known);
-    if (nowMs >= known.untilMs) {
-      known.untilMs = nowMs + RESOLVED_MS;
-      void resolveHost(host).then(([ip]) => (known.ip = ip ?? known.ip));
-    }
+    if (nowMs >= known.untilMs) void this.#lookUp(host, known);
+    if (known.ip === '') known.missedMs = nowMs;
     return known.ip;
   }
 
+  async #lookUp(host: string, known: Resolved): Promise<void> {
+    known.untilMs = Infinity;
+    const found = await resolveHost(host);
+    known.ip = found.find((ip) => this.#isIPv6 || isIPv4(ip)) ?? found[0] ?? known.ip;
+    known.untilMs = this.#monotonicMs() + (known.ip === '' ? UNKNOWN_MS : RESOLVED_MS);
+  }
+
   close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#socket.close();
   }
 }

@@ -8,7 +8,7 @@ import { Resolver } from 'node:dns/promises';
 import { connect as connectTcp, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { formatAddress, parseAddress } from '../text/units.ts';
+import { formatAddress, isLoopback, parseAddress } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionPorts, Talker } from './connection.ts';
@@ -33,12 +33,18 @@ export interface DialOptions {
 export async function dial(options: DialOptions, ports: ConnectionPorts, connected: (connection: Connection) => Talker, failed: (why: string) => void): Promise<void> {
   const { host, port } = options.address;
   const addresses = await resolveHost(host);
-  if (addresses.length === 0) return failed(`the name ${host} is not known`);
-  const socket = open(options, addresses[options.attempt % addresses.length]!, port);
+  if (addresses.length === 0) return failed(`the name ${host} is not known yet`);
+  const ip = addresses[options.attempt % addresses.length]!;
+  let socket: Socket;
+  try {
+    socket = open(options, ip, port);
+  } catch (error) {
+    return failed((error as Error).message);
+  }
   const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${CONNECT_MS / 1000} s`)), CONNECT_MS);
   let why = 'the connection was closed at once';
   let isOpen = false;
-  socket.on('error', (error) => (why = error.message));
+  socket.on('error', (error) => (why = explain(error, host, ip)));
   socket.once('close', () => {
     clearTimeout(timer);
     if (!isOpen) failed(why);
@@ -49,6 +55,15 @@ export async function dial(options: DialOptions, ports: ConnectionPorts, connect
     const connection = new Connection(socket, options.tls !== null, ports);
     connection.begin(connected(connection));
   });
+}
+
+/** The error of a socket that was to connect to `host` at `ip`, with its likely cause. */
+function explain({ message, code = '' }: NodeJS.ErrnoException, host: string, ip: string): string {
+  if (/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_|CERT_SIGNATURE)/.test(code)) {
+    return `its certificate is from another authority (${message}): issue all from the same one`;
+  }
+  const isLocalByName = code === 'ECONNREFUSED' && isLoopback(ip) && !isLoopback(host);
+  return isLocalByName ? `${message}; the name ${host} resolves to loopback here` : message;
 }
 
 function open({ tls, authorities }: DialOptions, host: string, port: number): Socket {
@@ -80,10 +95,11 @@ export async function resolveHost(host: string): Promise<string[]> {
 }
 
 /** From /etc/hosts (hosts(5)). */
-function fixedAddresses(host: string): string[] {
+export function fixedAddresses(host: string): string[] {
   const name = host.toLowerCase();
   const found = linesOf('/etc/hosts').filter(([, ...names]) => names.some((each) => each.toLowerCase() === name)).map(([address]) => address!);
-  return found.length > 0 || name !== 'localhost' ? found : ['127.0.0.1'];
+  const valid = found.filter((address) => isIP(address) !== 0);
+  return valid.length > 0 || name !== 'localhost' ? valid : ['127.0.0.1'];
 }
 
 /** A short name may be meant in one of the domains of /etc/resolv.conf (resolv.conf(5)). */

@@ -9,8 +9,9 @@ import { isOnlyVoter } from '../../catalog/members.ts';
 import { PLAN_DEFAULTS } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
-import type { CatalogLog, CatalogNode, Id, NodeFacts } from '../../catalog/types.ts';
+import type { CatalogLog, Id, NodeFacts } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
+import { faultOfAddress } from '../../peers/address.ts';
 import { Topic } from '../../peers/topics.ts';
 import type { PeerNode } from '../../peers/peers.ts';
 import type { CommandMachine } from '../../replica/commands.ts';
@@ -38,6 +39,7 @@ import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
 import type { KnownNodes } from './renewal.ts';
 import { clusterStatus } from './report.ts';
 import type { ClusterStatus } from './report.ts';
+import { SelfEntry } from './self-entry.ts';
 import { SettingsWatch } from './shared-settings.ts';
 import { Standing } from './standing.ts';
 import type { NodePast } from './standing.ts';
@@ -76,12 +78,11 @@ export class Cluster {
   readonly #inspector: Inspector;
   readonly #filling: Filling;
   readonly #readiness: Readiness;
+  readonly #selfEntry: SelfEntry;
   readonly #settingsWatch: SettingsWatch;
   readonly #renewal: Renewal;
   /** Nodes that the catalog here does not name. */
   readonly #met = new Map<Id, PeerNode>();
-  /** What the catalog said of this node when that was compared last. */
-  #comparedSelf: CatalogNode | null = null;
   #leaves = false;
   #nodesVersion = -1;
   /** The nodes as they are in the file, and the end of the last write of it. */
@@ -112,8 +113,10 @@ export class Cluster {
       settings,
       silences: () => this.#leader.silences(),
       notReady: () => this.notReady,
+      notes: () => this.notes,
       withholds: (log) => this.#withholds(log),
     });
+    this.#selfEntry = new SelfEntry(parts, options.self);
     this.#filling = new Filling(parts, this.#inspector);
     this.#readiness = new Readiness(parts, this.#filling);
     this.#settingsWatch = new SettingsWatch(parts, settings);
@@ -207,6 +210,11 @@ export class Cluster {
     return this.#options.peers.doubt || (this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet');
   }
 
+  /** What is worth knowing about this node, and no reason to wait. */
+  get notes(): string[] {
+    return [this.#selfEntry.mismatch].filter((note) => note !== '');
+  }
+
   /** Why the directory hides a log that this node leads; '' = it does not. */
   #withholds(log: CatalogLog): string {
     const { peers, context } = this.#options;
@@ -245,7 +253,7 @@ export class Cluster {
     this.#inspector.tick(nowMs);
     this.#readiness.tick(nowMs);
     this.#settingsWatch.tick(nowMs);
-    this.#tellSelf();
+    if (this.isReady && !this.#leaves) this.#selfEntry.tick();
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
   }
 
@@ -303,22 +311,6 @@ export class Cluster {
     peers.setNodes([...(this.#kept?.nodes ?? joined?.nodes.filter(isOther) ?? []), ...this.#met.values()]);
   }
 
-  /** After a start this node may have another address, name or version. The catalog here may be old, so each newer entry is compared, too. */
-  #tellSelf(): void {
-    const { context, self } = this.#options;
-    const known = this.own.catalog.nodes.get(context.raft.nodeId);
-    if (known === undefined || known === this.#comparedSelf || !this.isReady || this.#leaves) return;
-    this.#comparedSelf = known;
-    const node = self();
-    // A leave that was broken off ends with the next start.
-    if (known.standing !== 'leaving' && (Object.keys(node) as (keyof NodeFacts)[]).every((key) => node[key] === known[key])) return;
-    this.own.ask({ ask: 'command', command: { kind: 'setNode', node, isLeaving: false } }, context.clock.monotonicMs() + BEGIN_MS).catch((error: unknown) => {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.#comparedSelf = null;
-      context.logEvent('warn', 'the cluster does not take what this node says of itself', { reason: error.message });
-    });
-  }
-
   /** The verdict on the whole cluster; resolves within about a second. */
   async status(): Promise<ClusterStatus> {
     const found = await survey(this.#parts, this.#inspector);
@@ -353,6 +345,12 @@ export class Cluster {
     // It is in no cluster, so its version may be any: what nobody here can read would stop the catalog on every node.
     const node = readNodeFacts(new Fields(asked.node));
     if (node.nodeId !== nodeId || node.name !== name) throw new Error('a node can join only as the one that it has proved to be');
+    // Checked here, too, because the leader may run a build that takes any address.
+    const fault = faultOfAddress(node.address);
+    if (fault !== '') {
+      const reason = `its address cannot be used, as ${fault}: check its --advertise`;
+      return asJson({ kind: 'refused', reason } satisfies JoinAnswer);
+    }
     try {
       const { log } = await this.own.ask({ ask: 'join', node }, context.clock.monotonicMs() + ADMIT_MS);
       const member = log?.members.find((one) => one.nodeId === nodeId);

@@ -104,6 +104,13 @@ export class ClusterFacts {
     return members.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId !== this.#context.raft.nodeId && this.#peers.isAlive(nodeId));
   }
 
+  /** Whether another server has room for a new log. */
+  get hasRoomElsewhere(): boolean {
+    const isServer = (nodeId: Id): boolean => this.#own.catalog.nodes.get(nodeId)?.role === 'server';
+    const withRoom = this.#peers.list().filter(({ alive, freeBytes }) => alive && (freeBytes ?? 0) > 0);
+    return withRoom.some(({ nodeId }) => isServer(nodeId));
+  }
+
   hasLivingVoter(uid: Id): boolean {
     return votingNodes(this.#own.catalog.logs.get(uid)).some((nodeId) => nodeId === this.#context.raft.nodeId || this.#peers.isAlive(nodeId));
   }

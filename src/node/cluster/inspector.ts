@@ -44,6 +44,7 @@ export interface NodeReport {
   readonly faults?: readonly ReplicaFault[];
   readonly disk?: FullDisk | null;
   readonly notReady?: string | null;
+  readonly notes?: readonly string[];
   /** The nodes to which it cannot connect, and why. */
   readonly unreached?: Readonly<Record<Id, string>>;
   readonly settings?: SharedSettings;
@@ -53,6 +54,7 @@ export interface InspectorOptions extends ClusterParts {
   readonly settings: SharedSettings;
   silences(): Silences | null;
   notReady(): string | null;
+  notes(): string[];
   /** Why this node serves no records of a log, whatever its replica would do; '' = it does. */
   withholds(log: CatalogLog): string;
 }
@@ -103,7 +105,7 @@ export class Inspector {
   }
 
   report(): NodeReport {
-    const { replicas, context, peers, settings, silences, notReady } = this.#options;
+    const { replicas, context, peers, settings, silences, notReady, notes } = this.#options;
     const { full, reason, isExhausted } = context.space;
     const unreached = peers.list().filter((peer) => peer.unreachable);
     return {
@@ -112,6 +114,7 @@ export class Inspector {
       faults: this.#faults(),
       disk: full ? { reason, isExhausted } : null,
       notReady: notReady(),
+      notes: notes(),
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
       settings,
     };

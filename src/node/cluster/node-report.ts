@@ -53,6 +53,7 @@ const isReport = shape({
   faults: optional(listOf(isFault)),
   disk: optional(shape({ reason: isText })),
   notReady: optional(isText),
+  notes: optional(listOf(isText)),
   unreached: optional(mapOf(isText)),
   settings: optional(mapOf(optional(isNumber))),
 });

@@ -3,6 +3,7 @@ import type { Command, Outcome } from '../../catalog/commands.ts';
 import type { FoundingQuestion } from '../../catalog/founding.ts';
 import type { Call } from '../../catalog/meeting.ts';
 import type { Id, NodeFacts } from '../../catalog/types.ts';
+import { CallError } from '../../peers/calls.ts';
 import type { PeerNode, PeerView } from '../../peers/peers.ts';
 import type { Transport } from '../../raft/driver/ports.ts';
 import type { LogSettings } from '../../replica/settings.ts';
@@ -61,11 +62,17 @@ export function encodeAnswer({ index, outcome }: CatalogAnswer): Buffer {
   return Buffer.from(JSON.stringify({ index, outcome: sent }));
 }
 
+/** Throws CallError when the bytes are no answer. */
 export function decodeAnswer(bytes: Buffer): CatalogAnswer {
-  const { index, outcome } = JSON.parse(bytes.toString('utf8')) as { index: number; outcome: Outcome };
-  if (outcome.ok || outcome.options.logUid === undefined) return { index, outcome };
-  const logUid = Buffer.from(outcome.options.logUid as unknown as string, 'hex');
-  return { index, outcome: { ...outcome, options: { ...outcome.options, logUid } } };
+  try {
+    const { index, outcome } = JSON.parse(bytes.toString('utf8')) as { index: number; outcome: Outcome };
+    if (outcome.ok || outcome.options.logUid === undefined) return { index, outcome };
+    const logUid = Buffer.from(outcome.options.logUid as unknown as string, 'hex');
+    return { index, outcome: { ...outcome, options: { ...outcome.options, logUid } } };
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
+    throw new CallError('the answer of the other node cannot be read', true);
+  }
 }
 
 /** What strangers ask each other; as JSON. To a founding question a member only says that it is one. */

@@ -80,6 +80,7 @@ function nodeStatus(survey: Survey, figures: NodeFigures, asker: Id): NodeStatus
   const notes = differences(answer?.settings, answers.get(asker)?.settings).map((difference) => {
     return `${difference} on ${catalog.nodes.get(asker)?.name}`;
   });
+  notes.push(...(answer?.notes ?? []));
   if (isSpare && finding.problem !== '') notes.push(finding.problem);
   return {
     node,

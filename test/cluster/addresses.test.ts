@@ -1,0 +1,73 @@
+// Addresses come from flags, from other nodes and from name servers. None of them may end a node.
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { decodeAnswer } from '../../src/node/cluster/ports.ts';
+import { decodeReport } from '../../src/node/cluster/node-report.ts';
+import { faultOfAddress } from '../../src/peers/address.ts';
+import { CallError } from '../../src/peers/calls.ts';
+import { Datagrams } from '../../src/tls/datagrams.ts';
+import { addressWarning } from '../../src/tls/own-address.ts';
+
+const test = suite('cluster/addresses');
+
+const UNUSABLE = [
+  '127.0.0.1:0',
+  '127.0.0.1:65536',
+  '127.0.0.1',
+  '',
+  'a b:1',
+  '[::1:1',
+  `${'x'.repeat(300)}:1`,
+];
+
+test('an address that no node can use is told from one that may be tried', () => {
+  assert.equal(
+    UNUSABLE.filter((address) => faultOfAddress(address) === ''),
+    [],
+  );
+  assert.equal(['n1.example:8400', '[::1]:1', '10.0.0.1:65535'].map(faultOfAddress), ['', '', '']);
+});
+
+test('a datagram that cannot be sent is lost, and the next one arrives', async () => {
+  const receiver = createSocket('udp4').bind(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  const address = `127.0.0.1:${receiver.address().port}`;
+  const datagrams = await Datagrams.open(
+    { host: '127.0.0.1', port: 0 },
+    () => 0,
+    () => {},
+  );
+  try {
+    for (const bad of ['127.0.0.1:0', '127.0.0.1:65536', '127.0.0.1', ''])
+      datagrams.send(bad, Buffer.from('a'));
+    datagrams.send(address, Buffer.from('b'));
+    assert.is(String((await once(receiver, 'message'))[0]), 'b');
+  } finally {
+    datagrams.close();
+    receiver.close();
+  }
+  assert.not.throws(() => datagrams.send(address, Buffer.from('late')));
+});
+
+test('an answer of another shape counts as none', () => {
+  const shapes = ['', '{', 'null', '[]', '{"logs":[null]}', '{"logs":[],"faults":[{}]}', '{"logs":{}}'];
+  for (const text of shapes) {
+    assert.is(decodeReport(Buffer.from(text)), null, text);
+    assert.throws(
+      () => decodeAnswer(Buffer.from(text)),
+      (error: unknown) => error instanceof CallError,
+    );
+  }
+  const ofLastRelease = { logs: [{ uid: 'a', voters: [1], learners: [], behind: [[1, 0]] }], silences: null };
+  assert.equal(decodeReport(Buffer.from(JSON.stringify(ofLastRelease))), ofLastRelease);
+});
+
+test('a wildcard is no address to advertise, and loopback by choice is no mistake', () => {
+  const listen = { host: '0.0.0.0', port: 8400 };
+  assert.match(addressWarning({ listen, advertise: listen }), /leads each host to itself/);
+  assert.is(addressWarning({ listen: { host: 'localhost', port: 8400 }, advertise: null }), '');
+});
+
+test.run();
