@@ -11,6 +11,7 @@ import { describe, fetch, initProducer, listPositions, logUid, NONE, produce, pu
 import { owned, producerOf } from './idempotence.ts';
 import { clusterCase, IN_A_CHANGE } from './nodes.ts';
 import type { Led, Nodes } from './nodes.ts';
+import { subscribe } from './streaming.ts';
 
 const NO_FORWARD = 1;
 const LINEARIZABLE = 1;
@@ -157,7 +158,7 @@ const asking = [
       }
     }),
 
-  clusterCase('others-anywhere', 'Producers, fences, positions, trims and linearizable reads are the same through any node.', 'CLUS-15 READ-28',
+  clusterCase('others-anywhere', 'Producers, fences, positions, trims and linearizable reads are the same through any node.', 'CLUS-15 CLUS-33 READ-28',
     { needs: ['feature:idempotence', 'feature:conditional'], kills: ['answer:INIT_PRODUCER.epoch', 'answer:GET_POSITION.offset', 'list:drop-last', 'request-fence-none'] }, async (t, nodes) => {
       const { log } = await nodes.log();
       const clients = await Promise.all(nodes.all.map((node) => nodes.at(node)));
@@ -265,6 +266,23 @@ const changing = [
       const now = await nodes.led(log);
       await produce(await nodes.at(now.leader), log, 'last');
       for (const pipeline of pipelines) await pipeline.judge(await nodes.at(now.leader));
+    }),
+
+  clusterCase('cut-off-reader', 'A node that is cut off lets no reader wait at the end of a log.', 'CLUS-34 CLUS-35',
+    { needs: ['hook:partition', 'hook:heal', 'feature:streaming'], exclusive: true, kills: ['status:NO_LEADER'] },
+    async (t, nodes) => {
+      const { log, others: [follower] } = await nodes.log();
+      const client = await nodes.at(follower!);
+      const atEnd = { log, from: 0, value: 0n };
+      const { id } = await subscribe(client, { ...atEnd, credit_bytes: 10_000 });
+      const waiting = client.request('FETCH', { ...atEnd, max_bytes: 1_000, max_wait_ms: 60_000 });
+      await nodes.hold(follower!, 'partition');
+      await client.refusedAnswer('FETCH', waiting, 'NO_LEADER', {}, t.ms(20_000));
+      const end = await client.deliver(id);
+      t.equal([end.status, end.more], ['NO_LEADER', false], 'the end of the subscription');
+      await client.refused('SUBSCRIBE', { ...atEnd, credit_bytes: 10_000 }, 'NO_LEADER');
+      await client.refused('FETCH', { ...atEnd, max_bytes: 1_000, max_wait_ms: 0 }, 'NO_LEADER');
+      await nodes.free(follower!, 'heal');
     }),
 
   clusterCase('cut-off-leader', 'A leader that is cut off acks nothing, refuses nothing by what it remembers, and reads nothing as of now; in the end it says that the lead was lost.', 'CLUS-18 READ-28 IDEM-23 CLUS-20',

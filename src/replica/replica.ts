@@ -22,8 +22,6 @@ import { LogCommands } from './commands.ts';
 import type { ReplicaContext } from './context.ts';
 import { encodeControl, StateError } from './control.ts';
 import type { Control } from './control.ts';
-import { replicaFacts } from './facts.ts';
-import type { ReplicaFacts } from './facts.ts';
 import type { Condition, Seal } from './group/condition.ts';
 import type { RaftGroup } from './group/group.ts';
 import type { GroupEvents } from './group/ports.ts';
@@ -153,10 +151,6 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   get figures(): LogFigures {
     const { logStart, committedEnd, state, log, group } = this;
     return { logStart, committedEnd, fence: state.fence, bytes: log.sizeBytes, term: group.term };
-  }
-
-  get facts(): ReplicaFacts {
-    return replicaFacts(this);
   }
 
   /** Data bytes committed since it was opened. */

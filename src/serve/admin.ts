@@ -17,6 +17,7 @@ import type { LogInfo } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
+import { whyUndeletable } from './explain.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
@@ -74,7 +75,7 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
   if (isFault(settings)) return client.fail(id, Op.CREATE_LOG, ErrorCode.INVALID_ARGUMENT, settings);
   work(service, client, Op.CREATE_LOG, id, async () => {
     if (restoreUid !== undefined) await allowUndelete(service, identity, request.log, restoreUid);
-    if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE)) {
+    if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE) && directory.cluster?.hasRoomElsewhere !== true) {
       throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
     }
     const { log } = restoreUid !== undefined ? await directory.undelete(request.log, restoreUid) : await directory.create(request.log, settings);
@@ -95,6 +96,8 @@ function deleteLog(service: NodeService, client: Client, id: number, payload: Re
   const request = deleteLogRequest.read(payload);
   const place = service.findLog(client, Op.DELETE_LOG, id, request.log, request.logUid, 'manage');
   if (place === null) return;
+  const message = whyUndeletable(service.parts.directory.cluster, place);
+  if (message !== '') return client.fail(id, Op.DELETE_LOG, ErrorCode.LOG_STOPPED, { message });
   work(service, client, Op.DELETE_LOG, id, () => service.parts.directory.delete(place));
 }
 

@@ -8,7 +8,7 @@ import type { LogReplica } from '../replica/replica.ts';
 import type { Writer } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { NONE, TIMEOUT_MS_MAX } from '../wire/limits.ts';
-import { fetchRequest, fetchResponse } from '../wire/messages.ts';
+import { fetchRequest } from '../wire/messages.ts';
 import type { FetchRequest } from '../wire/messages.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
@@ -84,12 +84,6 @@ export class Fetch extends StartingRead {
     fetchRequest.write(w, { ...this.#request, ...start, maxWaitMs: this.final ? 0 : Math.max(0, leftMs) });
   }
 
-  /** The TLV `unconfirmed` of its answer. */
-  protected get unconfirmed(): 1 | undefined {
-    const { replica, ticket } = this;
-    return (ticket === 0 ? replica.isUnconfirmed : !replica.group.isInTouch) ? 1 : undefined;
-  }
-
   /** No record will follow the last one, and the client wants to know. */
   protected get isOver(): boolean {
     return false;
@@ -136,10 +130,7 @@ export class Fetch extends StartingRead {
   }
 
   protected writeHead(w: Writer, offset: number): void {
-    const { replica: { logStart, committedEnd }, uid, unconfirmed } = this;
-    if (unconfirmed === undefined) return writeReadHead(w, offset, logStart, committedEnd, uid);
-    const head = { startOffset: offset, logStart, committedEnd, logUid: uid ?? undefined, unconfirmed };
-    fetchResponse.write(w, { ...head, batches: Buffer.alloc(0) });
+    writeReadHead(w, offset, this.replica.logStart, this.replica.committedEnd, this.uid);
   }
 
   #finish(): void {

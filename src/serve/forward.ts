@@ -10,7 +10,7 @@ import type { LogReplica, Seen } from '../replica/replica.ts';
 import { Latch } from '../segment/gates.ts';
 import { Reader, readU16, readU32, readU64, Writer } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import type { LeaderHint } from '../wire/errors.ts';
 import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { fetchRequest, subscribeRequest } from '../wire/messages.ts';
@@ -18,6 +18,7 @@ import { Op } from '../wire/ops.ts';
 import { ProduceView } from '../wire/produce-view.ts';
 import { Errand } from './client.ts';
 import type { Client, LogUse } from './client.ts';
+import { explainLimit, whyLeaderless } from './explain.ts';
 import { FarFetch, Watch } from './far-fetch.ts';
 import { READ_OVERHEAD_SIZE } from './fetch.ts';
 import { encodeQuestion, readAnswer, stamp, STAMP_SIZE, stampOf } from './guests.ts';
@@ -43,7 +44,10 @@ const TOLD_MAX = 10_000;
 const PASSING_FEW = 128;
 /** u32 length, u8 op, u8 flags, u16 status, u32 id. */
 const FRAME_HEAD_SIZE = 12;
+/** u64 base_offset, u64 next_offset. */
+const ACK_OFFSETS_SIZE = 16;
 const UNKNOWN = Buffer.alloc(0);
+const UNREADABLE = { message: 'the answer of the other node cannot be read' };
 
 /** Codes of a node that has certainly not carried the request out, though another one can. */
 function isRefusal(status: number): boolean {
@@ -66,6 +70,29 @@ function lacksRecords(here: NonNullable<Place['here']>): boolean {
 /** No leader sends it anything: it has lost its identity, or has not been added yet, or was taken out. */
 function isOutside({ group: { core } }: LogReplica): boolean {
   return core.serving === 'lost' || (core.leaderNode === '' && !core.isListed);
+}
+
+/** Where the answer to each of `count` PRODUCEs begins. One that is cut short or malformed counts as missing. */
+function framesOf(answers: Buffer, count: number): number[] {
+  const frames: number[] = [];
+  for (let at = 0; at + FRAME_HEAD_SIZE <= answers.length; ) {
+    const end = at + 4 + readU32(answers, at);
+    const sizeMin = FRAME_HEAD_SIZE + (readU16(answers, at + 6) === 0 ? ACK_OFFSETS_SIZE : 0);
+    if (end > answers.length || end - at < sizeMin) break;
+    const place = readU32(answers, at + 8);
+    if (place < count) frames[place] = at;
+    at = end;
+  }
+  return frames;
+}
+
+function errorOf(body: Reader, status: number): ProtocolError {
+  try {
+    return readErrorBody(body, status);
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    return new ProtocolError(ErrorCode.LEADERSHIP_LOST, UNREADABLE);
+  }
 }
 
 const view = new ProduceView();
@@ -108,8 +135,10 @@ export class Forwarder {
   }
 
   /** A replica that cannot keep up, while the others go on without it. */
-  #fallsBehind({ uid, replica }: NonNullable<Place['here']>): boolean {
-    if (replica === null || !isElsewhere(replica.condition.writes)) return false;
+  #fallsBehind(here: NonNullable<Place['here']>): boolean {
+    const { uid, replica } = here;
+    if (replica === null) return this.#hasNoRoomToOpen(here);
+    if (!isElsewhere(replica.condition.writes)) return false;
     const { condition, group } = replica;
     if (group.isBehind) return true;
     const { core } = group;
@@ -120,11 +149,16 @@ export class Forwarder {
     return this.#holders(uid).length * 2 > core.config.config.voters.length;
   }
 
+  #hasNoRoomToOpen({ uid, replica, descriptor }: NonNullable<Place['here']>): boolean {
+    const isFull = this.#service.parts.context.space.isExhausted;
+    return isFull && replica === null && descriptor.voters !== undefined && this.#holders(uid).length > 0;
+  }
+
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
   leaderOf({ log, here }: Place): Leader | null {
     const { opener, context } = this.#service.parts;
     const { nodeId } = context.raft;
-    if (here !== null && here.ended === null && here.failure === '') {
+    if (here !== null && here.ended === null && here.failure === '' && !this.#hasNoRoomToOpen(here)) {
       if (here.replica === null) void opener.open(here);
       if (here.replica === null) return null;
       const { condition, group } = here.replica;
@@ -144,16 +178,10 @@ export class Forwarder {
     return (leader === null ? null : this.#cluster?.hint(leader.nodeId, leader.term)) ?? place.leader ?? undefined;
   }
 
-  /** Why nobody leads a log, and what helps where waiting may not. */
-  whyLeaderless(place: Place | null): string {
-    if (place?.here !== null || place.leader === null || this.#holders(place.log.uid).length > 0) {
-      return 'nobody leads this log at the moment';
-    }
-    const { leader: { node }, log: { name } } = place;
-    return (
-      `no node with a replica of this log is reachable. Start ${node} again; ` +
-      `if it is lost, see "sidelog cluster recover ${name}"`
-    );
+  /** A refusal of another node, as this node's client gets it. */
+  explained(error: ProtocolError, place: Place | null): ProtocolError {
+    if (error.status !== ErrorCode.BATCH_TOO_LARGE) return error;
+    return explainLimit(error, this.#service.parts.context, this.hintOf(place)?.node);
   }
 
   /** The living nodes with a replica, in the order in which they are asked. */
@@ -183,6 +211,7 @@ export class Forwarder {
     const reading = this.#readings.get(nodeId);
     if (reading !== undefined && nowMs - reading.cameMs < READING_MS) stamp(question, reading.clockId, reading.ms + deadlineMs - reading.cameMs);
     const answer = await this.#cluster!.forward(nodeId, question, deadlineMs - nowMs + LATE_MS);
+    if (answer !== null && answer.length < STAMP_SIZE) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST, UNREADABLE);
     const cameMs = this.#service.clockMs;
     if (answer !== null) this.#readings.set(nodeId, { cameMs, ...stampOf(answer) });
     if (answer?.length === STAMP_SIZE) {
@@ -194,6 +223,7 @@ export class Forwarder {
       if (answer !== null) return readAnswer(answer);
       this.#refused(uid, nodeId);
     } catch (error) {
+      if (error instanceof FieldError) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST, UNREADABLE);
       if (!(error instanceof ProtocolError) || !isRefusal(error.status)) throw error;
       this.#refused(uid, nodeId, error.detail.leader);
     }
@@ -231,7 +261,9 @@ export class Forwarder {
   tick(nowMs: number): void {
     const { context, directory } = this.#service.parts;
     // Who waits at such a replica would wait in vain, and is passed on when it asks again.
-    if (context.space.isExhausted) for (const { here } of directory.list('')) if (here !== null && this.#fallsBehind(here)) here.replica!.readers.end(ErrorCode.NOT_LEADER);
+    for (const { here } of context.space.isExhausted ? directory.list('') : []) {
+      if (here !== null && this.#fallsBehind(here)) here.replica?.readers.end(ErrorCode.NOT_LEADER);
+    }
     this.#isHurried = false;
     for (const lane of this.#lanes) {
       lane.tick(nowMs);
@@ -284,7 +316,7 @@ export class Forwarder {
       }
       // Other nodes that know no leader either are not asked for longer.
       if ((leader?.term ?? 0) === 0 && this.#service.clockMs - sinceMs >= LEADERLESS_MS) {
-        return task.error(ErrorCode.NO_LEADER, { message: this.whyLeaderless(place) });
+        return task.error(ErrorCode.NO_LEADER, { message: whyLeaderless(this.#cluster, place) });
       }
       try {
         const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0 } satisfies RequestHead), payload);
@@ -300,7 +332,7 @@ export class Forwarder {
         }
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
-        if (!isRead || error.status !== ErrorCode.LEADERSHIP_LOST) return task.refuse(error);
+        if (!isRead || error.status !== ErrorCode.LEADERSHIP_LOST) return task.refuse(this.explained(error, place));
       }
       await this.#moved.wait();
     }
@@ -396,9 +428,9 @@ class ProduceLane extends Lane {
   protected tell({ entries, requests }: Bundle, answers: Buffer, lost: ErrorCode): void {
     this.#forget(requests);
     const seen = this.#place?.here?.seen;
-    const frames: number[] = [];
-    for (let at = 0; at < answers.length; at += 4 + readU32(answers, at)) frames[readU32(answers, at + 8)] = at;
-    const why = lost === ErrorCode.NO_LEADER ? { message: this.#forwarder.whyLeaderless(this.#place) } : {};
+    const frames = framesOf(answers, entries.length);
+    const { cluster } = this.#service.parts.directory;
+    const why = lost === ErrorCode.NO_LEADER ? { message: whyLeaderless(cluster, this.#place) } : {};
     let place = 0;
     for (const entry of entries) {
       const { id, code } = entry;
@@ -414,7 +446,10 @@ class ProduceLane extends Lane {
     const status = readU16(answers, at + 6);
     const payload = new Reader(answers, at + FRAME_HEAD_SIZE, at + 4 + readU32(answers, at));
     if (isRefusal(status)) return this.#client.fail(id, Op.PRODUCE, ErrorCode.NOT_LEADER, { leader: this.#forwarder.hintOf(this.#place) });
-    if (status !== 0) return this.#client.refuse(id, Op.PRODUCE, readErrorBody(payload, status));
+    if (status !== 0) {
+      const error = this.#forwarder.explained(errorOf(payload, status), this.#place);
+      return this.#client.refuse(id, Op.PRODUCE, error);
+    }
     // Whoever asks this node next sees the record, even if its replica lags behind.
     if (seen !== undefined) seen.end = Math.max(seen.end, readU64(answers, payload.position + 8));
     this.#client.session.reply(id, Op.PRODUCE, (w) => w.raw(payload.rest()));

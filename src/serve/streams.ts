@@ -86,7 +86,8 @@ class StreamFetch extends Fetch {
   }
 
   protected override writeHead(w: Writer, startOffset: number): void {
-    const { replica: { logStart, committedEnd }, unconfirmed } = this;
+    const { logStart, committedEnd, isUnconfirmed, group } = this.replica;
+    const unconfirmed = (this.ticket === 0 ? isUnconfirmed : !group.isInTouch) ? 1 : undefined;
     const closed = this.isOver ? 1 : 0;
     const head = { startOffset, logStart, committedEnd, closed, unconfirmed };
     fetchStreamResponse.write(w, { ...head, batches: NO_BATCHES });

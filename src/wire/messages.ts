@@ -268,12 +268,9 @@ export const fetchRequest = layout(
 );
 
 export type FetchResponse = Values<typeof fetchResponse>;
-/** TLV 4 of an answer, with the value 1: the node is not in touch with the leader, so the log may be longer. */
-export const unconfirmedTlv = tlv(4, false, u8);
-
 export const fetchResponse = answerWithTail(
   { startOffset: u64, logStart: u64, committedEnd: u64 },
-  { logUid: logUidAnswerTlv, unconfirmed: unconfirmedTlv },
+  { logUid: logUidAnswerTlv },
   'batches',
 );
 

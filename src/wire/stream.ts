@@ -15,7 +15,7 @@ import { FieldError } from './errors.ts';
 import { answer, answerWithTail, id16, layout, layoutWithTail, name, str, tlv, u64, u64OrNone, u8 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from './limits.ts';
-import { logUidAnswerTlv, logUidTlv, unconfirmedTlv } from './messages.ts';
+import { logUidAnswerTlv, logUidTlv } from './messages.ts';
 import { RecordReader } from './record.ts';
 
 export const NOTED_PRODUCER = U64_MAX;
@@ -179,6 +179,9 @@ export const bufferRules: Codec<BufferRules> = {
 /** NONE = it stays as it is. The answer is empty. */
 export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone });
 export type AlterBufferRequest = Values<typeof alterBufferRequest>;
+
+/** In an answer, with the value 1: the node is not in touch with the leader, so the log may be longer. */
+const unconfirmedTlv = tlv(4, false, u8);
 
 /** A DESCRIBE_LOG request. With `confirm` 1 the answer holds all that was acked before the request came. */
 export const describeStreamRequest = layout({ log: name }, { logUid: logUidTlv, confirm: tlv(4, false, u8) });

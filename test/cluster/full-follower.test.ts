@@ -2,9 +2,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ErrorCode } from '../../src/wire/errors.ts';
-import { fetchRequest, fetchResponse, trimRequest, trimResponse } from '../../src/wire/messages.ts';
+import {
+  deleteLogRequest, fetchRequest, fetchResponse, listLogsRequest, listLogsResponse, trimRequest, trimResponse,
+} from '../../src/wire/messages.ts';
 import { From, Op } from '../../src/wire/ops.ts';
-import { kill, replicaOn, Story } from '../sim/story.ts';
+import { kill, partOf, replicaOn, Story } from '../sim/story.ts';
 
 const test = suite('cluster/full-follower');
 
@@ -80,6 +82,50 @@ test('a trim reaches it, if there is room for what is left', async () => {
   await trim(100);
   await story.until(() => replicaOn(full, LOG)?.logStart === 100, 30);
   await story.until(() => full.disk.usedBytes < 2 * MIB);
+});
+
+/** Not a byte can be written on `full`, in no file. */
+async function unwritable() {
+  const story = await new Story(3).start();
+  const full = story.nodes[2]!;
+  await story.create(full, LOG);
+  full.disk.totalBytes = full.disk.usedBytes;
+  full.disk.fail(({ call }) => (['write', 'writeNow', 'makeDirectory'].includes(call) ? 'ENOSPC' : null));
+  await story.produce(story.nodes[0]!, LOG, 'first').catch(() => {});
+  await story.pass(3);
+  return { story, full };
+}
+
+for (const replication of [3, 1] as const) {
+  test(`a log of ${replication} replicas is created, used, listed and deleted through it`, async () => {
+    const { story, full } = await unwritable();
+    await story.create(full, 'new', { replication });
+    await story.produce(full, 'new', 'one');
+    assert.equal(await story.read(full, 'new'), ['0:one']);
+    const { logs } = await story.call(full, Op.LIST_LOGS, listLogsRequest, { prefix: 'new' }, listLogsResponse);
+    assert.equal(logs.map(({ log, committedEnd }) => [log, committedEnd]), [['new', 1]]);
+    await story.call(full, Op.DELETE_LOG, deleteLogRequest, { log: 'new' }, { read: () => null });
+    assert.is(await story.read(full, 'new').catch(({ status }) => status), ErrorCode.LOG_NOT_FOUND);
+  });
+}
+
+test('it serves a log that was created elsewhere, and gets its replica when there is room', async () => {
+  const { story, full } = await unwritable();
+  await story.create(story.nodes[0]!, 'new');
+  await story.produce(full, 'new', 'one');
+  assert.equal(await story.read(full, 'new'), ['0:one']);
+  full.disk.clearFaults();
+  full.disk.totalBytes += 100 * MIB;
+  await story.until(() => replicaOn(full, 'new')?.committedEnd === 1);
+  const { own } = partOf(full);
+  await story.until(() => own.catalog === own.replica?.state.machine);
+});
+
+test('when all disks are full, creating a log is refused for that reason', async () => {
+  const story = await new Story(3).start();
+  for (const { disk } of story.nodes) disk.totalBytes = disk.usedBytes;
+  await story.pass(3);
+  assert.is(await story.create(story.nodes[0]!, LOG).catch(({ status }) => status), ErrorCode.STORAGE_FULL);
 });
 
 test.run();

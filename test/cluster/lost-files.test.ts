@@ -3,7 +3,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planRecovery } from '../../src/node/recover.ts';
-import { replicaFacts } from '../../src/replica/facts.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
@@ -135,7 +134,6 @@ test('where all lack the oldest segment the log goes on, nothing is copied, and 
     await story.produce(node, LOG, 'more');
     assert.is(await story.read(node, LOG).catch(({ status }: ProtocolError) => status), ErrorCode.DATA_LOSS);
     assert.is(node.node!.counters.snapshotsInstalled, 0);
-    assert.is(replicaFacts(replicaOn(node, LOG)!).repair, 'impossible');
   }
 });
 

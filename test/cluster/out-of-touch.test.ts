@@ -1,6 +1,7 @@
 // A node that lags or is cut off shows what it has acked, and gives no final answer about the end of a log.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Topic } from '../../src/peers/topics.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import * as messages from '../../src/wire/messages.ts';
@@ -100,9 +101,8 @@ test('a leader that is cut off ends a waiting fetch, and refuses the next at onc
   }
 });
 
-test('a node that starts cut off serves its records, and says that there may be more', async () => {
+test('a node that starts cut off serves its records, but does not say that there are no more', async () => {
   const { story, follower } = await begin();
-  assert.is((await fetchAt(story, follower)).unconfirmed, undefined);
   await story.produce(follower, LOG, 'second');
   await story.pass(1);
   follower.stop();
@@ -111,7 +111,7 @@ test('a node that starts cut off serves its records, and says that there may be 
   follower.start();
   const found = await fetchAt(story, follower);
   assert.ok(found.batches.length > 0);
-  assert.is(found.unconfirmed, 1);
+  assert.ok(replicaOn(follower, LOG).isUnconfirmed);
   assert.is((await refusal(story, fetchAt(story, follower, { value: 2 }))).code, ErrorCode.NO_LEADER);
 });
 
@@ -175,6 +175,41 @@ test('requests for a log whose only node is gone name that node and the way out'
     assert.match(message, `Start ${lost.name} again`);
     assert.match(message, `sidelog cluster recover ${LOG}`);
   }
+  const deleting = story.call(
+    other,
+    Op.DELETE_LOG,
+    messages.deleteLogRequest,
+    { log: LOG },
+    { read: () => null },
+  );
+  const { code, message, seconds } = await refusal(story, deleting);
+  assert.is(code, ErrorCode.LOG_STOPPED);
+  assert.match(message, `sidelog cluster recover ${LOG}`);
+  assert.ok(seconds < 1);
+  lost.start();
+  await story.pass(5);
+  await story.produce(other, LOG, 'it is still there');
+});
+
+test('an answer of the leader that is cut short leaves the outcome unknown', async () => {
+  const { story, leader, follower } = await begin();
+  await story.produce(follower, LOG, 'whole');
+  const answer = leader.answer.bind(leader);
+  for (const size of [3, 13, 20, 30]) {
+    leader.answer = async (from, topic, question) => {
+      const bytes = await answer(from, topic, question);
+      return topic === Topic.FORWARD ? bytes.subarray(0, size) : bytes;
+    };
+    assert.is((await refusal(story, story.produce(follower, LOG, 'cut'))).code, ErrorCode.LEADERSHIP_LOST);
+  }
+});
+
+test('a batch that only the leader finds too large is refused with the name of the leader', async () => {
+  const { story, leader, follower } = await begin();
+  Object.assign(follower.node.context, { maxBatchBytes: 1 << 20 });
+  const { code, message } = await refusal(story, story.produce(follower, LOG, 'x'.repeat(66_000)));
+  assert.is(code, ErrorCode.BATCH_TOO_LARGE);
+  assert.match(message, new RegExp(`^${leader.name} leads this log .* --max-batch$`));
 });
 
 test.run();

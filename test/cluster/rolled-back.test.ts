@@ -1,11 +1,14 @@
 // A host is rolled back to a snapshot, so a majority goes on without records that were acked. The replica
 // that still has them is set aside, not cut.
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { listSetAside } from '../../src/replica/catch-up/set-aside.ts';
 import { trimRequest, trimResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { kill, replicaOn, Story } from '../sim/story.ts';
+import { run, serve, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cluster/rolled-back');
 
@@ -37,19 +40,36 @@ async function rolledBack(lost) {
   return { story, n1, n2 };
 }
 
-async function keptText(story, { disk }, folder) {
-  const names = await story.finish(disk.list(folder));
-  const segments = names.filter((name) => name.endsWith('.seg'));
-  return segments.map((name) => disk.contents(`${folder}/${name}`).toString('latin1')).join('');
-}
-
+/** Returns its folder. */
 async function assertSetAside(story, node, lost) {
   const found = await story.finish(listSetAside(node.disk));
   const ranges = found.map(({ log, firstOffset, lastOffset }) => [log, firstOffset, lastOffset]);
   assert.equal(ranges, [[LOG, 1, lost.length]]);
-  const text = await keptText(story, node, found[0].folder);
-  for (const value of lost) assert.ok(text.includes(value), value);
+  return found[0].folder;
 }
+
+/** Copies a folder of a simulated disk to the real one. */
+async function copyOut(story, disk, from, to) {
+  const names = await story.finish(disk.list(from)).catch(() => null);
+  if (names === null) return writeFileSync(to, disk.contents(from));
+  mkdirSync(to);
+  for (const name of names) await copyOut(story, disk, `${from}/${name}`, join(to, name));
+}
+
+test('what was set aside is restored like a backup, and read', async () => {
+  const lost = ['acked 0', 'acked 1'];
+  const { story, n1 } = await rolledBack(lost);
+  n1.start();
+  await story.pass(10);
+  const [kept, dataDir] = ['kept', 'data'].map((name) => join(temporaryFolder(), name));
+  await copyOut(story, n1.disk, await assertSetAside(story, n1, lost), kept);
+  const restored = await run(['restore', kept, '--data-dir', dataDir]);
+  assert.is(restored.code, 0, restored.stderr);
+  const server = await serve({ dataDir });
+  const { stdout } = await run(['consume', LOG, '--from', '1', '--to', server.address]);
+  await server.end();
+  assert.is(stdout.toString(), 'acked 0\nacked 1\n');
+});
 
 for (const [lostCount, newCount] of [
   [1, 0],

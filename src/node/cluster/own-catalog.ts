@@ -5,7 +5,6 @@
 // before the call.
 import { Catalog } from '../../catalog/catalog.ts';
 import type { Outcome } from '../../catalog/commands.ts';
-import { encodeCommand } from '../../catalog/commands.ts';
 import type { Command } from '../../catalog/commands.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
@@ -17,8 +16,10 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
 import type { LogSlot } from '../opener.ts';
 import type { Replicas } from '../replicas.ts';
+import { CatalogLoan, lend } from './catalog-loan.ts';
 import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from './ports.ts';
 import type { CatalogAnswer, CatalogRequest, ClusterPeers } from './ports.ts';
+import { Proposals } from './proposals.ts';
 
 /** How long the leader may take for one change. */
 const ASK_MS = 5_000;
@@ -66,6 +67,8 @@ export class OwnCatalog {
   readonly changedLogs = new Set<Id>();
   readonly #context: NodeContext;
   readonly #peers: ClusterPeers;
+  readonly #loan: CatalogLoan;
+  readonly #proposals = new Proposals();
   #known: Catalog = new Catalog();
   #confirmed: Catalog | null = null;
   /** Versions of the catalogs before this one. */
@@ -82,6 +85,7 @@ export class OwnCatalog {
   constructor(context: NodeContext, peers: ClusterPeers) {
     this.#context = context;
     this.#peers = peers;
+    this.#loan = new CatalogLoan(peers, () => this.newMachine(), () => this.#tell());
     this.#ledMs = context.clock.monotonicMs();
   }
 
@@ -102,7 +106,8 @@ export class OwnCatalog {
 
   /** As this node knows it. While its replica is opened anew or begins empty, that is the state from before. */
   get catalog(): Catalog {
-    const machine = this.replica?.state.machine as Catalog | undefined;
+    const state = this.replica?.state;
+    const machine = this.#loan.newerThan(state?.appliedIndex ?? 0) ?? (state?.machine as Catalog | undefined);
     if (machine !== undefined && machine !== this.#known && (machine.clusterId !== '' || this.#known.clusterId === '')) {
       this.#versionsBefore += this.#known.version + 1;
       this.#known = machine;
@@ -148,6 +153,9 @@ export class OwnCatalog {
     const { replica } = this;
     this.#moved.release();
     if (this.leaderNode !== '') this.#ledMs = this.#context.clock.monotonicMs();
+    if (this.#context.space.isExhausted && replica?.condition.writes === ErrorCode.NOT_LEADER) {
+      this.#loan.renew(this.#context.clock.monotonicMs(), this.leaderNode, replica.state.appliedIndex);
+    }
     if (replica === this.#pinned) return;
     // It is always needed, so it is never closed for another log.
     this.#pinned = replica;
@@ -175,7 +183,8 @@ export class OwnCatalog {
   async ask(request: CatalogRequest, deadlineMs: number): Promise<Extract<Outcome, { ok: true }>> {
     const { index, outcome } = await this.order(request, deadlineMs);
     // A state that has skipped damaged entries has their index, but not what they said.
-    await this.until(() => this.replica?.condition.stateReads === 0 && this.replica.state.appliedIndex >= index, deadlineMs);
+    const isApplied = (): boolean => this.replica?.condition.stateReads === 0 && this.replica.state.appliedIndex >= index;
+    await this.until(() => isApplied() || this.#loan.index >= index, deadlineMs);
     this.#confirmed = this.catalog;
     return outcome;
   }
@@ -215,13 +224,16 @@ export class OwnCatalog {
   /** Answers another node. Rejects when this one does not lead. */
   async answer(question: Buffer): Promise<Buffer> {
     if (!this.leads) throw new Error('this node does not lead the catalog');
-    return encodeAnswer(await this.#serve(decodeRequest(question)));
+    const request = decodeRequest(question);
+    return lend(request, this.replica!) ?? encodeAnswer(await this.#serve(request));
   }
 
   async #serve(request: CatalogRequest): Promise<CatalogAnswer> {
     const replica = this.replica!;
     const decided = request.ask === 'command' ? request.command : request.ask === 'read' ? NOTHING : this.decide(request);
-    if (!('ok' in decided)) return { outcome: (await replica.commands.propose(encodeCommand(decided))) as Outcome, index: replica.state.appliedIndex };
+    if (!('ok' in decided)) {
+      return { outcome: await this.#proposals.propose(replica, decided), index: replica.state.appliedIndex };
+    }
     // A refusal, too, is worth something only if this node still leads.
     await confirmed(replica);
     return { outcome: decided, index: replica.state.appliedIndex };
@@ -231,7 +243,7 @@ export class OwnCatalog {
   async propose(command: Command): Promise<Outcome> {
     const { replica } = this;
     if (replica === null) throw new ProtocolError(ErrorCode.NOT_LEADER);
-    return (await replica.commands.propose(encodeCommand(command))) as Outcome;
+    return this.#proposals.propose(replica, command);
   }
 }
 

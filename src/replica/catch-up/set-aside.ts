@@ -2,10 +2,11 @@
 // a host that is rolled back to a snapshot forgets what it has acked.
 //
 // The old generation gets a note before CURRENT names the new one. The next opening moves a generation with
-// a note to `set-aside/`, where only an operator deletes it.
+// a note to `set-aside/`, where only an operator deletes it. It lies there in the form of a backup
+// (cli/offline/backup.ts), so `sidelog restore` makes it readable.
 //
 // Invariant: a generation that has a note is never removed.
-import { DiskError, readWholeFile, replaceFile } from '../../index/disk.ts';
+import { baseName, DiskError, parentPath, readWholeFile, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import type { Index } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
@@ -13,7 +14,9 @@ import type { SegmentedLog } from '../../segment/log.ts';
 
 export const SET_ASIDE = 'set-aside';
 const NOTE = 'set-aside.json';
-const NOTE_SIZE_MAX = 4096;
+const MANIFEST = 'backup.json';
+const DESCRIPTOR = 'log.json';
+const FILE_SIZE_MAX = 64 * 1024;
 
 export interface SetAsideNote {
   readonly log: string;
@@ -80,32 +83,63 @@ export function explainSetAside({ uid, firstOffset, lastOffset }: SetAsideNote):
     lastOffset < firstOffset ? 'entries without records' : `offsets ${firstOffset} to ${lastOffset}`;
   return (
     `${what} were committed here, but the other replicas have lost them. The files are kept in ` +
-    `${SET_ASIDE}/${uid}-* of the data directory: read them with "sidelog dump", then delete them`
+    `${SET_ASIDE}/${uid}-* of the data directory: "sidelog restore" makes them readable`
   );
 }
 
-/** Rejects with DiskError. */
-export function writeNote(disk: Disk, generation: string, note: SetAsideNote): Promise<void> {
-  return replaceFile(disk, `${generation}/${NOTE}`, Buffer.from(`${JSON.stringify(note)}\n`));
+/** Notes in the folder of `old` that it is to be kept. Rejects with DiskError. */
+export async function writeNote(
+  disk: Disk,
+  generation: string,
+  old: SegmentedLog,
+  note: SetAsideNote,
+): Promise<void> {
+  const { firstOffset: logStart, nextOffset, lastIndex, lastAppendTime } = old;
+  const logs = [{ log: note.log, logUid: note.uid, logStart, nextOffset, lastIndex }];
+  const time = new Date(lastAppendTime).toISOString();
+  const manifest = { format: 1, time, ofCluster: false, logs, faults: [] };
+  await replaceFile(disk, `${generation}/${MANIFEST}`, Buffer.from(`${JSON.stringify(manifest)}\n`));
+  await replaceFile(disk, `${generation}/${NOTE}`, Buffer.from(`${JSON.stringify(note)}\n`));
 }
 
-/** Moves a generation to `set-aside/` if it has a note; else false. Rejects with DiskError. */
+/**
+ * Moves a generation of the log in `folder` to `set-aside/` if it has a note; else false. Can be repeated after
+ * a crash, because the generation moves last. Rejects with DiskError.
+ */
 export async function keepIfNoted(disk: Disk, folder: string, generation: string): Promise<boolean> {
-  if (!(await disk.exists(`${folder}/${generation}/${NOTE}`))) return false;
-  if (!(await disk.exists(SET_ASIDE))) {
-    // Another log may be making it at the same time.
-    await disk.makeDirectory(SET_ASIDE).catch(async (error: unknown) => {
-      if (!(await disk.exists(SET_ASIDE))) throw error;
-    });
-  }
-  await disk.syncDirectory('');
-  const uid = folder.slice(folder.lastIndexOf('/') + 1);
-  let number = 1;
-  while (await disk.exists(`${SET_ASIDE}/${uid}-${number}`)) number++;
-  await disk.rename(`${folder}/${generation}`, `${SET_ASIDE}/${uid}-${number}`);
-  await disk.syncDirectory(SET_ASIDE);
+  const from = `${folder}/${generation}`;
+  if (!(await disk.exists(`${from}/${NOTE}`))) return false;
+  const root = await freeFolder(disk, folder);
+  const to = `${root}/${folder}`;
+  for (const path of [SET_ASIDE, root, parentPath(to), to]) await ensureFolder(disk, path);
+  await copy(disk, `${folder}/${DESCRIPTOR}`, `${to}/${DESCRIPTOR}`);
+  await replaceFile(disk, `${to}/CURRENT`, Buffer.from(`${generation}\n`));
+  for (const name of [MANIFEST, NOTE]) await copy(disk, `${from}/${name}`, `${root}/${name}`);
+  await disk.rename(from, `${to}/${generation}`);
+  await disk.syncDirectory(to);
   await disk.syncDirectory(folder);
   return true;
+}
+
+/** The first folder for this log that holds no generation. */
+async function freeFolder(disk: Disk, folder: string): Promise<string> {
+  for (let number = 1; ; number++) {
+    const root = `${SET_ASIDE}/${baseName(folder)}-${number}`;
+    const names = (await disk.exists(`${root}/${folder}`)) ? await disk.list(`${root}/${folder}`) : [];
+    if (!names.some((name) => /^[0-9]+$/.test(name))) return root;
+  }
+}
+
+async function ensureFolder(disk: Disk, path: string): Promise<void> {
+  // An earlier attempt may have made it, or another log just now.
+  await disk.makeDirectory(path).catch(async (error: unknown) => {
+    if (!(await disk.exists(path))) throw error;
+  });
+  await disk.syncDirectory(parentPath(path));
+}
+
+async function copy(disk: Disk, from: string, to: string): Promise<void> {
+  await replaceFile(disk, to, await readWholeFile(disk, from, FILE_SIZE_MAX));
 }
 
 /** What this node has set aside. Folders that cannot be read are left out. */
@@ -121,7 +155,7 @@ export async function listSetAside(disk: Disk): Promise<SetAside[]> {
 
 async function readNote(disk: Disk, folder: string): Promise<SetAsideNote | null> {
   try {
-    const text = (await readWholeFile(disk, `${folder}/${NOTE}`, NOTE_SIZE_MAX)).toString();
+    const text = (await readWholeFile(disk, `${folder}/${NOTE}`, FILE_SIZE_MAX)).toString();
     const { log, uid, firstOffset, lastOffset } = JSON.parse(text) as SetAsideNote;
     const isWhole = typeof log === 'string' && typeof uid === 'string';
     const hasOffsets = Number.isSafeInteger(firstOffset) && Number.isSafeInteger(lastOffset);

@@ -157,7 +157,7 @@ export class Staging implements Replacement {
     const fromIndex = (await firstDifference(old, this.#log!, commitIndex)) || divergedIndex;
     if (fromIndex === 0) return null;
     const note = { log, uid: logUid.toString('hex'), ...(await offsetsOf(old, fromIndex, commitIndex)) };
-    await writeNote(disk, `${folder}/${current}`, note);
+    await writeNote(disk, `${folder}/${current}`, old, note);
     this.#isOtherHistory = true;
     return note;
   }

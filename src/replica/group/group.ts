@@ -198,12 +198,6 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.#behind.hasLasted && this.core.role === 'follower' && this.#reads.awaitsEntries;
   }
 
-  /** Why this replica takes no entries any more; '' = it does. */
-  get stopped(): string {
-    const isLost = this.core.serving === 'lost';
-    return this.#stopped || (isLost ? 'it has lost its raft state, and is being replaced' : '');
-  }
-
   /** Its oldest records are missing, and another replica may have them. */
   get awaitsLostStart(): boolean {
     return !this.core.isSoleVoter && this.#catchUp.awaitsLostStart;

@@ -1,0 +1,93 @@
+// A node whose disk is full cannot follow the catalog's log. It borrows the leader's state and keeps it in
+// memory, so that it can still create logs, find new ones and pass requests on.
+//
+// Invariant: what is borrowed was committed, and is given up only for a replica that has applied as much.
+import type { Catalog } from '../../catalog/catalog.ts';
+import { CallError } from '../../peers/calls.ts';
+import { Topic } from '../../peers/topics.ts';
+import { StateError } from '../../replica/control.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { FRAME_SIZE_MAX } from '../../wire/limits.ts';
+import type { ClusterPeers } from './ports.ts';
+
+const ASK_EVERY_MS = 200;
+const ASK_MS = 5_000;
+/** A large catalog is borrowed less often. */
+const BYTES_PER_MS = 1024;
+/** Quoted in JSON it must fit a frame. */
+const IMAGE_SIZE_MAX = FRAME_SIZE_MAX / 2;
+
+/** A build that lends nothing takes it for a plain read. */
+interface LoanRequest {
+  readonly ask: 'read';
+  /** The borrower has the state up to this index. */
+  readonly lendAfter: number;
+}
+
+interface LoanAnswer {
+  readonly index?: unknown;
+  readonly image?: unknown;
+}
+
+/** The leader's answer if `request` asks for a loan; else null. */
+export function lend(request: object, { state }: LogReplica): Buffer | null {
+  const { lendAfter } = request as Partial<LoanRequest>;
+  if (typeof lendAfter !== 'number') return null;
+  const image = state.appliedIndex > lendAfter ? state.machine?.encode() : undefined;
+  const fits = image !== undefined && image.length <= IMAGE_SIZE_MAX;
+  const answer: LoanAnswer = fits ? { index: state.appliedIndex, image: image.toString() } : {};
+  return Buffer.from(JSON.stringify(answer));
+}
+
+export class CatalogLoan {
+  /** Of the last entry in what is borrowed; 0 = nothing is. */
+  index = 0;
+  #catalog: Catalog | null = null;
+  readonly #peers: ClusterPeers;
+  readonly #newCatalog: () => Catalog;
+  readonly #changed: () => void;
+  #askAtMs = 0;
+
+  constructor(peers: ClusterPeers, newCatalog: () => Catalog, changed: () => void) {
+    this.#peers = peers;
+    this.#newCatalog = newCatalog;
+    this.#changed = changed;
+  }
+
+  /** The borrowed catalog, while the replica here has applied less. */
+  newerThan(appliedIndex: number): Catalog | null {
+    if (appliedIndex >= this.index) {
+      this.#catalog = null;
+      this.index = 0;
+    }
+    return this.#catalog;
+  }
+
+  /** Called at ticks while the replica here cannot write. */
+  renew(nowMs: number, leaderNode: string, appliedIndex: number): void {
+    if (nowMs < this.#askAtMs) return;
+    this.#askAtMs = Infinity;
+    void this.#borrow(leaderNode, Math.max(appliedIndex, this.index)).then((size) => {
+      this.#askAtMs = nowMs + ASK_EVERY_MS + size / BYTES_PER_MS;
+    });
+  }
+
+  /** Resolves with the bytes that came. */
+  async #borrow(leaderNode: string, lendAfter: number): Promise<number> {
+    const question = Buffer.from(JSON.stringify({ ask: 'read', lendAfter } satisfies LoanRequest));
+    try {
+      const bytes = await this.#peers.ask(leaderNode, Topic.CATALOG, question, ASK_MS);
+      const { index, image } = (JSON.parse(bytes.toString()) ?? {}) as LoanAnswer;
+      if (typeof index !== 'number' || typeof image !== 'string' || index <= lendAfter) return 0;
+      const catalog = this.#newCatalog();
+      catalog.restore(Buffer.from(image));
+      this.#catalog = catalog;
+      this.index = index;
+      this.#changed();
+      return bytes.length;
+    } catch (error) {
+      if (error instanceof CallError || error instanceof StateError || error instanceof SyntaxError) return 0;
+      throw error;
+    }
+  }
+}

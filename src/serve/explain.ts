@@ -1,0 +1,47 @@
+// Words for refusals whose cause lies on another node, so that a person knows where to look.
+import type { NodeContext } from '../node/context.ts';
+import type { Directory, Place } from '../node/directory.ts';
+import { optionsOf, ProtocolError } from '../wire/errors.ts';
+import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
+import { NodeState, Role } from '../wire/ops.ts';
+
+type Cluster = Directory['cluster'];
+
+/** Why nobody leads a log, and what helps where waiting may not. */
+export function whyLeaderless(cluster: Cluster, place: Place | null): string {
+  if (place?.here !== null || place.leader === null || cluster?.hasLivingVoter(place.log.uid) !== false) {
+    return 'nobody leads this log at the moment';
+  }
+  return (
+    `no node with a replica of this log is reachable. Start ${place.leader.node} again; ` +
+    `if it is lost, see "sidelog cluster recover ${place.log.name}"`
+  );
+}
+
+/** Why nobody can end a log in order: all its voters are dead. '' = one may be there. */
+export function whyUndeletable(cluster: Cluster, place: Place): string {
+  if (cluster === null || cluster.hasLivingVoter(place.log.uid)) return '';
+  const dead = cluster.describe().nodes.filter(({ state }) => state === NodeState.DEAD);
+  const voters = cluster.rolesOf(place).replicas.filter(({ role }) => role === Role.VOTER);
+  const names = voters.map(({ node }) => node);
+  if (names.length === 0 || !names.every((name) => dead.some(({ node }) => node === name))) return '';
+  return (
+    `the log was not deleted: it is only on ${names.join(', ')}, which cannot be reached. Start ${names[0]} ` +
+    `again; if it is lost, give the log up with "sidelog cluster recover ${place.log.name}"`
+  );
+}
+
+/** BATCH_TOO_LARGE from the leader. If its limit is below this node's, the message names it. */
+export function explainLimit(
+  error: ProtocolError,
+  context: NodeContext,
+  leader = 'another node',
+): ProtocolError {
+  const { maxBatchBytes, nodeName } = context;
+  const { limit = maxBatchBytes } = error.detail;
+  if (limit === BATCH_RECORDS_MAX || limit >= maxBatchBytes) return error;
+  const message =
+    `${leader} leads this log and takes batches of ${limit} bytes, though ${nodeName} takes ` +
+    `${maxBatchBytes}: give all nodes the same --max-batch`;
+  return new ProtocolError(error.status, { ...optionsOf(error), message });
+}
