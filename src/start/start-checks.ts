@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, statSync 
 import { dirname, join, resolve } from 'node:path';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
+import { blockSizeOf } from '../segment/node-disk-space.ts';
 import { UnixSocketError } from '../tls/unix-socket.ts';
 import { exactSize, formatAddress, formatSize, isLoopback } from '../text/units.ts';
 
@@ -111,10 +112,12 @@ function isWildcard(host: string): boolean {
 /** Refuses a reserve larger than the file system: no record would ever be accepted. Throws SettingError. */
 export function checkReserve({ reserve, dataDir }: Settings): void {
   if (reserve === null) return;
-  const { blocks, bsize } = statfsSync(dataDir);
+  const stats = statfsSync(dataDir);
+  const totalBytes = stats.blocks * blockSizeOf(stats);
   // 0 = the file system does not tell.
-  if (blocks === 0 || reserve < blocks * bsize) return;
-  throw new SettingError(`--reserve ${exactSize(reserve)}: the file system of ${dataDir} has ${formatSize(blocks * bsize)} in all`);
+  if (totalBytes === 0 || reserve < totalBytes) return;
+  const size = `the file system of ${dataDir} has ${formatSize(totalBytes)} in all`;
+  throw new SettingError(`--reserve ${exactSize(reserve)}: ${size}`);
 }
 
 /** libuv's default without UV_THREADPOOL_SIZE, and its maximum. */
