@@ -3,6 +3,7 @@ import { backupCommands } from './offline/backup.ts';
 import { certsCommands } from './certs.ts';
 import type { Command } from './command.ts';
 import { clusterCommands } from './cluster.ts';
+import { completionCommand } from './completion.ts';
 import { consumeCommand } from './consume.ts';
 import { dumpCommand } from './offline/dump.ts';
 import { levelCommand } from './level.ts';
@@ -24,6 +25,7 @@ export const COMMANDS: readonly Command[] = [
   serveCommand,
   runCommand,
   playgroundCommand,
+  completionCommand(() => COMMANDS),
   produceCommand,
   consumeCommand,
   ...logCommands,
