@@ -1,0 +1,110 @@
+// docs/limits.md says what the code does: each figure is compared with its constant or its setting.
+import { readFileSync } from 'node:fs';
+import { runInNewContext } from 'node:vm';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { flagName, loadSettings, SETTINGS } from '../../src/start/config.ts';
+import { FILE_SIZE_MAX } from '../../src/start/input-file.ts';
+
+const test = suite('docs/limits.md');
+
+const UNITS = { KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3, s: 1000, min: 60_000 };
+
+/** What is limited → the text of its limit. */
+const ROWS = new Map(
+  [...readFileSync('docs/limits.md', 'utf8').matchAll(/^\| (.+?) \| (.+?) \|/gm)].map((row) => row.slice(1)),
+);
+
+/** In bytes, milliseconds or pieces. */
+function figuresIn(text) {
+  return [...text.matchAll(/(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|s|min)\b)?/g)].map(
+    ([, digits, unit]) => Number(digits.replaceAll(',', '')) * (UNITS[unit] ?? 1),
+  );
+}
+
+/** Read from the source, so that a constant need not be exported for this test. */
+function constant(file, name) {
+  const source = readFileSync(`src/${file}`, 'utf8');
+  const expression = new RegExp(`const ${name} = ([\\w *]+);`).exec(source)?.[1];
+  assert.ok(expression, `src/${file} has no constant ${name}`);
+  return runInNewContext(expression);
+}
+
+const WIRE = 'wire/limits.ts';
+const CONSTANTS = [
+  ['Records in a batch', WIRE, 'BATCH_RECORDS_MAX'],
+  ['Key, header name, header value', WIRE, 'RECORD_KEY_SIZE_MAX'],
+  ['Headers of a record', WIRE, 'U16_MAX'],
+  ['Name of a log', WIRE, 'NAME_SIZE_MAX'],
+  ['Positions of a log', WIRE, 'POSITIONS_MAX'],
+  ['Producers of a log', WIRE, 'PRODUCERS_MAX'],
+  ['Batches of a producer', WIRE, 'PRODUCER_WINDOW'],
+  ['Segment size', 'wire/log-rules.ts', 'SEGMENT_BYTES_MAX'],
+  ['Sync interval', 'wire/log-rules.ts', 'INTERVAL_MS_MAX'],
+  ['Size of a log', 'wire/stream.ts', 'BUDGET_BYTES_MIN'],
+  ['Free disk space', 'node/space.ts', 'RESERVE_BYTES_MAX'],
+  ['Frame before the handshake', WIRE, 'FRAME_SIZE_BEFORE_READY_MAX'],
+  ['Extension block', WIRE, 'EXT_SIZE_MAX'],
+  ['Data of a PING', WIRE, 'PING_SIZE_MAX'],
+  ['Time for the preface', 'wire/session/life.ts', 'PREFACE_DEADLINE_MS'],
+  ['Time for the preface', 'wire/session/life.ts', 'HELLO_DEADLINE_MS'],
+  ['Time for authentication', 'wire/session/life.ts', 'AUTH_DEADLINE_MS'],
+  ['Failed authentications', 'wire/session/handshake.ts', 'AUTH_FAILURES_MAX'],
+  ['Unsent output', 'wire/session/output.ts', 'OUTPUT_HIGH_SIZE'],
+  ['Subscriptions of a connection', WIRE, 'SUBSCRIPTIONS_DEFAULT'],
+  ['Waiting fetches of a connection', WIRE, 'WAITS_DEFAULT'],
+  ['Frames without effect', 'wire/session/life.ts', 'NO_EFFECT_FRAMES_MAX'],
+  ['Timeout or wait', WIRE, 'TIMEOUT_MS_MAX'],
+  ['Answer to a fetch', 'serve/fetch.ts', 'FETCH_BYTES_MAX'],
+  ['Credit of a subscription', WIRE, 'CREDIT_MAX'],
+  ['Request line and headers', 'http/probe-port.ts', 'HEADER_SIZE_MAX'],
+  ['Content type', 'wire/stream.ts', 'STREAM_TEXT_SIZE_MAX'],
+  ['Viewers of the dashboard', 'http/live.ts', 'VIEWERS_MAX'],
+  ['Connections to `--metrics-listen`', 'http/probe-port.ts', 'CONNECTIONS_MAX'],
+  ['Positions in', 'http/node-metrics.ts', 'LAGS_MAX'],
+  ['Connections of nodes', 'peers/peers.ts', 'UNPROVED_MAX'],
+  ['Gossip packet', 'membership/seal.ts', 'PACKET_SIZE_MAX'],
+  ['Gossip keys', 'membership/keyring.ts', 'KEYS_MAX'],
+  ['Events that wait', 'start/gossiping.ts', 'COMMANDS_MAX'],
+  ['Path of', 'tls/unix-socket.ts', 'PATH_BYTES_MAX'],
+  ['Server log that waits', 'cli/serve.ts', 'BACKLOG_SIZE_MAX'],
+  ['Audit lines', 'access/audit.ts', 'WAITING_MAX'],
+  ['Items of a list', 'text/yaml.ts', 'LIST_ITEMS_MAX'],
+  ['Rules and group memberships', 'serve/rules.ts', 'POLICY_LINES_MAX'],
+  ['Tokens in a file', 'access/tokens.ts', 'TOKENS_MAX'],
+  ['Line of a policy', 'text/csv.ts', 'ROW_SIZE_MAX'],
+  ['Cluster secret', 'access/secret.ts', 'SECRET_SIZE_MIN'],
+  ['Wait for a file', 'start/input-file.ts', 'PIPE_WAIT_MS'],
+  ['Line of input', WIRE, 'BATCH_SIZE_MAX'],
+  ['Nesting of JSON', 'text/json.ts', 'JSON_DEPTH_MAX'],
+  ['Bytes that one `fetch`', 'client/fetch.ts', 'UNPACKED_SIZE_MAX'],
+  ['Records that one `fetch`', 'client/fetch.ts', 'UNPACKED_RECORDS_MAX'],
+  ['Decompressed size', WIRE, 'BATCH_SIZE_MAX'],
+];
+
+function assertStated(what, value) {
+  const limit = [...ROWS].find(([name]) => name.startsWith(what))?.[1];
+  assert.ok(limit, `no row begins with "${what}"`);
+  assert.ok(figuresIn(limit).includes(value), `${what}: the code has ${value}, the table ${limit}`);
+}
+
+test('fixed limits are those of the code', () => {
+  for (const [what, file, name] of CONSTANTS) assertStated(what, constant(file, name));
+  assertStated('Settings file', FILE_SIZE_MAX.settings);
+  assertStated('Policy file', FILE_SIZE_MAX.policy);
+  assertStated('Tokens file', FILE_SIZE_MAX.tokens);
+  assertStated('Cluster secret', FILE_SIZE_MAX.secret);
+  assertStated('File of certificates', FILE_SIZE_MAX.pem);
+});
+
+test('every setting that is a size or a count has a row with its default', () => {
+  const defaults = loadSettings({}, {});
+  for (const { key, kind } of SETTINGS) {
+    if (kind !== 'size' && kind !== 'count' && key !== 'idle') continue;
+    const row = [...ROWS].find(([, limit]) => limit.includes(`\`--${flagName(key)}\``));
+    assert.ok(row, `--${flagName(key)} has no row`);
+    if (defaults[key] !== null) assert.is(figuresIn(row[1])[0], defaults[key], row[0]);
+  }
+});
+
+test.run();
