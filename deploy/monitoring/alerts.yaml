@@ -27,6 +27,30 @@ groups:
           summary: "{{ $labels.instance }} hears no majority of its cluster"
           description: Bring the other nodes, or the network to them, back. `sidelog cluster status` says which logs wait.
 
+      - alert: SidelogLogUnwritable
+        expr: sidelog_cluster_logs_unwritable > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} logs take no records, as {{ $labels.instance }} sees it"
+          description: Ask `sidelog cluster status` which, and what to do.
+
+      - alert: SidelogClusterUnwell
+        expr: sidelog_cluster_well == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has a problem"
+          description: Restart no other node now. `sidelog cluster status` says what is wrong, and what helps.
+
+      - alert: SidelogNotReady
+        expr: sidelog_ready == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Ask `sidelog status` why. A new server is not ready while replicas are being filled.
+
       - alert: SidelogNoLeader
         expr: rate(sidelog_errors_total{code="NO_LEADER"}[2m]) > 0
         for: 5m

@@ -4,6 +4,7 @@ import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
+import { addVerdict, verdictOf } from './cluster-metrics.ts';
 import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
 import type { SidecarFacts } from './status.ts';
@@ -12,12 +13,15 @@ import type { SidecarFacts } from './status.ts';
 const LAGS_MAX = 1000;
 
 /** The whole scrape. It changes nothing, so several scrapers can read it. */
-export function renderMetrics(facts: SidecarFacts): string {
+export async function renderMetrics(facts: SidecarFacts): Promise<string> {
+  const { cluster } = facts.node;
+  const verdict = cluster === null ? null : await verdictOf(cluster);
   const text = new MetricsText();
   text.single('sidelog_info', 'gauge', 'Version and runtime of this node; always 1.', 1, {
     version: facts.version, node: facts.settings.nodeName, runtime: process.version, index_backend: facts.indexBackend, thread_pool: String(facts.threadPool),
   });
   text.single('sidelog_uptime_seconds', 'gauge', 'Seconds since the start.', facts.uptimeSeconds);
+  text.single('sidelog_ready', 'gauge', '1 while /readyz answers 200.', facts.notReady === null ? 1 : 0);
   if (facts.certificateExpiresMs !== null) {
     text.single('sidelog_certificate_expiry_timestamp_seconds', 'gauge', 'When the certificate that is served expires, in Unix time.', facts.certificateExpiresMs / 1000);
   }
@@ -26,6 +30,7 @@ export function renderMetrics(facts: SidecarFacts): string {
   addRoom(text, facts);
   addPeers(text, facts);
   addMembers(text, facts);
+  if (verdict !== null) addVerdict(text, verdict);
   addProcess(text, facts);
   text.histogram('sidelog_event_loop_delay_seconds', 'How much later than planned the event loop ran, looked at 20 times a second.', facts.node.counters.loopDelay, LATENCY_BOUNDS_MS);
   return text.toString();

@@ -21,7 +21,11 @@ const queries = (JSON.parse(dashboard) as { panels: { targets?: { expr: string; 
 type Course = Record<string, string>;
 
 /** What must not depend on the machine of the test. All else stays as it was scraped. */
-const WELL: Course = { sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60', sidelog_event_loop: '0+9x60' };
+const WELL: Course = {
+  sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
+  sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
+  sidelog_cluster_logs: '0x60',
+};
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 
 /** An hour, and the alerts that fire at its end. */
@@ -36,6 +40,11 @@ const HOURS: [Course, ...string[]][] = [
   [{ 'sidelog_errors_total{code="DATA_LOSS"}': '_x55 1x5' }, 'Errors'],
   [{ 'sidelog_errors_total{code="INTERNAL"}': '1x55 2x5' }, 'Errors'],
   [{ sidelog_logs_stopped: '1x60' }, 'LogStopped'],
+  // A rolling restart.
+  [{ sidelog_cluster_well: '1x50 0x10', sidelog_ready: '1x58 0 0' }],
+  [{ sidelog_cluster_well: '0x60' }, 'ClusterUnwell'],
+  [{ sidelog_cluster_logs_unwritable: '0x55 1x5' }, 'LogUnwritable'],
+  [{ sidelog_ready: '0x60' }, 'NotReady'],
   [{ sidelog_storage_full: '1x60' }, 'StorageFull'],
   [{ sidelog_disk_free_bytes: '1e11-1e9x60' }, 'DiskFillsUp'],
   [{ sidelog_damage_found: '1x60' }, 'Damage'],
@@ -61,7 +70,8 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
     await run(['produce', 'default', '--to', address], { input: 'a' });
     await run(['consume', 'default', '--position', 'reader', '--to', address]);
     scrape = await (await fetch(`http://${address}/metrics`, { headers: { connection: 'close' } })).text();
-    return ['position="reader"', 'peer="n2"', 'peer="n3"'].every((label) => scrape.includes(label));
+    const wanted = ['position="reader"', 'peer="n2"', 'peer="n3"', '\nsidelog_cluster_well 1\n'];
+    return wanted.every((text) => scrape.includes(text));
   }, 60_000);
   await endAll();
   // Which errors a start meets is chance.

@@ -212,7 +212,7 @@ export class Cluster {
 
   /** What is worth knowing about this node, and no reason to wait. */
   get notes(): string[] {
-    return [this.#selfEntry.mismatch].filter((note) => note !== '');
+    return [this.#selfEntry.mismatch, ...this.#inspector.setAside].filter((note) => note !== '');
   }
 
   /** Why the directory hides a log that this node leads; '' = it does not. */

@@ -6,6 +6,7 @@ import { memberOn } from '../../catalog/members.ts';
 import type { FullDisk, ReplicaFault } from '../../catalog/status.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import type { RaftNode } from '../../raft/node.ts';
+import { explainSetAside, listSetAside } from '../../replica/catch-up/set-aside.ts';
 import { lostBelow } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogFigures } from '../../replica/settings.ts';
@@ -74,6 +75,9 @@ export class Inspector {
   /** Kept here, because a log forgets the damage that a read has found when it is closed. */
   readonly #damage = new WeakMap<LogSlot, Finding>();
   #damageFound = 0;
+  #setAside: readonly string[] = [];
+  /** How many logs had been opened when they were listed; a replica is set aside at an opening. */
+  #listedAfter = -1;
   #markedMs = -Infinity;
 
   constructor(options: InspectorOptions) {
@@ -88,9 +92,21 @@ export class Inspector {
     }
     if (nowMs - this.#markedMs < MARK_EVERY_MS) return;
     this.#markedMs = nowMs;
+    if (this.#listedAfter !== context.counters.logsOpened || this.#setAside.length > 0) void this.#list();
     for (const { replica } of replicas.slots()) {
       if (replica?.group.office === 'leading') this.#mark(replica.group.core);
     }
+  }
+
+  /** A note for each replica that this node has set aside, until an operator deletes its files. */
+  get setAside(): readonly string[] {
+    return this.#setAside;
+  }
+
+  async #list(): Promise<void> {
+    const { disk, counters } = this.#options.context;
+    this.#listedAfter = counters.logsOpened;
+    this.#setAside = (await listSetAside(disk)).map((one) => `${one.log}: ${explainSetAside(one)}`);
   }
 
   #mark(core: RaftNode): void {
