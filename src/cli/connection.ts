@@ -9,6 +9,7 @@ import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
+import { fetchPage } from './page.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
 const DEFAULT_ADDRESS = '127.0.0.1:8400';
@@ -117,15 +118,24 @@ async function connected(options: ServerOptions): Promise<Client> {
   const isTls = options.tls !== undefined;
   const failures = new Map<string, Error>();
   let hasToldOfWait = false;
+  let hasToldOfRefusal = false;
   const onState = (state: ConnectionState): void => {
     if (state.event === 'ready') giveUp = () => undefined;
     if (state.event === 'unserved' && !hasToldOfWait && (state.error as SidelogError).code === ErrorCode.NO_LEADER) {
       hasToldOfWait = true;
-      process.stderr.write('sidelog: waiting for a leader; see: sidelog cluster status\n');
+      // A node that was removed or gave way says so, and no leader will come there.
+      const { message } = state.error;
+      const wait = 'waiting for a leader; see: sidelog cluster status';
+      process.stderr.write(`sidelog: ${/takes no writes/.test(message) ? `${state.address}: ${message}` : wait}\n`);
     }
     if (state.event !== 'failed') return;
     failures.set(state.address, state.error);
-    if (failures.size === options.address.length && [...failures.values()].every(isHopeless)) giveUp(state.error);
+    if (failures.size < options.address.length) return;
+    if ([...failures.values()].every(isHopeless)) giveUp(state.error);
+    if ((state.error as SidelogError).code === ErrorCode.OVERLOADED && !hasToldOfRefusal) {
+      hasToldOfRefusal = true;
+      void tellWhyRefused({ ...options, address: [state.address] });
+    }
   };
   let client: Client;
   try {
@@ -141,6 +151,15 @@ async function connected(options: ServerOptions): Promise<Client> {
     if (failures.size < 2) throw unreachable(options.address.join(), isTls, error);
     throw noneReachable([...failures].map(([address, failure]) => unreachable(address, isTls, failure)));
   }
+}
+
+/** A node that waits for its cluster refuses clients without words. Its status has them. */
+async function tellWhyRefused(options: ServerOptions): Promise<void> {
+  const reason = await fetchPage<{ stopped: unknown }>(options, '/status', 'stopped').then(
+    () => '',
+    ({ message }: Error) => (message.includes('not ready: ') ? message : ''),
+  );
+  if (reason !== '') process.stderr.write(`sidelog: waiting: ${reason}\n`);
 }
 
 /** An error of the server or the client as one line; any other error is returned as it is. */

@@ -16,7 +16,8 @@ export function verdictOf(cluster: Cluster): Promise<ClusterStatus> {
 
 export function addVerdict(text: MetricsText, { isWell, logs, nodes }: ClusterStatus): void {
   const living = logs.filter(({ isDeleted }) => !isDeleted);
-  const gauge = (name: string, help: string, value: number): unknown => text.single(name, 'gauge', help, value);
+  const gauge = (name: string, help: string, value: number): unknown =>
+    text.single(name, 'gauge', help, value);
   gauge(
     'sidelog_cluster_well',
     '1 while no log and no node of the cluster has a problem, as this node sees it.',

@@ -1,6 +1,9 @@
 // Addresses come from flags, from other nodes and from name servers. None of them may end a node.
 import { createSocket } from 'node:dgram';
+import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeAnswer } from '../../src/node/cluster/ports.ts';
@@ -49,6 +52,48 @@ test('a datagram that cannot be sent is lost, and the next one arrives', async (
     receiver.close();
   }
   assert.not.throws(() => datagrams.send(address, Buffer.from('late')));
+});
+
+test('a name that was not known is asked for again within a second', async () => {
+  const { resolve4, resolve6 } = Resolver.prototype;
+  let known: string[] = [];
+  Object.assign(Resolver.prototype, { resolve4: async () => known, resolve6: async () => [] });
+  const receiver = createSocket('udp4').bind(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  const address = `new-pod.test.:${receiver.address().port}`;
+  let nowMs = 0;
+  const datagrams = await Datagrams.open(
+    { host: '127.0.0.1', port: 0 },
+    () => nowMs,
+    () => {},
+  );
+  const send = async () => {
+    datagrams.send(address, Buffer.from('a'));
+    await setImmediate();
+  };
+  try {
+    await send();
+    known = ['127.0.0.1'];
+    nowMs = 1000;
+    await send();
+    nowMs = 1200;
+    const arrived = once(receiver, 'message');
+    await send();
+    assert.is(datagrams.sinceUnknownMs(address), 200);
+    await arrived;
+  } finally {
+    Object.assign(Resolver.prototype, { resolve4, resolve6 });
+    datagrams.close();
+    receiver.close();
+  }
+});
+
+const hosts = readFileSync('/etc/hosts', 'utf8');
+const loopbackName = /^(?:127\.[\d.]+|::1)\s.*?(?<=\s)(?!localhost\s)([a-z][\w.-]*)/m.exec(hosts)?.[1];
+
+(loopbackName ? test : test.skip)('a name that /etc/hosts puts on loopback is told', () => {
+  const warning = addressWarning({ listen: { host: loopbackName ?? '', port: 8400 }, advertise: null });
+  assert.match(warning, /the loopback address .* --listen 0\.0\.0\.0:8400/);
 });
 
 test('an answer of another shape counts as none', () => {

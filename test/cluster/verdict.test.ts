@@ -1,6 +1,8 @@
 // What a cluster tells its operator: when a node is ready, when all is well, and when a node may be removed.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { CatalogNode } from '../../src/catalog/types.ts';
+import type { LogReplica } from '../../src/replica/replica.ts';
 import { removeNodeRequest } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
@@ -134,6 +136,46 @@ test('with full disks no log counts as writable, and the nodes stay ready for dr
   for (const { disk } of story.nodes) disk.totalBytes = Number.MAX_SAFE_INTEGER;
   await story.pass(3);
   assert.is((await statusAt(story, story.nodes[0])).isWell, true);
+});
+
+test('damage in the only replica is a note, and keeps no new server unready', async () => {
+  const story = await threeOf(4);
+  const [first, , , fresh] = story.nodes as Five;
+  await story.create(first, 'single', { replication: 1 });
+  await story.produce(first, 'single', 'a');
+  const { log } = replicaOn(story.leaderOf('single') as SimNode, 'single') as LogReplica;
+  const found = {
+    file: 'f',
+    position: 0,
+    firstIndex: 2,
+    lastIndex: 2,
+    firstOffset: 0,
+    lastOffset: 0,
+    reason: '',
+  };
+  Object.defineProperty(log, 'damage', { value: [found] });
+  const { copies, problem, note } = await logAt(story, first, 'single');
+  assert.equal([copies, problem], [1, '']);
+  assert.match(note, /no replica can repair: offsets 0 to 0/);
+  fresh.start();
+  await story.until(() => isReady(fresh), 20);
+});
+
+test('a command that is refused, or that no node could read, is not written again and again', async () => {
+  const story = await threeOf(3);
+  const [first, second] = story.nodes;
+  const { own } = partOf(first);
+  const self = own.catalog.nodeNamed(first.name) as CatalogNode;
+  const propose = (node: object) => {
+    const command = { kind: 'setNode', node: { ...self, ...node }, isLeaving: false } as const;
+    return story.finish(own.ask({ ask: 'command', command }, Infinity)).then(String, String);
+  };
+  const before = own.replica?.state.appliedIndex ?? 0;
+  for (let i = 0; i < 10; i++) assert.match(await propose({ name: second.name }), /another node is called/);
+  assert.match(await propose({ address: 'n1:0' }), /its port is not between/);
+  assert.match(await propose({ zone: 7 }), /field zone/);
+  await story.pass(1);
+  assert.is(own.replica?.state.appliedIndex, before + 1);
 });
 
 test.run();

@@ -12,9 +12,9 @@ import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
+import type { Silences } from './inspector.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { CatalogRequest, ClusterPeers } from './ports.ts';
-import type { Silences } from './report.ts';
 
 /** Between two looks of the planner. */
 const PLAN_EVERY_MS = 500;
@@ -88,7 +88,9 @@ export class CatalogLeader {
 
   #health(): Health {
     const { context, peers } = this.#options;
-    const health = new Map([[context.raft.nodeId, { isAlive: true, freeBytes: context.space.freeBytes }]]);
+    // As other nodes say it in their beats.
+    const freeBytes = context.space.isShort ? 0 : context.space.freeBytes;
+    const health = new Map([[context.raft.nodeId, { isAlive: true, freeBytes }]]);
     for (const { nodeId, alive, freeBytes } of peers.list()) health.set(nodeId, { isAlive: alive, freeBytes: freeBytes ?? 0 });
     return health;
   }

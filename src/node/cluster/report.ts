@@ -12,8 +12,6 @@ import type { ClusterParts } from './own-catalog.ts';
 import { differences } from './shared-settings.ts';
 import type { Survey } from './survey.ts';
 
-export type { Silences } from './inspector.ts';
-
 /** For people. */
 export const STATE_NAMES = {
   [NodeState.ALIVE]: 'alive',
