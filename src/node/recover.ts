@@ -73,13 +73,25 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   };
 }
 
+/** Makes a new node of a new cluster out of a folder that has only the logs of a backup. Rejects with DiskError. */
+export async function becomeRestored(disk: Disk, ofCluster: boolean, newId: () => string): Promise<void> {
+  const files = new LogFiles(disk);
+  for (const { uid, descriptor } of await files.look()) {
+    if (typeof descriptor !== 'string') await takeOver(files, uid, descriptor, newId);
+  }
+  if (ofCluster) await keepStanding(disk, { state: 'restored' });
+  // Last, because no server starts without it.
+  const { founding, ...ids } = foundedAlone(newId);
+  await keepIdentity(disk, { ...ids, ...(ofCluster ? { founding } : {}), startCount: 0, fresh: false, starts: [] });
+}
+
 /** Makes the folder of `uid` the only replica of a log with a new log_uid; the next start finishes that. Rejects with DiskError. */
-export function takeOver(files: LogFiles, uid: string, descriptor: LogDescriptor, newId: () => string): Promise<void> {
+function takeOver(files: LogFiles, uid: string, descriptor: LogDescriptor, newId: () => string): Promise<void> {
   return files.beginTakeOver(uid, descriptor.uid !== uid ? descriptor : { ...descriptor, uid: newId(), formerUid: uid, replicaId: FIRST_REPLICA, voters: undefined });
 }
 
 /** A new node that has founded a new cluster by itself. */
-export function foundedAlone(newId: () => string): Required<Pick<NodeIdentity, 'nodeId' | 'clusterId' | 'founding'>> {
+function foundedAlone(newId: () => string): Required<Pick<NodeIdentity, 'nodeId' | 'clusterId' | 'founding'>> {
   const [nodeId, clusterId] = [newId(), newId()];
   const proposal = { clusterId, proposer: nodeId, round: 1, nodes: [nodeId] };
   return { nodeId, clusterId, founding: { ...NO_RECORD, own: { proposal, state: 'founded' } } };

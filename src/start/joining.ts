@@ -8,10 +8,8 @@ import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
 import type { LogFields, Logger, LogLevel } from '../text/logger.ts';
 import { Joining } from '../node/cluster/joining.ts';
-import { LOGS } from '../node/files.ts';
 import type { NodeIdentity } from '../node/identity.ts';
-import { checkLog, findLogs } from '../node/offline.ts';
-import { forgetLogs } from '../node/trash.ts';
+import { findKeptLog, forgetEmptyDefault } from '../node/kept-logs.ts';
 import { NOBODY } from '../peers/proof.ts';
 import { Peers } from '../peers/peers.ts';
 import { channelOf, dialer, needsCertificate } from './peering.ts';
@@ -52,7 +50,8 @@ export interface Joined {
 
 /** Resolves when the node belongs to a cluster, and that is on disk. Rejects with SettingError, with DiskError, or when it cannot listen. */
 export async function joinCluster(options: JoiningOptions): Promise<Joined> {
-  const room = new WaitingRoom(options, await findKeptLog(options.disk));
+  const keptLog = await findKeptLog(options.disk, () => new Promise((resolve) => setImmediate(resolve)));
+  const room = new WaitingRoom(options, keptLog);
   await room.open();
   try {
     return { identity: await room.wait(), address: room.address };
@@ -78,7 +77,7 @@ class WaitingRoom {
       addresses: async () => (await Promise.all(settings.join.map(resolveAddress))).flat(),
       self: () => ({ ...node, address: formatAddress(settings.advertise ?? this.address) }),
       hasLogs: keptLog !== '',
-      forgetLogs: () => forgetEmptyDefault(disk, settings, keptLog),
+      forgetLogs: () => prepareJoin(disk, settings, keptLog),
       newId: () => randomBytes(16).toString('hex'),
       pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
       ask: (address, question, timeoutMs) => this.#peers.askAt(address, question, timeoutMs),
@@ -149,24 +148,8 @@ class WaitingRoom {
   }
 }
 
-/**
- * The name of a log that the directory would lose by a join; '' = there is none. Other nodes do not know the logs of a node
- * that joins. The first start without `--join` made an empty `default`, which nobody misses.
- */
-async function findKeptLog(disk: OwnedDisk): Promise<string> {
-  const found = await disk.exists(LOGS) ? await findLogs(disk) : [];
-  const yieldTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-  for (const log of found) {
-    const name = typeof log.descriptor === 'string' ? log.uid : log.descriptor.name;
-    if (name !== 'default' || !log.folder.startsWith(LOGS)) return name;
-    const { report } = await checkLog(log, { disk, yieldTurn, repairIndex: false, progress: () => {} });
-    if (report?.nextOffset !== 0) return name;
-  }
-  return '';
-}
-
 /** Rejects with SettingError when the directory has more than an empty `default`. */
-async function forgetEmptyDefault(disk: OwnedDisk, { dataDir }: Settings, keptLog: string): Promise<void> {
+async function prepareJoin(disk: OwnedDisk, { dataDir }: Settings, keptLog: string): Promise<void> {
   if (keptLog !== '') {
     throw new SettingError(
       `--data-dir ${dataDir} has logs (${keptLog}), which would not be part of the cluster that --join names: ` +
@@ -174,8 +157,7 @@ async function forgetEmptyDefault(disk: OwnedDisk, { dataDir }: Settings, keptLo
       'them with empty directories and the same --bootstrap-expect as this one',
     );
   }
-  const found = await disk.exists(LOGS) ? await findLogs(disk) : [];
-  if (found.length > 0) await forgetLogs(disk, found.map(({ uid }) => uid));
+  await forgetEmptyDefault(disk);
 }
 
 /** No client gets as far as this. */

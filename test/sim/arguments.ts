@@ -17,6 +17,7 @@ which worlds
   --seconds S        simulated seconds with faults, instead of what the seed says
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
+  --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
 what is told
   --trace            the readable trace (long)
   --shrink           look for a shorter world with fewer faults that fails the same way
@@ -57,7 +58,7 @@ export interface Arguments extends OptionWishes {
 }
 
 const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant']);
-const ALONE = new Set(['links', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
+const ALONE = new Set(['links', 'operator', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
 export function parseArguments(words: readonly string[], planted: readonly string[]): Arguments {
@@ -84,6 +85,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     seconds: seconds === undefined ? undefined : positive('seconds', seconds),
     without,
     links: values.has('links'),
+    operator: values.has('operator'),
     trace: values.has('trace'),
     shrink: values.has('shrink'),
     quiet: values.has('quiet'),

@@ -9,8 +9,8 @@ import { describeOptions, drawOptions } from './options.ts';
 import { Counters } from './counters.ts';
 import { shrink } from './shrink.ts';
 import { Watchdog } from './watchdog.ts';
-import { World } from './world.ts';
 import type { WorldResult } from './world.ts';
+import { worldOf } from './worlds.ts';
 
 const MINUTE_MS = 60_000;
 /** A world whose time stands still for so long hangs. */
@@ -64,7 +64,7 @@ async function runSeeds(wishes: Arguments): Promise<number> {
   }
   await watchdog.end();
   report(count, failures, totals, speeds, began);
-  const missing = count >= COVERAGE_SEEDS_MIN && !wishes.kept ? totals.missing(wishes.allSizes ? 3 : wishes.nodeCount) : [];
+  const missing = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.operator ? totals.missing(wishes.allSizes ? 3 : wishes.nodeCount) : [];
   if (missing.length > 0) console.log(`never happened: ${missing.join(', ')}`);
   console.log(`${count - failures} passed, ${failures + Math.min(1, missing.length)} failed`);
   return failures > 0 || missing.length > 0 ? 1 : 0;
@@ -81,10 +81,9 @@ function* worldsOf(wishes: Arguments, began: number): Generator<{ seed: number; 
 
 /** The time counted is the processor's: other work on the machine must not look like a slow simulator. */
 async function runOne(seed: number, wishes: Arguments, watchdog: Watchdog): Promise<{ result: WorldResult; cpuMs: number }> {
-  const options = drawOptions(seed, wishes);
-  if (!wishes.quiet) console.log(describeOptions(options));
+  if (!wishes.quiet && !wishes.operator) console.log(describeOptions(drawOptions(seed, wishes)));
   const began = process.cpuUsage();
-  const world = new World(options, wishes.trace ? (line) => console.log(line) : null);
+  const world = worldOf(seed, wishes, wishes.trace ? (line) => console.log(line) : null);
   watchdog.watch(`seed ${seed} stands still\n  replay: ${replayCommand(seed, wishes)}`, () => world.scheduler.nowUs / 1000);
   const result = await world.run();
   const { user, system } = process.cpuUsage(began);
@@ -106,8 +105,8 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
   console.log(outcomes.map(([key, value]) => `${key}: ${value}`).join(', '));
 }
 
-function replayCommand(seed: number, { nodeCount, seconds, without, links, mutant }: Arguments): string {
-  const parts = [`npm run sim -- --seed ${seed} --nodes ${nodeCount} --trace`];
+function replayCommand(seed: number, { nodeCount, seconds, without, links, mutant, operator }: Arguments): string {
+  const parts = [`npm run sim -- --seed ${seed} ${operator ? '--operator' : `--nodes ${nodeCount}`} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');

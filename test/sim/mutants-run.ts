@@ -12,7 +12,7 @@ import type { Mutant } from './mutants.ts';
 import { readTable, renewRow, rowOf } from './mutants-table.ts';
 import type { OptionWishes } from './options.ts';
 import { drawOptions } from './options.ts';
-import { World } from './world.ts';
+import { worldOf } from './worlds.ts';
 
 const TABLE = 'docs/testing.md';
 
@@ -60,37 +60,38 @@ class Search {
   }
 
   /** The first of `seeds` that shows the bug and nothing else, with the rule that it broke. */
-  async find({ name, nodes, needs = [], standstill }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
+  async find({ name, nodes, needs = [], standstill, operator }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
+    const wishes = { ...this.#wishes, nodeCount: nodes, operator: operator === true };
     for (const [i, seed] of seeds.entries()) {
       if (i > 0 && i % SEEDS_PER_WORD === 0) console.error(`  ${name}: ${i} seeds`);
-      const { faults } = drawOptions(seed, { ...this.#wishes, nodeCount: nodes });
+      const { faults } = drawOptions(seed, wishes);
       if (!needs.every((kind) => faults[kind] > 0)) continue;
-      const violation = await this.#run(seed, nodes, name);
+      const violation = await this.#run(seed, wishes, name);
       if (violation === null || (violation.rule === 'liveness' && standstill !== true)) continue;
-      if (await this.#passesWithout(seed, nodes)) return { seed, rule: ruleOf(violation) };
+      if (await this.#passesWithout(seed, wishes)) return { seed, rule: ruleOf(violation) };
     }
     return null;
   }
 
-  async #passesWithout(seed: number, nodes: number): Promise<boolean> {
-    const key = `${nodes} ${seed}`;
+  async #passesWithout(seed: number, wishes: OptionWishes): Promise<boolean> {
+    const key = `--seed ${seed} ${wishes.operator === true ? '--operator' : `--nodes ${wishes.nodeCount}`}`;
     const known = this.#passes.get(key);
     if (known !== undefined) return known;
-    const violation = await this.#run(seed, nodes, '');
+    const violation = await this.#run(seed, wishes, '');
     this.#passes.set(key, violation === null);
     if (violation !== null) {
       this.ownFailures++;
       console.log(`seed ${seed} FAILED without any planted bug: ${violation.message}`);
-      console.log(`  replay: npm run sim -- --seed ${seed} --nodes ${nodes} --trace`);
+      console.log(`  replay: npm run sim -- ${key} --trace`);
     }
     return violation === null;
   }
 
-  async #run(seed: number, nodes: number, mutant: string): Promise<Violation | null> {
+  async #run(seed: number, wishes: OptionWishes, mutant: string): Promise<Violation | null> {
     const target = globalThis as { sidelogMutant?: string };
     target.sidelogMutant = mutant;
     try {
-      return (await new World(drawOptions(seed, { ...this.#wishes, nodeCount: nodes }), null).run()).violation;
+      return (await worldOf(seed, wishes, null).run()).violation;
     } finally {
       delete target.sidelogMutant;
     }

@@ -16,6 +16,8 @@ export interface Mutant {
   readonly needs?: readonly FaultKind[];
   /** It shows by a world that stands still; of any other that proves nothing. */
   readonly standstill?: true;
+  /** It is looked for in the worlds with an operator. */
+  readonly operator?: true;
 }
 
 /** Each is in test/planted/bugs.ts, or `isOn(its name)` in what stands in for the cluster here. */

@@ -97,6 +97,8 @@ export interface OptionWishes {
   /** Kinds that do not happen, whatever the seed says. */
   readonly without?: readonly FaultKind[];
   readonly links?: boolean;
+  /** A world of operator/world.ts instead; it takes no other wish. */
+  readonly operator?: boolean;
 }
 
 /** Draws all options; every draw happens in every world, so that a wish changes nothing else. */

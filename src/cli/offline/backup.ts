@@ -12,10 +12,8 @@ import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
 import type { FoundLog } from '../../node/files.ts';
-import { keepIdentity } from '../../node/identity.ts';
-import { foundedAlone, takeOver } from '../../node/recover.ts';
+import { becomeRestored } from '../../node/recover.ts';
 import { RestoreError } from '../../node/restore.ts';
-import { keepStanding } from '../../node/standing-note.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
 import { CliError, Exit } from '../command.ts';
@@ -98,12 +96,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       if (copy) restored.push(log);
     }
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    const files = new LogFiles(target);
-    for (const { uid, descriptor } of await files.look()) if (typeof descriptor !== 'string') await takeOver(files, uid, descriptor, newId);
-    if (ofCluster) await keepStanding(target, { state: 'restored' });
-    // Last, because no server starts without it.
-    const { founding, ...ids } = foundedAlone(newId);
-    await keepIdentity(target, { ...ids, ...(ofCluster ? { founding } : {}), startCount: 0, fresh: false, starts: [] });
+    await becomeRestored(target, ofCluster, newId);
   });
   printJson({ restored, time, faults });
   return Exit.ok;

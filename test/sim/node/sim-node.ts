@@ -11,6 +11,7 @@ import { isMember, Joining } from '../../../src/node/cluster/joining.ts';
 import type { ClusterPeers } from '../../../src/node/cluster/ports.ts';
 import { openIdentity, settleIdentity } from '../../../src/node/identity.ts';
 import type { NodeIdentity } from '../../../src/node/identity.ts';
+import { findKeptLog, forgetEmptyDefault } from '../../../src/node/kept-logs.ts';
 import { Peers } from '../../../src/peers/peers.ts';
 import type { Load } from '../../../src/peers/peers.ts';
 import { Topic } from '../../../src/peers/topics.ts';
@@ -24,6 +25,7 @@ import { isOn } from '../mutants.ts';
 import type { Prng } from '../../support/prng.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
 import type { CrashOptions, DiskOperation } from '../../support/sim-disk.ts';
+import type { SimMedia } from '../../support/sim-media.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import { TraceKind } from '../core/trace.ts';
 import type { Trace } from '../core/trace.ts';
@@ -58,6 +60,10 @@ export interface NodePeers extends PeerWorld {
   readonly messages: MessageNet<Buffer> | null;
   /** So many nodes found a cluster (`--bootstrap-expect`); 0 = the node only joins. */
   expectOf(node: SimNode): number;
+  /** It is started without a secret, and takes no peers. */
+  isSingle?(node: SimNode): boolean;
+  /** The nodes of its `--join`; by default all. */
+  joinOf?(node: SimNode): readonly SimNode[];
   /** A node sends a message. */
   sent(from: SimNode, message: Buffer): void;
 }
@@ -93,7 +99,7 @@ export class SimNode {
   readonly #prng: Prng;
   readonly #options: SimNodeOptions;
   readonly #events: SimNodeEvents;
-  readonly #peers: NodePeers | null;
+  readonly #world: NodePeers | null;
   #joining: Joining | null = null;
   #others: Peers | MessagePeers | null = null;
   readonly #sockets = new Set<SimSocket>();
@@ -114,10 +120,14 @@ export class SimNode {
     this.#prng = prng;
     this.#options = options;
     this.#events = events;
-    this.#peers = peers;
+    this.#world = peers;
     this.clock = new SimClock(scheduler);
     this.pace = new DiskPace(options.pace, prng.fork());
     this.disk = this.#emptyDisk();
+  }
+
+  get #peers(): NodePeers | null {
+    return this.#world?.isSingle?.(this) === true ? null : this.#world;
   }
 
   /** Whether clients can connect. */
@@ -197,12 +207,13 @@ export class SimNode {
     const world = this.#peers;
     if (world === null || (await isMember(this.disk, identity))) return identity;
     const { name, disk, clock } = this;
+    const hasLogs = (await findKeptLog(disk, () => new Promise((resolve) => process.later(5, resolve)))) !== '';
     this.#joining = new Joining({
       isMissing: () => {},
-      hasLogs: false,
-      disk, identity, logEvent, expect: world.expectOf(this), addresses: async () => world.nodes.filter((node) => node !== this).map(addressOf),
+      hasLogs,
+      disk, identity, logEvent, expect: world.expectOf(this), addresses: async () => (world.joinOf?.(this) ?? world.nodes).filter((node) => node !== this).map(addressOf),
       self: () => factsOf(this.#nodeConfig(identity)),
-      forgetLogs: () => Promise.resolve(),
+      forgetLogs: () => (hasLogs ? Promise.reject(new Error(`${name} has logs, and was to join`)) : forgetEmptyDefault(disk)),
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs(),
       newId: () => this.#prng.bytes(16).toString('hex'),
@@ -389,6 +400,14 @@ export class SimNode {
     if (identity !== null) this.disk.place('node.json', identity);
     this.rotted.clear();
     this.#trace.say(TraceKind.FAULT, `${this.name} is wiped`);
+  }
+
+  /** It starts on another data directory next time. It must be down. */
+  mount(media: SimMedia): void {
+    this.disk = this.#emptyDisk();
+    this.disk.media = media.copy();
+    this.#counted = false;
+    this.#trace.say(TraceKind.FAULT, `${this.name} gets another directory`);
   }
 
   #gone(why: string): void {
