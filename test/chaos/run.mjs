@@ -3,7 +3,7 @@
 // Named producers write all the time, each through a node of its own, and read back what was acked. At the end each node
 // must have every acked record, once, in order.
 //
-//   npm run chaos -- [--minutes M] [--seed S] [--keep]
+//   npm run chaos -- [--minutes M] [--seed S] [--keep] [--operator]
 //
 // The seed decides about faults, not about time: a second run is another one. Ends with `N passed, N failed` (faults).
 import { execFileSync, spawn } from 'node:child_process';
@@ -18,14 +18,22 @@ import { Network, whyNoNetwork } from './hosts.mjs';
 
 const values = readOptions({
   name: 'chaos',
-  usage: 'usage: npm run chaos -- [--minutes M] [--seed S] [--keep]',
+  usage: 'usage: npm run chaos -- [--minutes M] [--seed S] [--keep] [--operator]',
   options: {
     minutes: { type: 'string', default: '5' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
     keep: { type: 'boolean', default: false },
+    operator: { type: 'boolean', default: false },
   },
   isValid: ({ minutes, seed }) => Number(minutes) > 0 && /^[0-9]+$/.test(seed),
 });
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+if (values.operator) {
+  console.log(`chaos with an operator: ${values.minutes} minutes, seed ${values.seed}`);
+  const { runOperator } = await import('./operator.mjs');
+  process.exit(await runOperator(values, generator(Number(values.seed))));
+}
 
 const NODES = [1, 2, 3];
 const SMALL_NODE = 2;
@@ -77,7 +85,6 @@ process.on('exit', () => {
   }
   if (!isKept) rmSync(home, { recursive: true, force: true });
 });
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 console.log(`chaos: ${values.minutes} minutes, seed ${values.seed}`);
 for (const { name, whyNot } of FAULTS) if (whyNot) console.log(`skip ${name} a node: ${whyNot}`);
 

@@ -60,4 +60,17 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'promoted-before-caught-up', nodes: 5, what: 'a learner votes before it has caught up', needs: ['move'] },
   { name: 'change-before-the-noop', nodes: 5, what: 'a leader changes the voters before an entry of its own term is committed', needs: ['move'] },
   { name: 'two-changes-at-once', nodes: 5, what: 'the voters are changed again before the last change is committed', needs: ['move'] },
+  byOperator('ready-before-filled', 'a node that has joined is ready before the logs have their replicas again', true),
+  byOperator('removal-always-safe', 'no removal is found to cost a log its records or its majority', true),
+  byOperator('nobody-gives-way', "a wiped or restored node goes on at a member's address"),
+  byOperator('any-voter-gives-way', 'a leftover directory stops a member of a healthy cluster'),
+  byOperator('recovered-node-gives-way', 'the old members stop the node that was recovered'),
+  byOperator('removal-never-learnt', 'a removed node never notes that it is', true),
+  byOperator('restored-node-acks-at-once', 'a restored directory does not listen for its cluster first'),
+  byOperator('giving-way-forgotten', 'a node that gave way acks again after a restart'),
+  byOperator('empty-node-founds', 'an empty node founds a cluster beside one that has records'),
 ];
+
+function byOperator(name: string, what: string, standstill?: true): Mutant {
+  return { name, what, nodes: 3, operator: true, ...(standstill && { standstill }) };
+}
