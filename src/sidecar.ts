@@ -4,7 +4,6 @@
 // Start: checks → lock → identity → node (logs) → listener → ready. Stop: GOAWAY, requests that were read are
 // finished, the rest is cut off at the end of the grace, then logs are synced and closed.
 import { randomBytes } from 'node:crypto';
-import { createServer as createHttpServer } from 'node:http';
 import type { Server as HttpServer } from 'node:http';
 import { Access, openAccessFiles } from './access/access.ts';
 import { Audit } from './access/audit.ts';
@@ -15,14 +14,18 @@ import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
 import type { Settings } from './start/config.ts';
 import { httpPorts, nodeConfig, POOL_RESERVED, quotasOf, sessionConfig, transportOf } from './start/from-settings.ts';
-import { createHttpHandler, HttpDeadlines, refuseConnect } from './http/handler.ts';
+import { Api } from './http/api.ts';
+import type { ApiPorts } from './http/call.ts';
+import { HttpDeadlines } from './http/deadlines.ts';
+import { createHttpHandler } from './http/handler.ts';
 import type { HttpPorts } from './http/handler.ts';
 import { Live } from './http/live.ts';
 import { renderMetrics } from './http/node-metrics.ts';
 import { ProbePort } from './http/probe-port.ts';
 import { nodeStatus } from './http/status.ts';
 import type { SidecarFacts } from './http/status.ts';
-import { Streams, type StreamPorts } from './http/streams.ts';
+import { createHttpServer } from './http/server.ts';
+import { checkAddresses } from './start/addresses.ts';
 import { Gossiping } from './start/gossiping.ts';
 import { joinCluster } from './start/joining.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
@@ -49,6 +52,7 @@ import { shareDescriptors } from './start/descriptor-shares.ts';
 import type { DescriptorShares } from './start/descriptor-shares.ts';
 import type { Connection } from './tls/connection.ts';
 import { Listener } from './tls/listener.ts';
+import { addressWarning } from './tls/own-address.ts';
 import { Turn } from './tls/turn.ts';
 import { formatAddress, isLoopback } from './text/units.ts';
 import type { Address } from './text/units.ts';
@@ -61,7 +65,6 @@ declare const __SIDELOG_VERSION__: string;
 const TICK_MS = 50;
 /** A node of a cluster logs a pause of this length, because it may explain an election. */
 const STALL_MS = 300;
-const HTTP_HEADER_SIZE_MAX = 8192;
 /** Part of the grace in which clients can take their answers; the rest is for the disk. */
 const DRAIN_SHARE = 0.75;
 const HAND_OVER_STEP_MS = 5;
@@ -112,6 +115,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   checkReach(settings, reach);
   checkCluster(settings, reach);
   const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
+  checkAddresses(settings, takesPeers(settings, trust), logger);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -194,8 +198,11 @@ async function belong(
   const mayBeSought = identity.fresh && takesPeers(settings, trust) && settings.listen.port !== 0;
   if (belongs || (settings.join.length === 0 && !mayBeSought)) return { identity, listen: settings.listen };
   let notReady = 'it is in no cluster yet';
-  const isMissing = (what: string): void => void (notReady = `it is in no cluster yet: ${what}`);
-  const http = createHttp(httpPorts(settings, { notReady: () => notReady, metrics: () => '', status: () => null, cluster: null, gossip: null, streams: null, may: () => true }));
+  const warning = addressWarning(settings);
+  const isMissing = (what: string): void => {
+    notReady = `it is in no cluster yet: ${what}${warning && `; ${warning}`}`;
+  };
+  const http = createHttp(httpPorts(settings, { notReady: () => notReady, metrics: () => '', status: () => null, cluster: null, gossip: null, streams: null, may: () => true }, trust.tls));
   const config = nodeConfig(settings, identity, 0, openLogs);
   const session = (refuse: ErrorCode): SessionConfig => sessionConfig(settings, config, { encrypted: true, local: true }, refuse);
   const joined = await joinCluster({ settings, logger, trust, disk, identity, turn, http, node: factsOf(config), session, monotonicMs, isMissing });
@@ -236,7 +243,7 @@ class RunningSidecar implements Sidecar {
   readonly #parts: Parts;
   readonly #http: HttpServer;
   readonly #httpDeadlines: HttpDeadlines;
-  readonly #streams: Streams;
+  readonly #streams: Api;
   readonly #startedMs = monotonicMs();
   readonly #expiry = new ExpiryWatch();
   /** Other nodes, in both directions. */
@@ -251,29 +258,32 @@ class RunningSidecar implements Sidecar {
     this.#parts = parts;
     const { settings, logger, trust, access, turn, config, service } = parts;
     const { tls } = trust;
-    const streamPorts: StreamPorts = {
+    const streamPorts: ApiPorts = {
       service, logger,
       isAdmin: (request) => access.mayUsePages(request, transportOf(request.socket), 'admin'),
       identify: (request) => access.identify(request, transportOf(request.socket)),
+      whenWithdrawn: (request, response, end) => access.whenWithdrawn(request, transportOf(request.socket), response, end),
       nowMs: Date.now,
       random: Math.random,
       allow: (socket, ms) => this.#httpDeadlines.allow(socket, ms),
       maxBatch: settings.maxBatch,
     };
-    this.#streams = new Streams(streamPorts);
+    this.#streams = new Api(streamPorts);
     const probes = { notReady: () => this.#notReady, metrics: () => renderMetrics(this.#facts()) };
     parts.probes.ports = probes;
     this.#http = createHttp(httpPorts(settings, {
       ...probes,
       status: () => nodeStatus(this.#facts()),
       may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
+      judge: (request, action) => access.judgePage(request, transportOf(request.socket), action),
       cluster: parts.node.cluster,
       gossip: parts.gossip,
       streams: this.#streams,
       live: new Live(streamPorts, () => this.#facts()),
-    }));
+    }, tls));
     this.#httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     const requestLog = new RequestLog(logger);
+    const waitingReads = { count: 0, max: settings.maxWaitingReads };
     this.listener = new Listener(
       { address: settings.listen, unixSocket: settings.unixSocket, tls: tls?.value ?? null, connectionsMax: parts.room.connections, spareSocketsMax: parts.room.spareSockets },
       {
@@ -282,7 +292,7 @@ class RunningSidecar implements Sidecar {
         http: this.#http,
         createSession: (host, transport, refuse, sinceMs) => {
           const { identity, ...rules } = access.enter(host, transport);
-          const limits: SessionConfig = { ...sessionConfig(settings, config, transport, refuse || this.#refusal), ...rules };
+          const limits: SessionConfig = { ...sessionConfig(settings, config, transport, refuse || this.#refusal), ...rules, waitingReads };
           const { peers } = parts;
           if (peers !== null) limits.takePeer = (plane, rest) => host.handOver(peers.accept(plane, host, this.channelOf(host)), rest);
           return requestLog.session(limits, service, host, identity, sinceMs, host.peer);
@@ -290,6 +300,7 @@ class RunningSidecar implements Sidecar {
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },
     );
+    access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
     if (tls !== null) tls.onChange = (renewed) => this.#tlsRenewed(renewed);
   }
@@ -358,10 +369,9 @@ class RunningSidecar implements Sidecar {
 
   #tlsRenewed(files: TlsFiles): void {
     this.listener.renewTls(files);
-    this.listener.endSessions(this.#parts.access.withdrawn);
+    this.#parts.access.endWithdrawn();
     for (const connection of this.#peerConnections) {
-      const certificate = connection.shown?.certificate;
-      if (certificate !== undefined && files.trust.isRevoked(certificate)) connection.destroy();
+      if (files.trust.hasRevoked(connection.shown)) connection.destroy();
     }
     this.peers?.renew();
   }
@@ -371,12 +381,13 @@ class RunningSidecar implements Sidecar {
     const { settings, node, lock, watch } = this.#parts;
     if (settings.leaveOnTerm) await node.cluster?.leave();
     const startedMs = monotonicMs();
-    while (node.cluster?.leads.handOver() === false && monotonicMs() - startedMs < settings.shutdownGrace / 2) await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
+    while (node.cluster?.leads.handOver(settings.shutdownGrace / 2) === false && monotonicMs() - startedMs < settings.shutdownGrace / 2) await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
     const drained = Promise.all([this.listener.drain('the node is shutting down'), this.#streams.drain()]);
     await within(settings.shutdownGrace * DRAIN_SHARE - (monotonicMs() - startedMs), drained);
     this.listener.close();
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
-    const stopped = await within(Math.max(leftMs, CLOSE_MS_MIN), node.stop());
+    const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
+    const stopped = await within(closeMs, node.stop(closeMs));
     clearInterval(this.#ticking);
     this.#parts.gossip?.close();
     this.peers?.close();
@@ -485,9 +496,7 @@ function monotonicMs(): number {
 }
 
 function createHttp(ports: HttpPorts): HttpServer {
-  const http = createHttpServer({ maxHeaderSize: HTTP_HEADER_SIZE_MAX, keepAliveTimeout: 5000, noDelay: true }, createHttpHandler(ports));
-  http.on('connect', (_request, socket) => refuseConnect(socket));
-  return http;
+  return createHttpServer(createHttpHandler(ports));
 }
 
 /** Resolves with true when `work` is done, or with false after `ms`. */

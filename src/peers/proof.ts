@@ -41,7 +41,7 @@ export const PROOF_SIZE = MAC_SIZE;
 export const WELCOME_SIZE = 1 + MAC_SIZE;
 
 /** Append only: the numbers go over the wire. */
-export const Verdict = { OK: 0, VERSION: 1, OTHER_NODE: 2, OTHER_CLUSTER: 3, WRONG_SECRET: 4, CERTIFICATE: 5, UNKNOWN_NODE: 6, SECOND_PROCESS: 7, OLD_BUILD: 8 } as const;
+export const Verdict = { OK: 0, VERSION: 1, OTHER_NODE: 2, OTHER_CLUSTER: 3, WRONG_SECRET: 4, CERTIFICATE: 5, UNKNOWN_NODE: 6, SECOND_PROCESS: 7, OLD_BUILD: 8, OTHER_NAME: 9 } as const;
 export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 
 /** What is wrong, and what to do about it: true on whichever side it is read. */
@@ -54,6 +54,7 @@ const EXPLANATIONS: Readonly<Record<number, string>> = {
   [Verdict.UNKNOWN_NODE]: 'one of the two nodes does not know the other: one that was removed or replaced joins anew with another, empty --data-dir',
   [Verdict.SECOND_PROCESS]: 'another process runs as the same node, or ran later: of a copied data directory only one may be used',
   [Verdict.OLD_BUILD]: 'one of the two nodes runs a build from before the last "sidelog cluster upgrade": start it with a newer sidelog',
+  [Verdict.OTHER_NAME]: 'the certificate names another node than the data directory belongs to: if volumes or certificates were swapped, give each node its own',
 };
 
 export function explainVerdict(verdict: number): string {

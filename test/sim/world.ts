@@ -306,7 +306,10 @@ export class World implements ClientWorld {
       up: (started) => this.#nodeUp(started),
       down: (gone) => this.#nemesis.wentDown(gone),
       crashed: (_node, error) => this.failed(error),
-      logged: () => {},
+      // No disk is set back to a snapshot here, so a replica that differs from its leader is a false alarm.
+      logged: ({ name }, _level, event) => {
+        if (event === 'replica differs from the leader') this.failed(new Violation('I4', `${name}: ${event}`));
+      },
       operation: (owner, operation) => this.#diskOperation(owner, operation),
     }, options.nodeCount === 1 ? null : this.#peers);
     node.clock.driftPpm = options.driftPpm;

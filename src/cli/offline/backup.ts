@@ -28,6 +28,8 @@ const FORMAT = 1;
 /** A copy that fails may only have met a trim, so it is made again. */
 const ATTEMPTS = 6;
 const PAUSE_MS = 70;
+/** With less free space a replica may not have been able to write. */
+const FULL_BYTES = 4 * 1024 * 1024;
 
 interface Manifest {
   readonly format: number;
@@ -72,6 +74,10 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
     }
     for (const { uid, name, phase } of catalog?.logs.values() ?? []) {
       if (phase === 'live' && !here.some((found) => found.uid === uid)) manifest.faults.push(`log "${name}" lies only on other nodes`);
+    }
+    // A replica without room falls behind, while the others go on.
+    if ((catalog?.nodes.size ?? 0) > 1 && (await source.space()).freeBytes < FULL_BYTES) {
+      manifest.faults.push('the disk of this node is full, so its replicas may lack records that the others have');
     }
     // For a directory that loses only this file.
     if (await source.exists('node.json')) await replaceFile(target, 'node.json.copy', readFileSync(join(source.root, 'node.json')));

@@ -50,7 +50,7 @@ export interface JoiningOptions {
   /** Rejects with CallError. */
   readonly ask: (address: string, question: Buffer, timeoutMs: number) => Promise<Buffer>;
   readonly logEvent: LogEvent;
-  /** Told with each such line of the log. */
+  /** Told after each round of questions. */
   isMissing(what: string): void;
 }
 
@@ -81,6 +81,9 @@ export class Joining {
   async wait(): Promise<NodeIdentity> {
     for (;;) {
       this.#founding.addresses = await this.#options.addresses();
+      for (const address of this.#failures.keys()) {
+        if (!this.#founding.addresses.includes(address)) this.#failures.delete(address);
+      }
       const step = this.#founding.next(this.#options.monotonicMs());
       // A node with logs keeps the cluster id that its clients know.
       if (step.kind === 'found') return this.#keep(this.#options.hasLogs ? {} : { clusterId: step.clusterId });
@@ -150,7 +153,7 @@ export class Joining {
       this.#failures.delete(address);
       return JSON.parse(answer.toString('utf8'));
     } catch (error) {
-      if (!(error instanceof CallError)) throw error;
+      if (!(error instanceof CallError || error instanceof SyntaxError)) throw error;
       this.#failures.set(address, error.message);
       return null;
     }
@@ -203,6 +206,8 @@ export class Joining {
     if (this.#refusal !== '') return `the cluster does not let this node in: ${this.#refusal}`;
     if (promise !== null && !others.includes(promise.proposer)) return 'the node that began to found it is silent: if it is gone for good, stop this one and run sidelog cluster abandon';
     if (expect === 1 && this.#founding.isSought) return 'a cluster expects one of its nodes at this address, so no new one is begun: start this node with --join and the addresses of the others';
+    // Those that could not be asked may well be in a cluster.
+    if (expect === 0 && this.#failures.size > 0) return 'no node that could be asked is in a cluster';
     if (expect === 0) return 'none of these nodes is in a cluster: to begin one, give all its nodes --bootstrap-expect N';
     return `${others.length + 1} of ${expect} nodes are here to begin a cluster`;
   }
@@ -214,11 +219,11 @@ export class Joining {
     // People hear of it soon, unless it was only an election.
     if (obstacle !== this.#lastObstacle) this.#saidMs = nowMs + SAY_OBSTACLE_MS - SAY_EVERY_MS;
     this.#lastObstacle = obstacle;
-    if (nowMs - this.#saidMs < SAY_EVERY_MS) return;
-    this.#saidMs = nowMs;
     const missing = this.#missing(nowMs);
     const failures = [...this.#failures].map(([address, reason]) => `${address}: ${reason}`).join('; ');
-    this.#options.isMissing(missing);
+    this.#options.isMissing(failures === '' ? missing : `${missing} (${failures})`);
+    if (nowMs - this.#saidMs < SAY_EVERY_MS) return;
+    this.#saidMs = nowMs;
     logEvent('warn', 'still in no cluster', { missing, ...(failures === '' ? {} : { failures }) });
   }
 }

@@ -336,7 +336,7 @@ export class SimNode {
       cut = true;
       this.#drained = null;
       for (const connection of [...this.#connections]) connection.destroy();
-      node.stop().then(
+      node.stop(this.#prng.chance(0.3) ? 0 : Infinity).then(
         () => this.#stopped(process),
         (error: unknown) => this.#stopFailed(process, error),
       );
