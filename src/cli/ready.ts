@@ -23,7 +23,7 @@ export const readyCommand: Command = {
     'Needs no certificate or token. Without --to it asks the server of SIDELOG_DATA_DIR, else at ' +
     'SIDELOG_LISTEN, else at SIDELOG_TO. Exits 1 when the server is not ready or does not answer.',
   async run({ values }) {
-    const own = values['to'] === undefined ? await ownAddress() : null;
+    const own = values.to === undefined ? await ownAddress() : null;
     const address = own ?? connectOptions(values).address[0]!;
     const status = await readyzStatus(address);
     if (status === 503) throw new CliError(`${address} is not ready; see: sidelog status`);
