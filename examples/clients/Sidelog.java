@@ -20,7 +20,7 @@ import javax.net.ssl.*;
  *
  * <pre>
  * printf 'hello\nworld\n' | java Sidelog.java produce default
- * java Sidelog.java consume default [FROM]
+ * java Sidelog.java consume default [FROM | --position NAME]
  * </pre>
  *
  * SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. With SIDELOG_TLS_DIR, a folder
@@ -31,11 +31,12 @@ public final class Sidelog implements Closeable {
   public static final long EARLIEST = -1;
 
   private static final int HELLO = 0x01, GOAWAY = 0x04, PRODUCE = 0x20, INIT_PRODUCER = 0x21, FETCH = 0x30;
+  private static final int PUT_POSITION = 0x35, GET_POSITION = 0x36;
   private static final int RETRIABLE = 1, FATAL = 4; // bits of an error's class
   private static final int KEY = 1, HEADERS = 2, NO_VALUE = 4; // the flags of a record
   private static final int RESPONSE = 1;
   private static final int LINEARIZABLE = 1; // answer with all that was acknowledged before, whichever node it is
-  private static final int SEQ_GAP = 303;
+  private static final int POSITION_NOT_FOUND = 209, SEQ_GAP = 303, POSITION_MISMATCH = 307;
   private static final int TLV_LOG_UID = 2, TLV_CRITICAL = 0x8000;
   private static final long PREFACE = 0xfa534c4743010100L, ACCEPTED = 0xfa534c4743010000L;
   private static final int BATCH_MAGIC = 0x534c4231, BATCH_HEAD = 72;
@@ -136,10 +137,71 @@ public final class Sidelog implements Closeable {
     }
   }
 
+  /** Reads the position of this name. */
+  public Position position(String log, String name) throws IOException {
+    // An empty read at the end tells which log this is. An offset means nothing in another one.
+    int atEnd = 2, minBytes = 1, maxBytes = 1, maxWaitMs = 0;
+    var start = new Message().text(log).u8(atEnd).u8(LINEARIZABLE).u64(0).text("");
+    var answer = ask(FETCH, start.u32(minBytes).u32(maxBytes).u32(maxWaitMs).sized(EMPTY));
+    take(answer, 24); // start_offset, log_start, committed_end
+    return new Position(log, name, sameLog(sized(answer)));
+  }
+
+  /** A reader's next offset, stored in the log under a name. */
+  public final class Position {
+    private final String log, name;
+    private final byte[] sameLog;
+    private long offset;
+
+    private Position(String log, String name, byte[] sameLog) throws IOException {
+      this.log = log;
+      this.name = name;
+      this.sameLog = sameLog;
+      offset = stored();
+    }
+
+    /** {@link #EARLIEST} until one is stored. */
+    public long offset() {
+      return offset;
+    }
+
+    /** Hands over the records from here up to the end. It stores nothing. */
+    public void consume(RecordHandler each) throws IOException {
+      Sidelog.this.consume(log, offset, sameLog, each);
+    }
+
+    /**
+     * Call it after the work is done, with the last record's offset + 1.
+     * It is refused with POSITION_MISMATCH if another reader has moved the position.
+     */
+    public void store(long next) throws IOException {
+      long expected = offset == EARLIEST ? 0 : offset;
+      try {
+        ask(PUT_POSITION, new Message().text(log).text(name).u64(next).u64(expected).sized(sameLog));
+      } catch (RefusedException refused) {
+        // After a lost answer, the repeated request finds its own change.
+        if (refused.code != POSITION_MISMATCH || stored() != next) throw refused;
+      }
+      offset = next;
+    }
+
+    private long stored() throws IOException {
+      try {
+        return ask(GET_POSITION, new Message().text(log).text(name).sized(sameLog)).getLong();
+      } catch (RefusedException refused) {
+        if (refused.code == POSITION_NOT_FOUND) return EARLIEST;
+        throw refused;
+      }
+    }
+  }
+
   /** Hands over the records from an offset on, or from {@link #EARLIEST}, up to the end. */
   public void consume(String log, long from, RecordHandler each) throws IOException {
+    consume(log, from, EMPTY, each);
+  }
+
+  private void consume(String log, long from, byte[] same, RecordHandler each) throws IOException {
     int minBytes = 1, maxBytes = 1 << 20, maxWaitMs = 0;
-    byte[] same = EMPTY;
     while (true) {
       var start = new Message().text(log).u8(from == EARLIEST ? 1 : 0).u8(LINEARIZABLE).u64(from == EARLIEST ? 0 : from).text("");
       var answer = ask(FETCH, start.u32(minBytes).u32(maxBytes).u32(maxWaitMs).sized(same));
@@ -169,7 +231,7 @@ public final class Sidelog implements Closeable {
     socket = null;
   }
 
-  /** Asks until there is an answer. So only for what may arrive twice: reads, and batches with a number. */
+  /** Asks until there is an answer, so the request must be safe to repeat. */
   private ByteBuffer ask(int op, Message request) throws IOException {
     long began = System.nanoTime();
     int pauseMs = 25;
@@ -407,21 +469,36 @@ public final class Sidelog implements Closeable {
   private static void printLines(Sidelog client, String log, String from) throws IOException {
     ensure(from == null || from.matches("\\d{1,16}"), "FROM must be an offset, such as 42");
     try (var out = new BufferedOutputStream(new FileOutputStream(FileDescriptor.out))) {
-      client.consume(log, from == null ? EARLIEST : Long.parseLong(from), record -> {
-        if (record.value != null) out.write(record.value);
-        out.write('\n');
+      client.consume(log, from == null ? EARLIEST : Long.parseLong(from), record -> printLine(out, record));
+    }
+  }
+
+  private static void printFromPosition(Position position) throws IOException {
+    long[] end = {position.offset()};
+    try (var out = new BufferedOutputStream(new FileOutputStream(FileDescriptor.out))) {
+      position.consume(record -> {
+        printLine(out, record);
+        end[0] = record.offset + 1;
       });
     }
+    if (end[0] != position.offset()) position.store(end[0]);
+  }
+
+  private static void printLine(OutputStream out, LogRecord record) throws IOException {
+    if (record.value != null) out.write(record.value);
+    out.write('\n');
   }
 
   public static void main(String[] args) {
     if (args.length < 2 || !Set.of("produce", "consume").contains(args[0])) {
-      System.err.println("usage: java Sidelog.java produce LOG | consume LOG [FROM]");
+      System.err.println("usage: java Sidelog.java produce LOG | consume LOG [FROM | --position NAME]");
       System.exit(1);
     }
     String to = System.getenv().getOrDefault("SIDELOG_TO", ""), folder = System.getenv().getOrDefault("SIDELOG_TLS_DIR", "");
     try (var client = new Sidelog(to.isEmpty() ? "127.0.0.1:8400" : to, folder.isEmpty() ? null : loadTls(Path.of(folder)))) {
       if (args[0].equals("produce")) produceLines(client.producer(args[1], "java-" + UUID.randomUUID()));
+      else if (args.length == 4 && args[2].equals("--position"))
+        printFromPosition(client.position(args[1], args[3]));
       else printLines(client, args[1], args.length > 2 ? args[2] : null);
     } catch (IOException | GeneralSecurityException | IllegalArgumentException error) {
       System.err.println("sidelog: " + error.getMessage());

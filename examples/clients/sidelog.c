@@ -2,7 +2,7 @@
 //
 //   cc -O2 -o sidelog sidelog.c
 //   printf 'hello\nworld\n' | ./sidelog produce default
-//   ./sidelog consume default [FROM]
+//   ./sidelog consume default [FROM | --position NAME]
 //
 // SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. The C library has no TLS, so this
 // speaks plaintext: it is for a sidecar on loopback. What the bytes mean is told in docs/client.md.
@@ -25,10 +25,12 @@
 #include <unistd.h>
 
 enum { HELLO = 0x01, GOAWAY = 0x04, PRODUCE = 0x20, INIT_PRODUCER = 0x21, FETCH = 0x30 };
+enum { PUT_POSITION = 0x35, GET_POSITION = 0x36 };
 enum { RETRIABLE = 1, FATAL = 4 };           // bits of an error's class
 enum { KEY = 1, HEADERS = 2, NO_VALUE = 4 }; // the flags of a record
 enum { LINEARIZABLE = 1 };                   // answer with all that was acknowledged before, whichever node it is
-enum { RESPONSE = 1, SEQ_GAP = 303, TLV_LOG_UID = 2, TLV_CRITICAL = 0x8000 };
+enum { POSITION_NOT_FOUND = 209, SEQ_GAP = 303, POSITION_MISMATCH = 307 };
+enum { RESPONSE = 1, TLV_LOG_UID = 2, TLV_CRITICAL = 0x8000 };
 enum { BATCH_MAGIC = 0x534c4231, BATCH_HEAD = 72, ID_SIZE = 16, MAX_FRAME = 64 << 20 };
 enum { TIMEOUT_S = 5, PATIENCE_S = 60 };
 
@@ -77,6 +79,14 @@ struct sidelog_producer {
   uint64_t id, seq;
   uint16_t epoch, count;
   struct buffer body; // `count` records that are not sent yet
+};
+
+// A reader's next offset, stored in the log under a name.
+struct sidelog_position {
+  struct sidelog *client;
+  const char *log, *name;
+  uint8_t log_uid[ID_SIZE];
+  uint64_t offset; // SIDELOG_EARLIEST until one is stored
 };
 
 // ---- Fields
@@ -291,7 +301,7 @@ static time_t now_s(void) {
   return now.tv_sec;
 }
 
-// Asks until there is an answer. So only for what may arrive twice: reads, and batches with a number. Frees the request.
+// Asks until there is an answer, so the request must be safe to repeat. Frees the request.
 static bool ask(struct sidelog *client, uint8_t op, struct buffer request, struct bytes *answer) {
   const struct sidelog_error *error = &client->error;
   time_t deadline = now_s() + PATIENCE_S;
@@ -423,20 +433,29 @@ static bool take_batch(struct sidelog *client, struct bytes *from, struct bytes 
   return (count > 0 && rest.size == 0) || fail(client, "a batch has another number of records than it says");
 }
 
-// Calls `each` for the records from an offset on, or from SIDELOG_EARLIEST, up to the end.
-bool sidelog_consume(struct sidelog *client, const char *log, uint64_t from, sidelog_handler *each, void *context) {
+enum start { AT_OFFSET, AT_EARLIEST, AT_END };
+
+static struct buffer fetch_request(const char *log, enum start at, uint64_t offset, const uint8_t *log_uid) {
+  struct buffer request = {0};
+  put_text(&request, log);
+  put_number(&request, 1, at);
+  put_number(&request, 1, LINEARIZABLE);
+  put_number(&request, 8, at == AT_OFFSET ? offset : 0);
+  put_text(&request, "");           // position
+  put_number(&request, 4, 1);       // min_bytes
+  put_number(&request, 4, 1 << 20); // max_bytes
+  put_number(&request, 4, 0);       // without waiting for more
+  put_ext(&request, log_uid);
+  return request;
+}
+
+// `same` is the log_uid that the log must have, or NULL.
+static bool consume_same(struct sidelog *client, const char *log, const uint8_t *same, uint64_t from,
+                         sidelog_handler *each, void *context) {
   uint8_t log_uid[ID_SIZE] = {0};
-  for (bool is_first = true;; is_first = false) {
-    struct buffer request = {0};
-    put_text(&request, log);
-    put_number(&request, 1, from == SIDELOG_EARLIEST);
-    put_number(&request, 1, LINEARIZABLE);
-    put_number(&request, 8, from == SIDELOG_EARLIEST ? 0 : from);
-    put_text(&request, "");           // position
-    put_number(&request, 4, 1);       // min_bytes
-    put_number(&request, 4, 1 << 20); // max_bytes
-    put_number(&request, 4, 0);       // without waiting for more
-    put_ext(&request, is_first ? NULL : log_uid);
+  if (same) memcpy(log_uid, same, ID_SIZE);
+  for (;; same = log_uid) {
+    struct buffer request = fetch_request(log, from == SIDELOG_EARLIEST ? AT_EARLIEST : AT_OFFSET, from, same);
     struct bytes answer, body;
     if (!ask(client, FETCH, request, &answer)) return false;
     from = take_number(&answer, 8);
@@ -451,6 +470,68 @@ bool sidelog_consume(struct sidelog *client, const char *log, uint64_t from, sid
       from = record.offset;
     }
   }
+}
+
+// Calls `each` for the records from an offset on, or from SIDELOG_EARLIEST, up to the end.
+bool sidelog_consume(struct sidelog *client, const char *log, uint64_t from, sidelog_handler *each,
+                     void *context) {
+  return consume_same(client, log, NULL, from, each, context);
+}
+
+// ---- Positions
+
+static bool read_position(const struct sidelog_position *position, uint64_t *offset) {
+  struct sidelog *client = position->client;
+  struct buffer request = {0};
+  put_text(&request, position->log);
+  put_text(&request, position->name);
+  put_ext(&request, position->log_uid);
+  struct bytes answer;
+  *offset = SIDELOG_EARLIEST;
+  if (!ask(client, GET_POSITION, request, &answer)) return client->error.code == POSITION_NOT_FOUND;
+  *offset = take_number(&answer, 8);
+  return answer.data || fail(client, "an answer is not whole");
+}
+
+// Reads the position of this name. `client`, `log` and `name` must outlive the position.
+bool sidelog_position_open(struct sidelog_position *position, struct sidelog *client, const char *log,
+                           const char *name) {
+  *position = (struct sidelog_position){.client = client, .log = log, .name = name};
+  // An empty read at the end tells which log this is. An offset means nothing in another one.
+  struct bytes answer;
+  if (!ask(client, FETCH, fetch_request(log, AT_END, 0, NULL), &answer)) return false;
+  take(&answer, 24); // start_offset, log_start, committed_end
+  take_ext(&answer, position->log_uid);
+  if (!answer.data) return fail(client, "an answer is not whole");
+  return read_position(position, &position->offset);
+}
+
+// Calls `each` for the records from the position up to the end. It stores nothing.
+bool sidelog_position_consume(const struct sidelog_position *position, sidelog_handler *each, void *context) {
+  return consume_same(position->client, position->log, position->log_uid, position->offset, each, context);
+}
+
+// Call it after the work is done, with the last record's offset + 1.
+// It is refused with POSITION_MISMATCH if another reader has moved the position.
+bool sidelog_position_store(struct sidelog_position *position, uint64_t offset) {
+  struct sidelog *client = position->client;
+  struct buffer request = {0};
+  put_text(&request, position->log);
+  put_text(&request, position->name);
+  put_number(&request, 8, offset);
+  put_number(&request, 8, position->offset == SIDELOG_EARLIEST ? 0 : position->offset); // expected
+  put_ext(&request, position->log_uid);
+  struct bytes answer;
+  if (!ask(client, PUT_POSITION, request, &answer)) {
+    struct sidelog_error refusal = client->error;
+    uint64_t present;
+    if (refusal.code != POSITION_MISMATCH || !read_position(position, &present)) return false;
+    client->error = refusal;
+    // After a lost answer, the repeated request finds its own change.
+    if (present != offset) return false;
+  }
+  position->offset = offset;
+  return true;
 }
 
 // ---- How it is used
@@ -492,9 +573,23 @@ static bool print_lines(struct sidelog *client, const char *log, const char *fro
   return (fflush(stdout) == 0 && !ferror(stdout)) || fail(client, "stdout did not take all records");
 }
 
+static void print_and_note(const struct sidelog_record *record, void *end) {
+  print_line(record, stdout);
+  *(uint64_t *)end = record->offset + 1;
+}
+
+static bool print_from_position(struct sidelog *client, const char *log, const char *name) {
+  struct sidelog_position position;
+  if (!sidelog_position_open(&position, client, log, name)) return false;
+  uint64_t end = position.offset;
+  if (!sidelog_position_consume(&position, print_and_note, &end)) return false;
+  if (fflush(stdout) != 0 || ferror(stdout)) return fail(client, "stdout did not take all records");
+  return end == position.offset || sidelog_position_store(&position, end);
+}
+
 int main(int argc, char **argv) {
   if (argc < 3 || (strcmp(argv[1], "produce") != 0 && strcmp(argv[1], "consume") != 0)) {
-    fputs("usage: sidelog produce LOG | consume LOG [FROM]\n", stderr);
+    fputs("usage: sidelog produce LOG | consume LOG [FROM | --position NAME]\n", stderr);
     return EXIT_FAILURE;
   }
   const char *to = getenv("SIDELOG_TO"), *tls = getenv("SIDELOG_TLS_DIR");
@@ -502,6 +597,8 @@ int main(int argc, char **argv) {
   bool ok;
   if (tls && *tls) ok = fail(&client, "this client has no TLS: unset SIDELOG_TLS_DIR, and use a sidecar on loopback");
   else if (strcmp(argv[1], "produce") == 0) ok = produce_lines(&client, argv[2]);
+  else if (argc == 5 && strcmp(argv[3], "--position") == 0)
+    ok = print_from_position(&client, argv[2], argv[4]);
   else ok = print_lines(&client, argv[2], argv[3]);
   if (!ok) fprintf(stderr, "sidelog: %s\n", client.error.message);
   sidelog_close(&client);

@@ -1,7 +1,7 @@
 // A sidelog client in one file: it appends each record once, whatever breaks, and reads them back.
 //
 //	printf 'hello\nworld\n' | go run sidelog.go produce default
-//	go run sidelog.go consume default [FROM]
+//	go run sidelog.go consume default [FROM | --position NAME]
 //
 // SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. With SIDELOG_TLS_DIR, a folder
 // as `sidelog certs` makes it, all goes through TLS. What the bytes mean is told in docs/client.md.
@@ -35,12 +35,16 @@ const (
 	opProduce      uint8 = 0x20
 	opInitProducer uint8 = 0x21
 	opFetch        uint8 = 0x30
+	opPutPosition  uint8 = 0x35
+	opGetPosition  uint8 = 0x36
 
 	classRetriable, classFatal     = 1, 4
 	hasKey, hasHeaders, hasNoValue = 1, 2, 4 // the flags of a record
 	flagResponse                   = 1
 	linearizable                   = 1 // answer with all that was acknowledged before, whichever node it is
+	codePositionNotFound           = 209
 	codeSeqGap                     = 303
+	codePositionMismatch           = 307
 	tlvLogUID, tlvCritical         = 2, 0x8000
 
 	preface, accepted = "\xfaSLGC\x01\x01\x00", "\xfaSLGC\x01\x00\x00"
@@ -98,7 +102,7 @@ func (c *Client) Close() {
 	}
 }
 
-// ask asks until there is an answer. So it is only for what may arrive twice: reads, and batches with a number.
+// ask asks until there is an answer, so the request must be safe to repeat.
 func (c *Client) ask(op uint8, request message) (*reader, error) {
 	deadline, pause := time.Now().Add(patience), 25*time.Millisecond
 	for {
@@ -273,8 +277,11 @@ func (p *Producer) send(body []byte, count int) error {
 
 // Consume calls each for the records from an offset on, or from Earliest, up to the end or the first error.
 func (c *Client) Consume(log string, from uint64, each func(Record) error) error {
+	return c.consume(log, from, nil, each)
+}
+
+func (c *Client) consume(log string, from uint64, same message, each func(Record) error) error {
 	const atOffset, atEarliest, minBytes, maxBytes, noWait = 0, 1, 1, 1 << 20, 0
-	var same message
 	for {
 		where := message{atOffset, linearizable}.u64(from)
 		if from == Earliest {
@@ -308,6 +315,75 @@ func (c *Client) Consume(log string, from uint64, each func(Record) error) error
 			}
 		}
 	}
+}
+
+// A Position is a reader's next offset, stored in the log under a name.
+type Position struct {
+	Offset uint64 // Earliest until one is stored
+
+	client    *Client
+	log, name string
+	sameLog   message
+}
+
+// OpenPosition reads the position of this name.
+func (c *Client) OpenPosition(log, name string) (*Position, error) {
+	// An empty read at the end tells which log this is. An offset means nothing in another one.
+	const atEnd, minBytes, maxBytes, noWait = 2, 1, 1, 0
+	where := message{}.text(log).u8(atEnd).u8(linearizable).u64(0).text("")
+	answer, err := c.ask(opFetch, where.u32(minBytes).u32(maxBytes).u32(noWait).sized(nil))
+	if err != nil {
+		return nil, err
+	}
+	answer.take(24) // start_offset, log_start, committed_end
+	p := &Position{client: c, log: log, name: name, sameLog: sameLog(answer.sized())}
+	if p.Offset, err = p.stored(); err != nil {
+		return nil, err
+	}
+	return p, answer.err
+}
+
+// Consume calls each for the records from here up to the end or the first error. It stores nothing.
+func (p *Position) Consume(each func(Record) error) error {
+	return p.client.consume(p.log, p.Offset, p.sameLog, each)
+}
+
+// Store is called after the work is done, with the last record's offset + 1.
+// It fails with POSITION_MISMATCH if another reader has moved the position.
+func (p *Position) Store(offset uint64) error {
+	expected := p.Offset
+	if expected == Earliest {
+		expected = 0 // what a position that does not exist is compared as
+	}
+	request := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(p.sameLog)
+	_, err := p.client.ask(opPutPosition, request)
+	if hasCode(err, codePositionMismatch) {
+		// After a lost answer, the repeated request finds its own change.
+		if present, readErr := p.stored(); readErr != nil || present == offset {
+			err = readErr
+		}
+	}
+	if err == nil {
+		p.Offset = offset
+	}
+	return err
+}
+
+func (p *Position) stored() (uint64, error) {
+	answer, err := p.client.ask(opGetPosition, message{}.text(p.log).text(p.name).sized(p.sameLog))
+	if hasCode(err, codePositionNotFound) {
+		return Earliest, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	offset := answer.u64()
+	return offset, answer.err
+}
+
+func hasCode(err error, code uint16) bool {
+	var refused *ServerError
+	return errors.As(err, &refused) && refused.Code == code
 }
 
 // sameLog turns the optional fields of a log's first answer into those of later requests.
@@ -492,6 +568,23 @@ func produceLines(client *Client, log string) error {
 	}
 }
 
+func printFromPosition(client *Client, log, name string) error {
+	position, err := client.OpenPosition(log, name)
+	if err != nil {
+		return err
+	}
+	out, end := bufio.NewWriter(os.Stdout), position.Offset
+	err = position.Consume(func(record Record) error {
+		end = record.Offset + 1
+		_, err := fmt.Fprintf(out, "%s\n", record.Value)
+		return err
+	})
+	if err = cmp.Or(err, out.Flush()); err != nil || end == position.Offset {
+		return err
+	}
+	return position.Store(end)
+}
+
 func run(command, log string, rest []string) (err error) {
 	client := &Client{Addresses: strings.Split(cmp.Or(os.Getenv("SIDELOG_TO"), "127.0.0.1:8400"), ",")}
 	defer client.Close()
@@ -502,6 +595,9 @@ func run(command, log string, rest []string) (err error) {
 	}
 	if command == "produce" {
 		return produceLines(client, log)
+	}
+	if len(rest) == 2 && rest[0] == "--position" {
+		return printFromPosition(client, log, rest[1])
 	}
 	from := Earliest
 	if len(rest) > 0 {
@@ -519,7 +615,7 @@ func run(command, log string, rest []string) (err error) {
 
 func main() {
 	if len(os.Args) < 3 || os.Args[1] != "produce" && os.Args[1] != "consume" {
-		fmt.Fprintln(os.Stderr, "usage: sidelog produce LOG | consume LOG [FROM]")
+		fmt.Fprintln(os.Stderr, "usage: sidelog produce LOG | consume LOG [FROM | --position NAME]")
 		os.Exit(1)
 	}
 	if err := run(os.Args[1], os.Args[2], os.Args[3:]); err != nil {

@@ -2,7 +2,7 @@
 """A sidelog client in one file: it appends each record once, whatever breaks, and reads them back.
 
     printf 'hello\\nworld\\n' | python3 sidelog.py produce default
-    python3 sidelog.py consume default [FROM]
+    python3 sidelog.py consume default [FROM | --position NAME]
 
 SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. With SIDELOG_TLS_DIR, a folder
 as `sidelog certs` makes it, all goes through TLS. What the bytes mean is told in docs/client.md.
@@ -12,9 +12,10 @@ from struct import pack, unpack_from
 from typing import Iterable, Iterator, List, NamedTuple, Optional
 
 HELLO, GOAWAY, PRODUCE, INIT_PRODUCER, FETCH = 0x01, 0x04, 0x20, 0x21, 0x30
+PUT_POSITION, GET_POSITION = 0x35, 0x36
 RETRIABLE, FATAL = 1, 4  # bits of an error's class
 RESPONSE = 1
-SEQ_GAP = 303
+POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 LINEARIZABLE = 1  # answer with all that was acknowledged before, whichever node it is
 NONE, NO_EXT = 2**64 - 1, b"\0\0"
@@ -34,6 +35,7 @@ class Refused(Exception):
     def __init__(self, code: int, body: bytes):
         kind, _, retry_after_ms, size = unpack_from(">BBIH", body)
         super().__init__(f"error {code}: {body[8:8 + size].decode()}")
+        self.code = code
         # A gap before the only batch under way says that acknowledged records are gone: that does not pass.
         self.passes = bool(kind & RETRIABLE) and code != SEQ_GAP
         self.retry_after = retry_after_ms / 1000
@@ -48,7 +50,7 @@ class Client:
         self.cluster = bytes(16)  # any, until a server has said which
 
     def ask(self, op: int, payload: bytes) -> bytes:
-        """Asks until there is an answer. So only for what may arrive twice: reads, and batches with a number."""
+        """Asks until there is an answer, so the request must be safe to repeat."""
         deadline, pause = time.monotonic() + self.patience, 0.025
         while True:
             try:
@@ -138,9 +140,46 @@ class Producer:
         self.seq += 1
 
 
-def consume(client: Client, log: str, start: Optional[int] = None) -> Iterator[Record]:
+class Position:
+    """A reader's next offset, stored in the log under a name. `offset` is None until one is stored."""
+
+    def __init__(self, client: Client, log: str, name: str):
+        self.client, self.log, self.name = client, log, name
+        # An empty read at the end tells which log this is. An offset means nothing in another one.
+        at_end = pack(">BBQ", 2, LINEARIZABLE, 0) + text("") + pack(">III", 1, 1, 0)
+        self.same_log = same_log(client.ask(FETCH, text(log) + at_end + NO_EXT), 24)
+        self.offset = self.stored()
+
+    def consume(self) -> Iterator[Record]:
+        """The records from here up to the end. It stores nothing."""
+        return consume(self.client, self.log, self.offset, self.same_log)
+
+    def store(self, offset: int) -> None:
+        """Call it after the work is done, with the last record's offset + 1.
+
+        Raises Refused (POSITION_MISMATCH) if another reader has moved the position.
+        """
+        change = pack(">QQ", offset, self.offset or 0)
+        try:
+            self.client.ask(PUT_POSITION, text(self.log) + text(self.name) + change + self.same_log)
+        except Refused as error:
+            # After a lost answer, the repeated request finds its own change.
+            if error.code != POSITION_MISMATCH or self.stored() != offset:
+                raise
+        self.offset = offset
+
+    def stored(self) -> Optional[int]:
+        try:
+            answer = self.client.ask(GET_POSITION, text(self.log) + text(self.name) + self.same_log)
+        except Refused as error:
+            if error.code == POSITION_NOT_FOUND:
+                return None
+            raise
+        return unpack_from(">Q", answer)[0]
+
+
+def consume(client: Client, log: str, start: Optional[int] = None, same: bytes = NO_EXT) -> Iterator[Record]:
     """The records from an offset on, or from the first that is left, up to the end."""
-    same = NO_EXT
     while True:
         where = pack(">BBQ", start is None, LINEARIZABLE, start or 0) + text("")
         answer = client.ask(FETCH, text(log) + where + pack(">III", 1, 1 << 20, 0) + same)  # 0: without waiting for more
@@ -228,10 +267,20 @@ def unpack_body(body: bytes, packing: int) -> bytes:
     return data
 
 
+def print_lines(records: Iterable[Record]) -> Optional[int]:
+    """Returns the offset after the last one, once stdout has taken them all."""
+    end = None
+    for record in records:
+        sys.stdout.buffer.write((record.value or b"") + b"\n")
+        end = record.offset + 1
+    sys.stdout.buffer.flush()
+    return end
+
+
 def main() -> None:
-    command, log, start = (sys.argv[1:] + [None] * 3)[:3]
-    if log is None or command not in ("produce", "consume"):
-        sys.exit("usage: sidelog.py produce LOG | consume LOG [FROM]")
+    command, log, start, name = (sys.argv[1:] + [None] * 4)[:4]
+    if log is None or command not in ("produce", "consume") or (start == "--position") != (name is not None):
+        sys.exit("usage: sidelog.py produce LOG | consume LOG [FROM | --position NAME]")
     tls, folder = None, os.environ.get("SIDELOG_TLS_DIR")
     if folder:
         tls = ssl.create_default_context(cafile=f"{folder}/ca.pem")
@@ -245,9 +294,13 @@ def main() -> None:
             producer.append(map(Record, lines))
         if rest:
             producer.append([Record(rest)])
+    elif name is not None:
+        position = Position(client, log, name)
+        end = print_lines(position.consume())
+        if end is not None:
+            position.store(end)
     else:
-        for record in consume(client, log, int(start) if start else None):
-            sys.stdout.buffer.write((record.value or b"") + b"\n")
+        print_lines(consume(client, log, int(start) if start else None))
 
 
 if __name__ == "__main__":

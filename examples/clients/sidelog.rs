@@ -3,7 +3,7 @@
 //! ```sh
 //! rustc --edition 2021 -O sidelog.rs
 //! printf 'hello\nworld\n' | ./sidelog produce default
-//! ./sidelog consume default [FROM]
+//! ./sidelog consume default [FROM | --position NAME]
 //! ```
 //!
 //! SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. Rust's standard library has no
@@ -20,6 +20,8 @@ const GOAWAY: u8 = 0x04;
 const PRODUCE: u8 = 0x20;
 const INIT_PRODUCER: u8 = 0x21;
 const FETCH: u8 = 0x30;
+const PUT_POSITION: u8 = 0x35;
+const GET_POSITION: u8 = 0x36;
 
 const CLASS_RETRIABLE: u8 = 1;
 const CLASS_FATAL: u8 = 4;
@@ -29,7 +31,9 @@ const HAS_NO_VALUE: u8 = 4;
 const RESPONSE: u8 = 1;
 /// Answer with all that was acknowledged before, whichever node it is.
 const LINEARIZABLE: u8 = 1;
+const POSITION_NOT_FOUND: u16 = 209;
 const SEQ_GAP: u16 = 303;
+const POSITION_MISMATCH: u16 = 307;
 const TLV_LOG_UID: u16 = 2;
 const TLV_CRITICAL: u16 = 0x8000;
 
@@ -107,10 +111,38 @@ impl Client {
         Ok(Producer { client: self, log, same_log: same_log(answer.sized()?)?, next })
     }
 
+    /// Reads the position of this name.
+    pub fn position<'a>(&'a mut self, log: &'a str, name: &'a str) -> Result<Position<'a>> {
+        // An empty read at the end tells which log this is. An offset means nothing in another one.
+        let (at_end, min_bytes, max_bytes, max_wait_ms) = (2, 1, 1, 0);
+        let start = Message::default().sized(log).raw([at_end, LINEARIZABLE]).u64(0).sized("");
+        let answer = self.ask(FETCH, &start.u32(min_bytes).u32(max_bytes).u32(max_wait_ms).sized([]))?;
+        let mut answer = Reader(&answer);
+        answer.take(24)?; // start_offset, log_start, committed_end
+        let same_log = same_log(answer.sized()?)?;
+        let mut position = Position { client: self, log, name, same_log, offset: None };
+        position.offset = position.stored()?;
+        Ok(position)
+    }
+
     /// Calls `each` for the records from an offset on, or from the first that is left, up to the end or the first error.
-    pub fn consume(&mut self, log: &str, mut from: Option<u64>, mut each: impl FnMut(Record) -> io::Result<()>) -> Result<()> {
+    pub fn consume(
+        &mut self,
+        log: &str,
+        from: Option<u64>,
+        each: impl FnMut(Record) -> io::Result<()>,
+    ) -> Result<()> {
+        self.consume_same(log, from, Vec::new(), each)
+    }
+
+    fn consume_same(
+        &mut self,
+        log: &str,
+        mut from: Option<u64>,
+        mut same: Vec<u8>,
+        mut each: impl FnMut(Record) -> io::Result<()>,
+    ) -> Result<()> {
         let (min_bytes, max_bytes, max_wait_ms) = (1, 1 << 20, 0);
-        let mut same = Vec::new();
         loop {
             let start = Message::default().sized(log).raw([from.is_none().into(), LINEARIZABLE]).u64(from.unwrap_or(0));
             let answer = self.ask(FETCH, &start.sized("").u32(min_bytes).u32(max_bytes).u32(max_wait_ms).sized(&same))?;
@@ -131,7 +163,7 @@ impl Client {
         }
     }
 
-    /// Asks until there is an answer. So only for what may arrive twice: reads, and batches with a number.
+    /// Asks until there is an answer, so the request must be safe to repeat.
     fn ask(&mut self, op: u8, request: &Message) -> Result<Vec<u8>> {
         let (began, mut pause_ms) = (Instant::now(), 25);
         loop {
@@ -282,6 +314,47 @@ impl Producer<'_> {
     }
 }
 
+/// A reader's next offset, stored in the log under a name.
+pub struct Position<'a> {
+    client: &'a mut Client,
+    log: &'a str,
+    name: &'a str,
+    same_log: Vec<u8>,
+    /// `None` until one is stored.
+    pub offset: Option<u64>,
+}
+
+impl Position<'_> {
+    /// Calls `each` for the records from here up to the end or the first error. It stores nothing.
+    pub fn consume(&mut self, each: impl FnMut(Record) -> io::Result<()>) -> Result<()> {
+        self.client.consume_same(self.log, self.offset, self.same_log.clone(), each)
+    }
+
+    /// Call it after the work is done, with the last record's offset + 1.
+    /// It is refused with POSITION_MISMATCH if another reader has moved the position.
+    pub fn store(&mut self, offset: u64) -> Result<()> {
+        let expected = self.offset.unwrap_or(0);
+        let change = Message::default().sized(self.log).sized(self.name).u64(offset).u64(expected);
+        match self.client.ask(PUT_POSITION, &change.sized(&self.same_log)) {
+            Ok(_) => {}
+            // After a lost answer, the repeated request finds its own change.
+            Err(Error::Refused { code: POSITION_MISMATCH, .. }) if self.stored()? == Some(offset) => {}
+            Err(error) => return Err(error),
+        }
+        self.offset = Some(offset);
+        Ok(())
+    }
+
+    fn stored(&mut self) -> Result<Option<u64>> {
+        let request = Message::default().sized(self.log).sized(self.name).sized(&self.same_log);
+        match self.client.ask(GET_POSITION, &request) {
+            Ok(answer) => Reader(&answer).u64().map(Some),
+            Err(Error::Refused { code: POSITION_NOT_FOUND, .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
 /// Turns the optional fields of a log's first answer into those of later requests. These are refused if it is another log by then.
 fn same_log(ext: &[u8]) -> Result<Vec<u8>> {
     let mut ext = Reader(ext);
@@ -428,11 +501,25 @@ fn produce_lines(log: &str) -> Result<()> {
 fn print_lines(log: &str, from: Option<&str>) -> Result<()> {
     let from = from.map(str::parse).transpose().map_err(|_| Error::Invalid("FROM must be an offset, such as 42"))?;
     let mut output = BufWriter::new(io::stdout());
-    client_from_environment()?.consume(log, from, |record| {
-        output.write_all(record.value.unwrap_or_default())?;
-        output.write_all(b"\n")
-    })?;
+    client_from_environment()?.consume(log, from, |record| print_line(&mut output, record))?;
     Ok(output.flush()?)
+}
+
+fn print_from_position(log: &str, name: &str) -> Result<()> {
+    let mut client = client_from_environment()?;
+    let mut position = client.position(log, name)?;
+    let (mut output, mut end) = (BufWriter::new(io::stdout()), None);
+    position.consume(|record| {
+        end = Some(record.offset + 1);
+        print_line(&mut output, record)
+    })?;
+    output.flush()?;
+    end.map_or(Ok(()), |end| position.store(end))
+}
+
+fn print_line(output: &mut impl Write, record: Record) -> io::Result<()> {
+    output.write_all(record.value.unwrap_or_default())?;
+    output.write_all(b"\n")
 }
 
 fn main() -> ExitCode {
@@ -441,8 +528,9 @@ fn main() -> ExitCode {
         ["produce", log] => produce_lines(log),
         ["consume", log] => print_lines(log, None),
         ["consume", log, from] => print_lines(log, Some(from)),
+        ["consume", log, "--position", name] => print_from_position(log, name),
         _ => {
-            eprintln!("usage: sidelog produce LOG | consume LOG [FROM]");
+            eprintln!("usage: sidelog produce LOG | consume LOG [FROM | --position NAME]");
             return ExitCode::FAILURE;
         }
     };

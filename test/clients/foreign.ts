@@ -24,6 +24,7 @@ export interface Foreign {
 }
 
 const PRODUCE = 0x20;
+const PUT_POSITION = 0x35;
 const HELLO = 0x01;
 const DUPLICATE = 1;
 
@@ -105,6 +106,69 @@ function isInstalled({ ask, version }: Foreign['needs']): boolean {
   return status === 0 && stdout.replace(/^\D+/, '').localeCompare(version, 'en', { numeric: true }) >= 0;
 }
 
+/** Runs a client through a proxy to a new server, which `ours` reaches directly. */
+async function withProxy(mutation, use): Promise<void> {
+  const server = await serve();
+  const proxy = new Proxy(() => ({ host: '127.0.0.1', port: server.port }), mutation);
+  const ours = await connect(server.address);
+  try {
+    await use(ours, { SIDELOG_TO: `127.0.0.1:${await proxy.listen()}` });
+  } finally {
+    await ours.close();
+    await proxy.close();
+    await server.end();
+  }
+}
+
+function addPositionTests(test: Test, built: ReturnType<Foreign['build']>): void {
+  const reader = async (log: string) => [...(await built).client, 'consume', log, '--position', 'reader'];
+
+  test('a reader continues at its position, though requests and answers get lost', async () => {
+    const breaker = new Breaker();
+    await withProxy(breaker, async (ours, env) => {
+      const read = async () => String(await succeed(await reader('default'), { env }));
+      assert.is(await read(), '');
+      await ours.produce('default', { value: 'trimmed' });
+      await ours.logs.trim('default', 1);
+      for (const value of ['a', 'b', 'c']) {
+        const { nextOffset } = await ours.produce('default', { value });
+        assert.is(await read(), `${value}\n`);
+        assert.is(await ours.positions.get('default', 'reader'), nextOffset);
+      }
+      assert.is(await read(), '');
+      assert.ok(breaker.cut.get(PUT_POSITION)! >= 2, 'a request and an answer were lost');
+    });
+  });
+
+  const makeAnew = (ours) => ours.logs.delete('t').then(() => ours.logs.create('t'));
+  const interferences = [
+    ['another reader has moved', 307, 1, (ours) => ours.positions.put('t', 'reader', 1)],
+    ['belongs to a new log of that name', 210, null, makeAnew],
+  ] as const;
+  for (const [what, code, left, interfere] of interferences) {
+    test(`a position that ${what} is not overwritten`, async () => {
+      let hasTried = false;
+      let isAllowed = false;
+      const request: Mutation['request'] = ({ op }, link) => {
+        if (op !== PUT_POSITION || isAllowed) return null;
+        hasTried = true;
+        link.destroy();
+        return [];
+      };
+      await withProxy({ request }, async (ours, env) => {
+        await ours.logs.create('t');
+        await ours.produce('t', [{ value: 'a' }, { value: 'b' }]);
+        const ended = execute(await reader('t'), { env });
+        await until(() => hasTried, 60_000);
+        await interfere(ours);
+        isAllowed = true;
+        assert.match((await ended).stderr, new RegExp(`^sidelog: error ${code}: `));
+        assert.is(await ours.positions.get('t', 'reader'), left);
+      });
+    });
+  }
+}
+
 export function addTests(test: Test, { needs, build, hasTls, hasGzip }: Foreign): void {
   test.after(endAll);
   if (!skipUnless(isInstalled(needs), `needs ${needs.ask[0]} ${needs.version} or newer`)) return test.skip('needs what is not here');
@@ -164,6 +228,8 @@ export function addTests(test: Test, { needs, build, hasTls, hasGzip }: Foreign)
     }
     await server.end();
   });
+
+  addPositionTests(test, built);
 
   test('the batches of the vectors are read and written as they should be, and bad ones are refused', async () => {
     const { vectors } = await built;
