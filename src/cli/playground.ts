@@ -134,6 +134,7 @@ class Playground {
   ${program} consume default --follow --to ${this.#address(2)}
   ${program} cluster status --watch --to ${all}
 
+A browser shows the cluster live at http://${this.#address(1)}/
 Enter 1, 2 or 3 to kill that node as a crash would, and again to start it: the log goes on. Ctrl-C ends all.
 `;
   }

@@ -1,0 +1,97 @@
+// A cluster of a release goes to this build one node after the other, while its own client writes.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TestCluster } from '../support/cluster.ts';
+import { endAll, until } from '../support/sidecar.ts';
+import { checkContents, checkTrash, writeContents } from './contents.ts';
+import { current, hasClusters, readAll, testEachRelease, untilHealthy, withClient } from './release.ts';
+
+const WAIT_MS = 60_000;
+
+const test = suite('releases/rolling');
+
+test.after.each(endAll);
+
+/** Appends 0, 1, 2 … without a pause. */
+function startWriter(client) {
+  const producer = client.producer('rolling', { name: 'writer', deliveryTimeoutMs: WAIT_MS });
+  let acked = 0;
+  let isStopped = false;
+  let failure = null;
+  const writing = (async () => {
+    while (!isStopped) {
+      for (let i = 0; i < 5; i++) producer.append({ value: String(acked + i) });
+      await producer.flush();
+      acked += 5;
+    }
+  })().catch((error) => {
+    failure = error;
+  });
+  return {
+    async advances() {
+      const goal = acked + 25;
+      await until(() => failure !== null || acked >= goal, WAIT_MS);
+      if (failure !== null) throw failure;
+    },
+    async stop() {
+      isStopped = true;
+      await writing;
+      if (failure !== null) throw failure;
+      return acked;
+    },
+  };
+}
+
+/** Each node leads once, so that old and new builds meet in both roles. */
+async function leadInTurn(cluster, client, writer) {
+  for (const { name } of cluster.nodes) {
+    const leads = async () =>
+      (await client.logs.transferLeader('rolling', name).catch(() => null))?.leader === name;
+    await until(leads, WAIT_MS);
+    await writer.advances();
+  }
+}
+
+async function upgrade(release) {
+  const cluster = await TestCluster.prepare(3);
+  for (const node of cluster.nodes) node.options = { program: release.program };
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  const addresses = cluster.nodes.map(({ address }) => address);
+  const written = await writeContents(release, addresses[0]);
+
+  const acked = await withClient(release, addresses, async (client) => {
+    await client.logs.create('rolling');
+    const writer = startWriter(client);
+    try {
+      for (const node of cluster.nodes) {
+        await untilHealthy(cluster);
+        assert.is(await node.end(), 0);
+        await writer.advances();
+        node.options = { program: current.program };
+        await node.start();
+        await untilHealthy(cluster);
+        await leadInTurn(cluster, client, writer);
+        // The catalog takes changes while the builds are mixed.
+        await current.command(['log', 'create', `made-at-${node.name}`, '--to', node.address]);
+      }
+    } catch (error) {
+      await writer.stop().catch(() => undefined);
+      throw error;
+    }
+    return writer.stop();
+  });
+
+  for (const address of addresses) {
+    const records = await withClient(current, address, (client) => readAll(client, 'rolling'));
+    assert.is(records.length, acked);
+    assert.ok(records.every(({ value }, i) => String(value) === String(i)));
+  }
+  await checkContents(addresses[1], written);
+  await checkTrash(addresses[2], written);
+  await Promise.all(cluster.nodes.map((node) => node.end()));
+  for (const { dataDir } of cluster.nodes) await current.command(['verify', '--data-dir', dataDir]);
+}
+
+testEachRelease(test, 'a rolling restart under a writer loses and doubles nothing', upgrade, hasClusters);
+
+test.run();
