@@ -1,4 +1,6 @@
 // What may stand on the simulator's command line, and its help. It starts nothing.
+import { FOCUSES } from './focus.ts';
+import type { Focus } from './focus.ts';
 import { SEEDS_MAX } from './mutants-table.ts';
 import type { OptionWishes } from './options.ts';
 import { FAULT_KINDS } from './options.ts';
@@ -14,6 +16,7 @@ which worlds
   --minutes M        as many worlds as fit into so many real minutes
   --nodes 1|3|5|all  nodes of a world (default 1); all: of every size, by the seed
   --kept             the worlds that once found a bug (kept-seeds.ts)
+  --focus NAME       worlds made for a rare coverage mark: ${FOCUSES.map(({ name }) => name).join(', ')}
   --seconds S        simulated seconds with faults, instead of what the seed says
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
@@ -46,6 +49,7 @@ export interface Arguments extends OptionWishes {
   seeds: number;
   minutes: number;
   kept: boolean;
+  focus: Focus | undefined;
   trace: boolean;
   shrink: boolean;
   quiet: boolean;
@@ -57,7 +61,7 @@ export interface Arguments extends OptionWishes {
   help: boolean;
 }
 
-const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant']);
+const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus']);
 const ALONE = new Set(['links', 'operator', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
@@ -80,6 +84,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     seeds: values.has('seeds') ? wholeNumber('seeds', text('seeds'), 1) : values.has('mutants') ? SEEDS_MAX : 1,
     minutes: values.has('minutes') ? positive('minutes', text('minutes')) : 0,
     kept: values.has('kept'),
+    focus: focusOf(values),
     nodeCount: nodes === 'all' ? 1 : Number(nodes),
     allSizes: nodes === 'all',
     seconds: seconds === undefined ? undefined : positive('seconds', seconds),
@@ -95,6 +100,17 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     renewTable: values.has('renew-table'),
     help: values.has('help'),
   };
+}
+
+function focusOf(values: Map<string, string>): Focus | undefined {
+  const name = values.get('focus');
+  if (name === undefined) return undefined;
+  const excluded = ['nodes', 'seconds', 'without', 'kept', 'operator', 'shrink', 'mutants'];
+  const other = excluded.find((option) => values.has(option));
+  if (other !== undefined) throw new UsageError(`--focus does not go with --${other}`);
+  const focus = FOCUSES.find((one) => one.name === name);
+  if (focus === undefined) throw new UsageError(`--focus does not know ${name}`);
+  return focus;
 }
 
 function collect(words: readonly string[]): Map<string, string> {

@@ -2,6 +2,7 @@
 // is in arguments.ts.
 import { HELP, parseArguments, UsageError } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
+import { FOCUSES, withFocus } from './focus.ts';
 import { KEPT_SEEDS } from './kept-seeds.ts';
 import { MUTANTS } from './mutants.ts';
 import { runMutants } from './mutants-run.ts';
@@ -9,6 +10,7 @@ import { describeOptions, drawOptions } from './options.ts';
 import { Counters } from './counters.ts';
 import { shrink } from './shrink.ts';
 import { Watchdog } from './watchdog.ts';
+import { World } from './world.ts';
 import type { WorldResult } from './world.ts';
 import { worldOf } from './worlds.ts';
 
@@ -16,7 +18,9 @@ const MINUTE_MS = 60_000;
 /** A world whose time stands still for so long hangs. */
 const STILL_MS = 60_000;
 /** A set of so many seeds must have reached every coverage mark. */
-const COVERAGE_SEEDS_MIN = 200;
+const COVERAGE_SEEDS_MIN = 160;
+/** About nine of ten focused worlds reach their mark. */
+const FOCUS_TRIES = 8;
 /** Of --nodes all. */
 const SIZES: readonly number[] = [1, 3, 1, 3, 5];
 
@@ -49,9 +53,8 @@ async function runSeeds(wishes: Arguments): Promise<number> {
   const watchdog = new Watchdog(STILL_MS);
   let failures = 0;
   let count = 0;
-  for (const { seed, nodeCount } of worldsOf(wishes, began)) {
+  const run = async (seed: number, sized: Arguments): Promise<void> => {
     count++;
-    const sized = { ...wishes, nodeCount };
     const { result, cpuMs } = await runOne(seed, sized, watchdog);
     speeds.push((result.simulatedSeconds * 1000) / cpuMs);
     totals.addAll(result.counters);
@@ -59,12 +62,23 @@ async function runSeeds(wishes: Arguments): Promise<number> {
       failures++;
       console.log(`seed ${seed} FAILED: ${result.violation.message}`);
       console.log(`  replay: ${replayCommand(seed, sized)}`);
-      if (wishes.shrink) console.log(`  shrunk: ${await shrink(seed, sized)}`);
+      if (sized.shrink) console.log(`  shrunk: ${await shrink(seed, sized)}`);
+    }
+  };
+  for (const { seed, nodeCount } of worldsOf(wishes, began)) await run(seed, { ...wishes, nodeCount });
+
+  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.operator && !wishes.focus;
+  const largest = wishes.allSizes ? 3 : wishes.nodeCount;
+  const missingMarks = (): string[] => (mustCover ? totals.missing(largest) : []);
+  for (const focus of FOCUSES) {
+    const focused = { ...wishes, focus, seconds: undefined, without: [], shrink: false };
+    for (let i = 0; i < FOCUS_TRIES && missingMarks().includes(focus.mark); i++) {
+      await run(wishes.seed + i, focused);
     }
   }
   await watchdog.end();
   report(count, failures, totals, speeds, began);
-  const missing = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.operator ? totals.missing(wishes.allSizes ? 3 : wishes.nodeCount) : [];
+  const missing = missingMarks();
   if (missing.length > 0) console.log(`never happened: ${missing.join(', ')}`);
   console.log(`${count - failures} passed, ${failures + Math.min(1, missing.length)} failed`);
   return failures > 0 || missing.length > 0 ? 1 : 0;
@@ -81,9 +95,13 @@ function* worldsOf(wishes: Arguments, began: number): Generator<{ seed: number; 
 
 /** The time counted is the processor's: other work on the machine must not look like a slow simulator. */
 async function runOne(seed: number, wishes: Arguments, watchdog: Watchdog): Promise<{ result: WorldResult; cpuMs: number }> {
-  if (!wishes.quiet && !wishes.operator) console.log(describeOptions(drawOptions(seed, wishes)));
+  const { focus } = wishes;
+  const drawn = drawOptions(seed, { ...wishes, nodeCount: focus?.nodeCount ?? wishes.nodeCount });
+  const options = focus === undefined ? drawn : withFocus(drawn, focus);
+  if (!wishes.quiet && !wishes.operator) console.log(describeOptions(options));
   const began = process.cpuUsage();
-  const world = worldOf(seed, wishes, wishes.trace ? (line) => console.log(line) : null);
+  const lines = wishes.trace ? (line: string) => console.log(line) : null;
+  const world = focus === undefined ? worldOf(seed, wishes, lines) : new World(options, lines);
   watchdog.watch(`seed ${seed} stands still\n  replay: ${replayCommand(seed, wishes)}`, () => world.scheduler.nowUs / 1000);
   const result = await world.run();
   const { user, system } = process.cpuUsage(began);
@@ -105,8 +123,10 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
   console.log(outcomes.map(([key, value]) => `${key}: ${value}`).join(', '));
 }
 
-function replayCommand(seed: number, { nodeCount, seconds, without, links, mutant, operator }: Arguments): string {
-  const parts = [`npm run sim -- --seed ${seed} ${operator ? '--operator' : `--nodes ${nodeCount}`} --trace`];
+function replayCommand(seed: number, wishes: Arguments): string {
+  const { nodeCount, seconds, without, links, mutant, operator, focus } = wishes;
+  const size = focus === undefined ? `--nodes ${nodeCount}` : `--focus ${focus.name}`;
+  const parts = [`npm run sim -- --seed ${seed} ${operator ? '--operator' : size} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');
