@@ -2,17 +2,20 @@
 // are cores (many of them wait for a server or a disk), and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
 //
 //   node test/run.mjs [WORD...]   only files whose path contains one of the words
-//   --all                         type-check and build the product first (what `npm test` does)
+//   --all                         type-check and build the product first
+//   --quick, --slow               without words: only the files that slow.mjs lacks, or only those it has
 //   --built                       run what the last call built (to test another Node version)
 import { spawn, spawnSync } from 'node:child_process';
 import { globSync } from './support/glob.mjs';
+import { isSlow } from './slow.mjs';
 import { existsSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
 /** Begun first, so that none of them runs on alone at the end. */
-const LONG = ['conformance/', 'sim/', 'clients/', 'faults/', 'cli/', 'hostile/', 'replica/logs'];
+const LONG = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
+const SLOWEST_SHOWN = 5;
 
 const flags = process.argv.slice(2).filter((arg) => arg.startsWith('--'));
 const words = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
@@ -26,13 +29,13 @@ if (flags.includes('--all')) {
 
 const sources = globSync('test', '.test.ts')
   .concat(globSync('conformance', '.test.ts'))
-  .filter((path) => words.length === 0 || words.some((word) => path.includes(word)))
+  .filter(isWanted)
   .sort();
 const outputs = sources.map((path) => `build/${path.replace(/\.ts$/, '.mjs')}`);
 
 if (!flags.includes('--built')) {
   const { build } = await import('esbuild');
-  if (words.length === 0) rmSync('build', { recursive: true, force: true });
+  if (words.length === 0 && !flags.includes('--slow')) rmSync('build', { recursive: true, force: true });
   await build({
     entryPoints: sources,
     outdir: 'build',
@@ -50,22 +53,34 @@ if (!flags.includes('--built')) {
 }
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
+const times = [];
 const isLong = (path) => LONG.some((part) => path.includes(part));
 const built = outputs.filter((path) => existsSync(path));
 const queue = [...built.filter(isLong), ...built.filter((path) => !isLong(path))];
 await Promise.all(Array.from({ length: Math.min(4, availableParallelism() + 1) }, worker));
 
+if (words.length === 0) {
+  const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
+  console.log(`\nslowest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
+}
 console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
 const skipped = totals.skipped > 0 ? `, ${totals.skipped} skipped` : '';
 console.log(`${totals.passed} passed, ${totals.failed} failed${skipped}`);
 // An exit would cut off what a pipe has not taken yet.
 process.stdout.write('', () => process.exit(totals.failed > 0 || totals.passed === 0 ? 1 : 0));
 
+function isWanted(path) {
+  if (words.length > 0) return words.some((word) => path.includes(word));
+  return !flags.includes(isSlow(path) ? '--quick' : '--slow');
+}
+
 async function worker() {
   for (let path = queue.shift(); path !== undefined; path = queue.shift()) {
     const began = Date.now();
     const { code, output, timedOut } = await run(path);
-    count(path, code, output, timedOut, Date.now() - began);
+    const ms = Date.now() - began;
+    times.push({ path, ms });
+    count(path, code, output, timedOut, ms);
   }
 }
 
@@ -75,7 +90,14 @@ function run(path) {
     const child = spawn(process.execPath, ['--enable-source-maps', path], {
       stdio: ['ignore', 'pipe', 'pipe'],
       // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
-      env: { ...process.env, FORCE_COLOR: '0', NO_COLOR: '1', NODE_EXTRA_CA_CERTS: undefined },
+      // Only npm gets them, for a registry that needs them.
+      env: {
+        ...process.env,
+        FORCE_COLOR: '0',
+        NO_COLOR: '1',
+        NODE_EXTRA_CA_CERTS: undefined,
+        NPM_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS,
+      },
     });
     let output = '';
     let timedOut = false;

@@ -11,6 +11,7 @@ import { cleanEnvironment, skipUnless, temporaryFolder } from '../support/sideca
 const test = suite('deploy/install');
 
 const env = cleanEnvironment({
+  NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS,
   npm_config_audit: 'false',
   npm_config_fund: 'false',
   npm_config_prefer_offline: 'true',

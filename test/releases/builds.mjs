@@ -24,10 +24,12 @@ export function buildRelease(commit) {
   mkdirSync(join(CACHE, 'releases'), { recursive: true });
   // Built under another name, so that a build that was interrupted is never taken for a whole one.
   const cwd = mkdtempSync(`${folder}-`);
+  // test/run.mjs keeps the host's extra authorities from the tests, and passes them on under this name.
+  const env = { NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS, ...process.env };
   try {
     execFileSync('git', ['archive', '--output', join(cwd, 'sources.tar'), commit]);
     execFileSync('tar', ['-xf', 'sources.tar'], { cwd });
-    execFileSync('npm', ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
+    execFileSync('npm', ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd, env });
     execFileSync(process.execPath, ['build.mjs', '--all'], { cwd });
     for (const name of ['sources.tar', 'node_modules']) rmSync(join(cwd, name), { recursive: true });
     renameSync(cwd, folder);

@@ -15,7 +15,7 @@ function buildAt(file, isSingleNode) {
     /** Runs a command that must succeed; returns its output. */
     async command(args, options = {}) {
       const { code, stdout, stderr } = await run(args, { ...options, program });
-      assert.is(code, 0, `sidelog ${args.join(' ')} ended with ${code}: ${stderr}`);
+      assert.is(code, 0, `sidelog ${args.join(' ')} ended with ${code}: ${stderr}${stdout}`);
       return stdout;
     },
   };

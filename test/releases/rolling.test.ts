@@ -88,6 +88,7 @@ async function upgrade(release) {
   }
   await checkContents(addresses[1], written);
   await checkTrash(addresses[2], written);
+  await untilHealthy(cluster);
   await Promise.all(cluster.nodes.map((node) => node.end()));
   for (const { dataDir } of cluster.nodes) await current.command(['verify', '--data-dir', dataDir]);
 }

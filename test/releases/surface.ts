@@ -147,7 +147,8 @@ export async function singleNodeLines(build) {
   await probe.command('log list --deleted');
   await probe.command('log undelete UID', { UID: logUid });
   await server.end();
-  for (const line of ['verify --json', 'backup copy', 'restore copy --data-dir restored']) await probe.command(line);
+  for (const line of ['verify --json', 'backup copy', 'restore copy --data-dir restored'])
+    await probe.command(line);
   return probe.lines;
 }
 

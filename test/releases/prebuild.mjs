@@ -1,0 +1,5 @@
+// Builds the earlier releases ahead of their tests, so that no test spends its time limit on that.
+import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
+
+if (hasHistory()) for (const { commit } of RELEASES) buildRelease(commit);
+else console.log(`# skipped: ${NO_HISTORY}`);
