@@ -51,6 +51,7 @@ const TICK_MS_MAX = 100;
 const NOT_THIS_NODE: ReadonlySet<number> = new Set([
   Verdict.UNKNOWN_NODE,
   Verdict.SECOND_PROCESS,
+  Verdict.OTHER_NAME,
 ]);
 
 /** Another node of the cluster. */
@@ -459,7 +460,7 @@ export class Peers implements Transport {
     const peer = this.#peers.get(link.peer!.nodeId);
     if (peer === undefined) return Verdict.UNKNOWN_NODE;
     // A certificate proves a name, and the catalog says whose it is. Without one the secret says enough: a host may be renamed.
-    if (needsCertificate && name !== peer.node.name) return Verdict.OTHER_NODE;
+    if (needsCertificate && name !== peer.node.name) return Verdict.OTHER_NAME;
     if (activeVersionMax < (this.#ports.activeVersion?.() ?? 1)) return Verdict.OLD_BUILD;
     const start = starts.at(-1)!;
     if (peer.start === start) return Verdict.OK;
