@@ -123,10 +123,7 @@ async function connected(options: ServerOptions): Promise<Client> {
     if (state.event === 'ready') giveUp = () => undefined;
     if (state.event === 'unserved' && !hasToldOfWait && (state.error as SidelogError).code === ErrorCode.NO_LEADER) {
       hasToldOfWait = true;
-      // A node that was removed or gave way says so, and no leader will come there.
-      const { message } = state.error;
-      const wait = 'waiting for a leader; see: sidelog cluster status';
-      process.stderr.write(`sidelog: ${/takes no writes/.test(message) ? `${state.address}: ${message}` : wait}\n`);
+      process.stderr.write(`sidelog: ${whyUnserved(state.address, state.error.message)}\n`);
     }
     if (state.event !== 'failed') return;
     failures.set(state.address, state.error);
@@ -151,6 +148,13 @@ async function connected(options: ServerOptions): Promise<Client> {
     if (failures.size < 2) throw unreachable(options.address.join(), isTls, error);
     throw noneReachable([...failures].map(([address, failure]) => unreachable(address, isTls, failure)));
   }
+}
+
+/** The server's own words where waiting will not do: it is out of service, or the log's nodes are gone. */
+function whyUnserved(address: string, message: string): string {
+  if (message.includes('takes no writes')) return `${address}: ${message}`;
+  if (message.includes('cluster recover')) return `waiting for a leader: ${message}`;
+  return 'waiting for a leader; see: sidelog cluster status';
 }
 
 /** A node that waits for its cluster refuses clients without words. Its status has them. */

@@ -170,7 +170,7 @@ test('a command that waits for a leader says so once, and goes on when there is 
   await until(() => said !== '', 20_000);
   await holder.start();
   assert.is(await exitOf(child), 0, said);
-  assert.match(said, /^sidelog: waiting for a leader; see: sidelog cluster status\n$/);
+  assert.match(said, /^sidelog: waiting for a leader[:;] .*\n$/);
   await endAll();
 });
 

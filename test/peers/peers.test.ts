@@ -279,6 +279,7 @@ test('a node that was renamed is known by the secret, and not by a certificate',
     renamed.peers.setNodes([NODES[0]!]);
     net.run(500);
     assert.is(first.peers.isAlive(idOf(2)), !needsCertificate);
+    assert.is(/names another node than the data directory/.test(renamed.peers.doubt), needsCertificate);
   }
 });
 
