@@ -6,7 +6,6 @@
 // Invariant: the direct way is taken only where the handlers would do nothing but call the replica.
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
-import { baseOffset, batchCount, batchSize } from '../wire/batch.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
@@ -30,13 +29,10 @@ import type {
 import type { Identity } from '../wire/session/ports.ts';
 import * as stream from '../wire/stream.ts';
 import type { AppendStreamResponse } from '../wire/stream.ts';
-import type { Client } from './client.ts';
 import type { Action } from './policy.ts';
-import { LinearizableRead } from './reads.ts';
 import type { NodeService } from './service.ts';
 
-/** How long a confirmation waits for a leader. Elections are over by then. */
-const CONFIRM_MS = 3_000;
+const READ_TRIES_MAX = 3;
 
 const NO_PROPERTIES = { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE };
 
@@ -49,59 +45,40 @@ export class Caller extends Exchange implements Logs {
   }
 
   state(ref: LogRef): Promise<LogState> {
-    const replica = this.#leaderHere(ref, 'describe');
-    return replica === null ? this.#settledState(ref) : Promise.resolve(stateOf(ref.log, replica));
+    const replica = this.#leaderHere(ref, Op.DESCRIBE_STREAM, 'describe');
+    if (replica === null || replica.mayLackAcked) return this.#settledState(ref);
+    return Promise.resolve(stateOf(ref.log, replica));
   }
 
   /** The content type is a log's first entry. A follower that has none may only not have got it yet. */
   async #settledState(ref: LogRef): Promise<LogState> {
     const isSettled = (state: LogState): boolean => state.contentType !== '' || state.nextOffset > 0;
-    const first = await this.#knownState(ref);
+    const first = await this.#state(ref, false);
     if (isSettled(first)) return first;
     try {
-      return await this.#confirm(ref, first);
+      return await this.#state(ref, true);
     } catch (error) {
-      const later = await this.#knownState(ref);
+      // One that is far behind confirms nothing for long, but gets the first entry soon.
+      const later = hasCode(error, ErrorCode.BEHIND) ? await this.#state(ref, false) : first;
       if (isSettled(later)) return later;
       throw error;
     }
   }
 
-  async confirmedState(ref: LogRef): Promise<LogState> {
-    return this.#confirm(ref, await this.#knownState(ref));
+  confirmedState(ref: LogRef): Promise<LogState> {
+    return this.#state(ref, true);
   }
 
-  async #knownState(ref: LogRef): Promise<LogState> {
-    const { payload } = await this.#send(Op.DESCRIBE_STREAM, messages.describeLogRequest, ref);
-    const { committedEnd, closed, ...rest } = stream.describeStreamResponse.read(payload);
-    return { ...rest, log: ref.log, nextOffset: committedEnd, closed: closed !== 0 };
-  }
-
-  /** The state once this node's replica has all that its leader had committed at the call. */
-  async #confirm(ref: LogRef, known: LogState): Promise<LogState> {
-    const service = this.#service;
-    if (service.parts.directory.cluster === null) return known;
-    const place = service.find(ref.log, known.logUid.toString('hex'));
-    // Then another node has answered, and only the leader does.
-    if (place !== null && service.forwarder.mustPass(Op.DESCRIBE_STREAM, place)) return known;
-    const replica = place?.here?.replica;
-    if (replica == null) return this.#knownState(ref);
-    const client = this.attachment as Client;
-    const deadlineMs = service.clockMs + CONFIRM_MS;
-    try {
-      await this.call((id) => {
-        const done = (): void => this.settle(id, undefined);
-        new LinearizableRead(client, replica, Op.DESCRIBE_STREAM, id, deadlineMs, done).advance();
-      });
-    } catch (error) {
-      // A log that was deleted meanwhile may have a successor.
-      if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw withoutEffect(error);
-    }
-    return this.#knownState(ref);
+  async #state({ log, logUid }: LogRef, mustConfirm: boolean): Promise<LogState> {
+    const request = { log, logUid, confirm: mustConfirm ? 1 : undefined };
+    const { payload } = await this.#read(Op.DESCRIBE_STREAM, stream.describeStreamRequest, request);
+    const { committedEnd, closed, unconfirmed, ...rest } = stream.describeStreamResponse.read(payload);
+    if (mustConfirm && unconfirmed === 1) throw new ProtocolError(ErrorCode.NO_LEADER);
+    return { ...rest, log, nextOffset: committedEnd, closed: closed !== 0 };
   }
 
   async describe(ref: LogRef): Promise<LogInfo> {
-    const { payload } = await this.#send(Op.DESCRIBE_LOG, messages.describeLogRequest, ref);
+    const { payload } = await this.#read(Op.DESCRIBE_LOG, messages.describeLogRequest, ref);
     return messages.describeLogResponse.read(payload);
   }
 
@@ -132,7 +109,7 @@ export class Caller extends Exchange implements Logs {
     }
     if (budgetBytes === NONE && dropRead === NONE) return;
     // ALTER_BUFFER carries no log_uid.
-    if (logUid !== undefined) await this.#knownState({ log, logUid });
+    if (logUid !== undefined) await this.confirmedState({ log, logUid });
     await this.#send(Op.ALTER_BUFFER, stream.alterBufferRequest, { log, budgetBytes, dropRead });
   }
 
@@ -143,7 +120,8 @@ export class Caller extends Exchange implements Logs {
   append(ref: LogRef, { batch, note, expectedOffset }: Append): Promise<AppendStreamResponse> {
     const request = { log: ref.log, logUid: ref.logUid, batch, note, expectedOffset };
     // Making and closing a stream are audited, so they take the long way.
-    const replica = note.made === null && !note.closes ? this.#leaderHere(ref, 'produce') : null;
+    const replica =
+      note.made === null && !note.closes ? this.#leaderHere(ref, Op.APPEND_STREAM, 'produce') : null;
     if (replica === null) return this.#sendAppend(request);
     const service = this.#service;
     service.parts.context.counters.request(Op.APPEND_STREAM);
@@ -165,30 +143,15 @@ export class Caller extends Exchange implements Logs {
     this.settle(id, answer);
   }
 
-  async read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult> {
-    // A single node needs nobody's word. Nor is anything served from `next` before the leader has spoken.
-    if (this.#service.parts.directory.cluster === null) return this.#fetch(ref, start, limits, 0, true);
-    if (start.from === From.NEXT) return this.#fetch(ref, start, limits, FETCH_LINEARIZABLE, true);
-    const atOnce = { maxBytes: limits.maxBytes, waitMs: 0 };
-    const known = await this.#fetch(ref, start, atOnce, 0, false);
-    const end = endOf(known);
-    if (end < known.committedEnd) return known;
-    const hasRecords = end > known.startOffset;
-    try {
-      return await this.#fetch(ref, start, hasRecords ? atOnce : limits, FETCH_LINEARIZABLE, true);
-    } catch (error) {
-      if (hasRecords && error instanceof ProtocolError && error.retriable) return known;
-      throw error;
-    }
-  }
-
-  async #fetch(
+  async read(
     { log, logUid }: LogRef,
-    { from, value = 0, positionName = '' }: ReadStart,
+    start: ReadStart,
     { maxBytes, waitMs }: ReadLimits,
-    flags: number,
-    isConfirmed: boolean,
   ): Promise<ReadResult> {
+    const { from, value = 0, positionName = '' } = start;
+    // Else a follower would hand out as new what was acked elsewhere before the call.
+    const flags =
+      from === From.NEXT && this.#service.parts.directory.cluster !== null ? FETCH_LINEARIZABLE : 0;
     const request = {
       log,
       logUid,
@@ -200,23 +163,31 @@ export class Caller extends Exchange implements Logs {
       maxBytes,
       maxWaitMs: waitMs,
     };
-    const { payload, data } = await this.#send(Op.FETCH_STREAM, messages.fetchRequest, request);
+    const { payload, data: batches } = await this.#read(Op.FETCH_STREAM, messages.fetchRequest, request);
     // The policy may have changed during the wait.
     if (!this.#service.parts.policy.allows(this.identity, 'consume', log)) {
       const message = `"${this.identity.name}" has lost the right to consume ${log}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
     }
-    const { startOffset, logStart, committedEnd, closed } = stream.fetchStreamResponse.read(payload);
-    return { startOffset, logStart, committedEnd, closed: closed !== 0, batches: data, isConfirmed };
+    const { startOffset, logStart, committedEnd, closed, unconfirmed } =
+      stream.fetchStreamResponse.read(payload);
+    return {
+      startOffset,
+      logStart,
+      committedEnd,
+      closed: closed !== 0,
+      batches,
+      isConfirmed: unconfirmed !== 1,
+    };
   }
 
   async positions(ref: LogRef): Promise<PositionInfo[]> {
-    const { payload, earlier } = await this.#send(Op.LIST_POSITIONS, messages.listPositionsRequest, ref);
+    const { payload, earlier } = await this.#read(Op.LIST_POSITIONS, messages.listPositionsRequest, ref);
     return [...earlier, payload].flatMap((page) => messages.listPositionsResponse.read(page).positions);
   }
 
   async position({ log, logUid }: LogRef, name: string): Promise<number> {
-    const { payload } = await this.#send(Op.GET_POSITION, messages.getPositionRequest, { log, logUid, name });
+    const { payload } = await this.#read(Op.GET_POSITION, messages.getPositionRequest, { log, logUid, name });
     return messages.getPositionResponse.read(payload).offset;
   }
 
@@ -235,15 +206,25 @@ export class Caller extends Exchange implements Logs {
     return this.ask(op, (w) => codec.write(w, request));
   }
 
+  /** Sends a request that changes nothing. */
+  async #read<T>(op: Op, codec: Codec<T>, request: NoInfer<T>): Promise<Answer> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#send(op, codec, request);
+      } catch (error) {
+        // The replica here has given up on it, for example with a full disk. The next try is passed on.
+        if (!hasCode(error, ErrorCode.NOT_LEADER) || tries === READ_TRIES_MAX) throw withoutEffect(error);
+      }
+    }
+  }
+
   /** The replica, if it takes writes now and there is nothing to refuse, count or wait for. */
-  #leaderHere({ log, logUid }: LogRef, action: Action): LogReplica | null {
+  #leaderHere({ log, logUid }: LogRef, op: Op, action: Action): LogReplica | null {
     const { directory, policy, quotas } = this.#service.parts;
-    // A node of a cluster may be out of service, which the handlers know.
-    if (directory.cluster !== null) return null;
     const replica = directory.find(log)?.here?.replica;
     if (replica == null || replica.condition.writes !== 0 || quotas !== null || this.dead) return null;
     if (logUid !== undefined && logUid !== replica.uid && !logUid.equals(replica.uid)) return null;
-    return policy.allows(this.identity, action, log) ? replica : null;
+    return this.#service.refusalOf(op) === '' && policy.allows(this.identity, action, log) ? replica : null;
   }
 }
 
@@ -255,21 +236,11 @@ function stateOf(log: string, replica: LogReplica): LogState {
   return { log, logUid, logStart, nextOffset, bytes, rules, closed, contentType, ttlSeconds, expiresAtMs };
 }
 
-/** The offset that follows the batches of a read. */
-function endOf({ startOffset, batches }: ReadResult): number {
-  let end = startOffset;
-  for (const run of batches) {
-    for (let at = 0; at < run.length; at += batchSize(run, at))
-      end = baseOffset(run, at) + batchCount(run, at);
-  }
-  return end;
-}
-
 function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof ProtocolError && error.status === code;
 }
 
-/** TIMEOUT says that a request may have had its effect, and a confirmation has none. */
+/** TIMEOUT says that a request may have had its effect, and a read has none. */
 function withoutEffect(error: unknown): unknown {
   if (!hasCode(error, ErrorCode.TIMEOUT)) return error;
   const message = "this node has not caught up with the log's leader: try again, or ask another node";
