@@ -9,6 +9,7 @@ import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
+import { makeStream, parseContentType, withStreamFacts } from './log-stream.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
 import { fetchPage } from './page.ts';
 import { sizeOption, warnAbout } from './amounts.ts';
@@ -27,6 +28,10 @@ const YES_OPTION = { type: 'boolean', help: 'delete without a question' } as con
 const CREATE_OPTIONS: OptionSpecs = {
   durability: { type: 'string', hint: 'MODE', help: 'fsync (default), interval:TIME (for example interval:50ms) or memory' },
   'segment-bytes': { type: 'string', hint: 'SIZE', help: 'size of a segment file, 1MiB to 1GiB' },
+  'content-type': {
+    type: 'string', hint: 'TYPE',
+    help: 'make it a stream of this type for HTTP clients, for example application/json',
+  },
   ...ALTERABLE_OPTIONS,
 };
 
@@ -43,8 +48,10 @@ const COMMANDS: readonly LogCommand[] = [
     prepare({ values, operands }) {
       const [log] = operands as [string];
       const settings = createSettings(values);
+      const contentType = parsedOption(values, 'content-type', parseContentType);
       return async (client) => {
         const { logUid } = await client.logs.create(log, settings);
+        if (contentType !== undefined) await makeStream(values, log, contentType);
         printJson({ log, logUid });
       };
     },
@@ -68,7 +75,7 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'show a log and its settings',
     options: { json: { type: 'boolean', help: 'a JSON object, as in a pipe' } },
     prepare: ({ values, operands }) => async (client) => {
-      const description = await client.logs.describe(operands[0]!);
+      const description = await withStreamFacts(values, await client.logs.describe(operands[0]!));
       if (wantsJson(values)) printJson(description);
       else void writeStdout(formatTable(Object.entries(description).map(([name, value]) => [name, shown(name, value)])));
     },
@@ -139,7 +146,14 @@ const COMMANDS: readonly LogCommand[] = [
     prepare({ operands }) {
       const [log, text] = operands as [string, string];
       const place = placeOperand(text);
-      return async (client) => printJson({ log, logStart: await client.logs.trim(log, await offsetWithin(client, log, place)) });
+      return async (client) => {
+        const offset = await offsetWithin(client, log, place);
+        const logStart = await client.logs.trim(log, offset);
+        printJson({ log, logStart });
+        if (logStart >= offset) return;
+        const kept = `records ${logStart} to ${offset - 1} are kept`;
+        process.stderr.write(`sidelog: ${kept}: they are in one batch with record ${offset}\n`);
+      };
     },
   },
 ];
@@ -202,7 +216,10 @@ async function effectOfReplication(client: Client, log: string, { replication }:
   const now = await client.logs.describe(log);
   // A wish may not have come true, and a log that moves has a replica more.
   const copies = Math.min(now.replication, now.replicas.length);
-  return copies > replication ? `--replication ${replication} deletes ${copies - replication} of the ${copies} copies of log "${log}"` : null;
+  if (copies <= replication) return null;
+  const left = replication === 1 ? 'the one that is left is lost with its node' : `${replication} are left`;
+  const deleted = `${copies - replication} of the ${copies} copies of log "${log}"`;
+  return `--replication ${replication} deletes ${deleted}, and ${left}`;
 }
 
 /** 0 keeps everything. */
@@ -280,7 +297,9 @@ function tableOf(logs: readonly LogDescription[], timeColumn: string): string {
 
 /** A field of a description for a person: sizes, durations and times with their units. */
 function shown(name: string, value: unknown): string {
-  if (name === 'created') return new Date(value as number).toISOString();
+  if (value === null || (name === 'budgetBytes' && value === 0)) return 'none';
+  if (name === 'ttlSeconds') return exactDuration((value as number) * 1000);
+  if (name === 'created' || name === 'expiresAtMs') return new Date(value as number).toISOString();
   if (typeof value === 'number' && /^retain/.test(name) && value === 0) return 'everything';
   if (typeof value === 'number' && /bytes$/i.test(name)) return formatSize(value);
   if (typeof value === 'number' && /Ms$/.test(name)) return exactDuration(value);

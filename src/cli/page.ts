@@ -10,18 +10,22 @@ import type { ServerOptions } from './connection.ts';
 import { noneReachable, unreachable } from './unreachable.ts';
 
 const TIMEOUT_MS = 5000;
-const ANSWER_SIZE_MAX = 4 * 1024 * 1024;
+const ANSWER_SIZE_MAX = 64 * 1024 * 1024;
+
+type Asked = RequestOptions & { readonly body: string };
 
 type Sign<Page> = keyof Page | ((answer: Page) => boolean);
 
 /** Of the first server that can be reached. `list` is a field of every answer that is a list, or a test of the answer. Rejects with CliError. */
-export async function fetchPage<Page extends object>({ address, tls, token }: ServerOptions, path: string, list: Sign<Page>, method = 'GET'): Promise<Page> {
+export async function fetchPage<Page extends object>(
+  { address, tls, token }: ServerOptions, path: string, list: Sign<Page>, method = 'GET', body = '',
+): Promise<Page> {
   // Encoded, because Node throws for what no header can hold. No real token changes by it.
   const headers = { host: 'localhost', ...(typeof token === 'string' && { authorization: `Bearer ${encodeURI(token)}` }) };
   const failures: CliError[] = [];
   for (const one of address) {
     try {
-      return await pageOf(one, tls, { path, method, headers }, list);
+      return await pageOf(one, tls, { path, method, headers, body }, list);
     } catch (error) {
       if (!(error instanceof CliError) || error.exitCode !== Exit.unreachable) throw error;
       failures.push(error);
@@ -30,13 +34,21 @@ export async function fetchPage<Page extends object>({ address, tls, token }: Se
   throw noneReachable(failures);
 }
 
-async function pageOf<Page extends object>(address: string, tls: ServerOptions['tls'], what: RequestOptions, list: Sign<Page>): Promise<Page> {
+async function pageOf<Page extends object>(address: string, tls: ServerOptions['tls'], what: Asked, list: Sign<Page>): Promise<Page> {
   const { status, body } = await get(address, tls, what);
   // A sidelog server refuses with one line. Any longer answer comes from another program.
-  if (status !== 200 && /^.{1,200}\n$/.test(body)) throw new CliError(`${address} answered ${status}: ${body.trim()}`);
+  const refusal = status === 200 ? '' : lineOf(body);
+  const isRefusal = /^(.{1,200}|not ready: .{1,4000})\n$/.test(refusal);
+  if (isRefusal) throw new CliError(`${address} answered ${status}: ${refusal.trim()}`);
   const answer = status === 200 ? parsed(body, list) : null;
   if (answer === null) throw new CliError(`cannot reach a sidelog server at ${address}: it is no sidelog server`, Exit.unreachable);
   return answer;
+}
+
+/** Below /v1/ a refusal is JSON, with the line as its message. */
+function lineOf(body: string): string {
+  const error = parsed<{ code: unknown; message: unknown }>(body, ({ code }) => typeof code === 'string');
+  return error === null ? body : `${error.message}\n`;
 }
 
 function parsed<Page extends object>(body: string, list: Sign<Page>): Page | null {
@@ -61,7 +73,7 @@ function requestOptions(address: string, tls: ServerOptions['tls']): RequestOpti
   return { agent: false, ...where, ...settings, ...partial, servername };
 }
 
-function get(address: string, tls: ServerOptions['tls'], what: RequestOptions): Promise<{ status: number; body: string }> {
+function get(address: string, tls: ServerOptions['tls'], what: Asked): Promise<{ status: number; body: string }> {
   const options = { ...requestOptions(address, tls), ...what };
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => request.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
@@ -79,6 +91,6 @@ function get(address: string, tls: ServerOptions['tls'], what: RequestOptions): 
     const request = tls === undefined ? httpRequest(options, take) : httpsRequest(options, take);
     request.on('error', fail);
     request.on('close', () => clearTimeout(timer));
-    request.end();
+    request.end(what.body);
   });
 }

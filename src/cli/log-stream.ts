@@ -1,0 +1,49 @@
+// What `sidelog log` sets and shows of a log as a stream. The binary protocol knows nothing of that, so it
+// goes over HTTP.
+import type { LogDescription } from '../client/client.ts';
+import { CREATE_FIELDS } from '../http/log-settings.ts';
+import type { WholeDescription } from '../http/log-settings.ts';
+import { CliError } from './command.ts';
+import type { OptionValues } from './command.ts';
+import { connectOptions } from './connection.ts';
+import { fetchPage } from './page.ts';
+
+export function parseContentType(text: string): string {
+  const type = CREATE_FIELDS.contentType.read(text);
+  if (type === undefined) throw new RangeError(CREATE_FIELDS.contentType.expected);
+  return type;
+}
+
+/** Gives a log that was just created its content type. Rejects with CliError. */
+export async function makeStream(values: OptionValues, log: string, contentType: string): Promise<void> {
+  try {
+    await fetchPage(
+      connectOptions(values),
+      `/v1/logs/${log}`,
+      'replicas',
+      'PUT',
+      JSON.stringify({ contentType }),
+    );
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    const advice = `while it is empty, a PUT of /v1/stream/${log} with this Content-Type gives it one`;
+    throw new CliError(`log "${log}" was created, but has no content type (${error.message}); ${advice}`);
+  }
+}
+
+/** Adds content type, expiry, closing and budget. They are left out where the server cannot tell them. */
+export async function withStreamFacts(
+  values: OptionValues,
+  description: LogDescription,
+): Promise<LogDescription | WholeDescription> {
+  const path = `/v1/logs/${description.log}?logUid=${description.logUid}`;
+  try {
+    const whole = await fetchPage<WholeDescription>(connectOptions(values), path, 'replicas');
+    const { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead } = whole;
+    return { ...description, contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
+  } catch (error) {
+    // An older server has no such path, and a node without a leader does not vouch for them.
+    if (!(error instanceof CliError)) throw error;
+    return description;
+  }
+}
