@@ -1,11 +1,11 @@
 // Sends one HTTP request again and again over keep-alive connections, one at a time on each. It uses plain
 // sockets, because Node's HTTP client costs more than the server that it would measure.
-// Prints how many answers came in how many milliseconds.
+// Ends after `runMs` or `answersMax`, and prints how many answers came in how many milliseconds.
 //
 //   node http-load.mjs '{"port":N,"request":"GET / …","connections":64,"runMs":2000}'
 import { connect } from 'node:net';
 
-const { port, request, connections, runMs } = JSON.parse(process.argv[2]);
+const { port, request, connections, runMs, answersMax } = JSON.parse(process.argv[2]);
 const bytes = Buffer.from(request);
 let answers = 0;
 
@@ -16,7 +16,7 @@ function keepAsking() {
     if (left === 0) left = sizeOfAnswer(buffer.toString('latin1', 0, Math.min(size, 1024)));
     left -= size;
     if (left > 0) return;
-    answers++;
+    if (++answers === answersMax) finish();
     socket.write(bytes);
   };
   const socket = connect({
@@ -39,7 +39,9 @@ function sizeOfAnswer(text) {
 
 for (let i = 0; i < connections; i++) keepAsking();
 const beganMs = performance.now();
-setTimeout(() => {
+setTimeout(finish, runMs);
+
+function finish() {
   console.log(JSON.stringify({ answers, ms: performance.now() - beganMs }));
   process.exit(0);
-}, runMs);
+}

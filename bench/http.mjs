@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { here, median, product } from './processes.mjs';
 
 const VALUE = 'v'.repeat(100);
-const WARM_MS = 1500;
+/** The compiler optimizes after a number of requests, however long they take. */
+const WARM_UP = { answersMax: 30_000, runMs: 30_000 };
 /** Of /proc/PID/stat. */
 const TICK_US = 10_000;
 
@@ -55,17 +56,18 @@ export async function httpCase(name, processes, { rounds, runMs }) {
   const sidelog = await processes.serve([product, 'serve', ...flags]);
   sidelog.request = requestOf(shape.path, shape.body);
   bare.request = shape.body === undefined ? await fill(sidelog, shape) : sidelog.request;
-  const measure = async (server, ms) => {
+  const measure = async (server, length) => {
     const beforeUs = processorUs(server);
-    const options = { port: server.port, request: server.request, connections: 64, runMs: ms };
+    const options = { port: server.port, request: server.request, connections: 64, ...length };
     const run = await processes.client('http-load.mjs', options);
     return { rps: (run.answers * 1000) / run.ms, cpuUs: (processorUs(server) - beforeUs) / run.answers };
   };
-  for (const server of [bare, sidelog]) await measure(server, WARM_MS);
+  for (const server of [bare, sidelog])
+    await measure(server, shape.records > 10 ? { ...WARM_UP, answersMax: 2000 } : WARM_UP);
   const pairs = [];
   for (let round = 0; round < rounds; round++) {
-    const theirs = await measure(bare, runMs);
-    const ours = await measure(sidelog, runMs);
+    const theirs = await measure(bare, { runMs });
+    const ours = await measure(sidelog, { runMs });
     pairs.push({ ours, theirs, ratio: ours.rps / theirs.rps, cpuRatio: theirs.cpuUs / ours.cpuUs });
   }
   await processes.stop(bare, sidelog);

@@ -15,6 +15,10 @@ export const HTTP_STEP_MS = 10_000;
 export const BODY_MS_MAX = 300_000;
 /** Time to work on a request. The service's own deadlines end far sooner; this one catches what has none. */
 export const WORK_MS_MAX = 90_000;
+/** Time between two requests. Proxies keep a connection for a minute, and should be the ones to close it. */
+export const IDLE_MS = 75_000;
+/** How often a quiet connection is asked whether bytes have come. */
+const LOOK_MS = 500;
 
 const HEAD_TOO_SLOW = `the request's head did not arrive within ${HTTP_STEP_MS / 1000} s: send it again`;
 const BODY_TOO_SLOW =
@@ -23,7 +27,8 @@ const BODY_TOO_SLOW =
 const WORK_TOO_SLOW =
   'the request was not done in time, and may still have its effect: check before you repeat it';
 
-type Phase = 'head' | 'body' | 'work' | 'answer';
+/** `new`: no tick has seen the request yet. */
+type Phase = 'head' | 'new' | 'body' | 'work' | 'answer' | 'idle';
 
 interface Watched {
   /** The last request; null = it is over. */
@@ -32,7 +37,8 @@ interface Watched {
   /** When the phase began, and when the last bytes of a body came. */
   sinceMs: number;
   progressMs: number;
-  /** `socket.bytesRead` at that time. */
+  /** When `socket.bytesRead` was last looked at, and what it was. */
+  lookedMs: number;
   bytesRead: number;
   /** What `allow` has granted. */
   allowedUntilMs: number;
@@ -52,7 +58,8 @@ export class HttpDeadlines {
         phase: 'head',
         sinceMs,
         progressMs: sinceMs,
-        bytesRead: -1,
+        lookedMs: sinceMs,
+        bytesRead: 0,
         allowedUntilMs: 0,
       };
       this.#watched.set(socket, watched);
@@ -64,16 +71,12 @@ export class HttpDeadlines {
       // One without a socket waits behind the request that counts.
       if (watched === undefined || response.socket === null) return;
       watched.response = response;
-      watched.phase = 'body';
-      watched.sinceMs = watched.progressMs = nowMs();
+      watched.phase = 'new';
+      watched.sinceMs = nowMs();
       watched.allowedUntilMs = 0;
     });
-    // The keep-alive timeout of node:http. With a listener, ending the connection is up to us.
-    server.on('timeout', (socket: Socket) => {
-      const watched = this.#watched.get(socket);
-      if (watched?.phase !== 'head') return;
-      if (socket.bytesRead === watched.bytesRead) socket.destroy();
-    });
+    // Its timer would cost each request, and end connections long before proxies expect that.
+    server.keepAliveTimeout = 0;
   }
 
   /** Open HTTP connections. */
@@ -95,7 +98,7 @@ export class HttpDeadlines {
       // Time to take the status; then it is cut.
       watched.response = null;
       watched.phase = 'answer';
-      watched.sinceMs = nowMs - HTTP_STEP_MS / 2;
+      watched.sinceMs = nowMs;
     }
   }
 }
@@ -103,43 +106,44 @@ export class HttpDeadlines {
 function phaseOf(response: ServerResponse): Phase {
   if (!response.req.complete) return 'body';
   if (!response.headersSent) return 'work';
-  return response.writableFinished ? 'head' : 'answer';
+  return response.writableFinished ? 'idle' : 'answer';
 }
 
 function advance(socket: Socket, watched: Watched, nowMs: number): void {
-  if (watched.response === null) return;
-  const phase = phaseOf(watched.response);
-  if (socket.bytesRead !== watched.bytesRead) {
+  const { response } = watched;
+  const phase = response === null ? watched.phase : phaseOf(response);
+  if (phase !== watched.phase) {
+    // A request that was whole at its first tick counts from its arrival.
+    if (watched.phase !== 'new' || phase === 'idle') watched.sinceMs = nowMs;
+    watched.phase = phase;
+    watched.lookedMs = watched.progressMs = nowMs;
+    watched.bytesRead = socket.bytesRead;
+    if (phase === 'idle') watched.response = null;
+  } else if (nowMs - watched.lookedMs >= LOOK_MS) {
+    watched.lookedMs = nowMs;
+    if (socket.bytesRead === watched.bytesRead) return;
     watched.bytesRead = socket.bytesRead;
     watched.progressMs = nowMs;
-  }
-  if (phase === watched.phase) return;
-  // An answer that was ready before the first tick counts from its request.
-  if (
-    watched.phase !== 'body' ||
-    phase !== 'answer' ||
-    watched.progressMs - watched.sinceMs >= HTTP_STEP_MS
-  ) {
+    if (phase !== 'idle') return;
+    watched.phase = 'head';
     watched.sinceMs = nowMs;
   }
-  watched.phase = phase;
-  if (phase !== 'head') return;
-  watched.response = null;
-  watched.allowedUntilMs = 0;
 }
 
 function deadlineOf({ phase, sinceMs, progressMs, allowedUntilMs }: Watched): number {
-  if (phase === 'body')
-    return Math.max(Math.min(progressMs + HTTP_STEP_MS, sinceMs + BODY_MS_MAX), allowedUntilMs);
-  return Math.max(sinceMs + (phase === 'work' ? WORK_MS_MAX : HTTP_STEP_MS), allowedUntilMs);
+  if (phase === 'idle') return sinceMs + IDLE_MS;
+  if (phase === 'head') return sinceMs + HTTP_STEP_MS;
+  const bodyMs = Math.min(progressMs + HTTP_STEP_MS, sinceMs + BODY_MS_MAX);
+  const ownMs = phase === 'body' ? bodyMs : sinceMs + (phase === 'work' ? WORK_MS_MAX : HTTP_STEP_MS);
+  return Math.max(ownMs, allowedUntilMs);
 }
 
-function expire(socket: Socket, { phase, response, bytesRead }: Watched): void {
+function expire(socket: Socket, { phase, response }: Watched): void {
   if (response !== null && !response.headersSent) {
     response.setHeader('Connection', 'close');
     const error = phase === 'body' ? new HttpError(408, BODY_TOO_SLOW) : new HttpError(504, WORK_TOO_SLOW);
     refuse(response.req, response, error);
-  } else if (phase === 'head' && socket.bytesRead > Math.max(0, bytesRead)) {
+  } else if (phase === 'head' && socket.bytesRead > 0) {
     refuseRaw(socket, 408, HEAD_TOO_SLOW);
   } else {
     socket.destroy();

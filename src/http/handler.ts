@@ -13,9 +13,6 @@ import { HttpError, notNow, unauthorized } from './http-error.ts';
 import { pageDocument } from './live.ts';
 import type { Live } from './live.ts';
 
-export { HTTP_STEP_MS, HttpDeadlines } from './deadlines.ts';
-export { refuseConnect } from './server.ts';
-
 const ADMIN_PATH = '/v1/admin/';
 const ADMIN_KEYRING_PATH = `${ADMIN_PATH}keyring/`;
 /** The same as releases before /v1/admin/ have it. No log has such a name. */

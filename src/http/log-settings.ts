@@ -5,18 +5,21 @@ import { NONE } from '../wire/limits.ts';
 import type { LogInfo } from '../wire/messages.ts';
 import { Durability, Role } from '../wire/ops.ts';
 import type { LogState, NewSettings } from '../wire/session/logs.ts';
-import { BUDGET_BYTES_MIN, STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import type { BufferRules, StreamProperties } from '../wire/stream.ts';
 import { flag, oneOf, text, whole, wholeOrZero } from './fields.ts';
 import type { Field, Values } from './fields.ts';
 import { HttpError } from './http-error.ts';
 import { mediaTypeOf } from './stream-format.ts';
-import { SECONDS_MAX, TYPE } from './stream-headers.ts';
+import { SECONDS_MAX } from './stream-headers.ts';
 
 const MIB = 1024 * 1024;
 /** The last moment that a Date can show. */
 const TIME_MS_MAX = 8.64e15;
 const DURABILITIES = { fsync: Durability.FSYNC, interval: Durability.INTERVAL, memory: Durability.MEMORY };
+
+/** The same in every dialect of regular expressions, and short enough for a log to keep. */
+const TYPE = /^[A-Za-z0-9_!#$&^.+-]{1,40}\/[A-Za-z0-9_!#$&^.+-]{1,100}( ?;[ -~]{0,100})?$/;
 
 const compressions: Field<number> = {
   schema: {
@@ -50,9 +53,7 @@ export const CREATE_FIELDS = {
   replication: oneOf('Replicas; by default one on each node, up to 3.', [1, 3, 5]),
   segmentBytes: whole('Size of a segment file.', MIB, 1024 * MIB),
   ...CHANGE_FIELDS,
-  contentType: text('Makes the log a stream of this type.', TYPE, 'a type like application/json', (type) =>
-    type.length <= STREAM_TEXT_SIZE_MAX ? type : undefined,
-  ),
+  contentType: text('Makes the log a stream of this type.', TYPE, 'a type like application/json', String),
   ttlSeconds: whole('The stream is deleted after this long without a read or an append.', 0, SECONDS_MAX),
   expiresAtMs: whole('The stream is deleted at this time, in Unix milliseconds.', 0, TIME_MS_MAX),
 };

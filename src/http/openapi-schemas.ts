@@ -108,8 +108,23 @@ const RECORD_SCHEMAS: Properties = {
   }),
 };
 
+const has = (...required: string[]): Schema => ({ required });
+const isOneOf = (name: string, ...values: unknown[]): Schema => ({
+  ...has(name),
+  properties: { [name]: { enum: values } },
+});
+
+/** Between the settings of a new log. */
+const NEW_LOG_RULES: readonly Schema[] = [
+  { anyOf: [{ not: isOneOf('durability', 'interval') }, has('intervalMs')] },
+  { anyOf: [{ not: has('intervalMs') }, isOneOf('durability', 'interval')] },
+  { not: { allOf: [isOneOf('durability', 'interval', 'memory'), isOneOf('replication', 3, 5)] } },
+  { not: has('ttlSeconds', 'expiresAtMs') },
+  { dependentRequired: { ttlSeconds: ['contentType'], expiresAtMs: ['contentType'] } },
+];
+
 const LOG_SCHEMAS: Properties = {
-  NewLog: requestOf(schemasOf(CREATE_FIELDS)),
+  NewLog: { ...requestOf(schemasOf(CREATE_FIELDS)), allOf: NEW_LOG_RULES },
   LogChange: requestOf(schemasOf(CHANGE_FIELDS)),
   Log: answerOf({
     log: NAME,

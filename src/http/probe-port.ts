@@ -1,12 +1,12 @@
 // The port of `--metrics-listen`: /livez, /readyz and /metrics for whoever reaches it, and nothing else, so that probes and
 // Prometheus need neither certificates nor a way to the data.
-import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import { listenOn } from '../tls/any-address.ts';
-import { createProbeHandler, HTTP_STEP_MS } from './handler.ts';
+import { HTTP_STEP_MS } from './deadlines.ts';
+import { createProbeHandler } from './handler.ts';
 import type { ProbePorts } from './handler.ts';
+import { createHttpServer } from './server.ts';
 
-const HEADER_SIZE_MAX = 8192;
 const CONNECTIONS_MAX = 64;
 
 export class ProbePort {
@@ -16,8 +16,8 @@ export class ProbePort {
 
   constructor() {
     const handler = createProbeHandler({ notReady: () => this.ports.notReady(), metrics: () => this.ports.metrics() });
-    const limits = { maxHeaderSize: HEADER_SIZE_MAX, headersTimeout: HTTP_STEP_MS, requestTimeout: HTTP_STEP_MS, connectionsCheckingInterval: 1000 };
-    this.#server = createServer(limits, handler);
+    const limits = { headersTimeout: HTTP_STEP_MS, requestTimeout: HTTP_STEP_MS, connectionsCheckingInterval: 1000 };
+    this.#server = createHttpServer(handler, limits);
     this.#server.maxConnections = CONNECTIONS_MAX;
     this.#server.setTimeout(HTTP_STEP_MS);
   }

@@ -9,6 +9,7 @@ import { HttpError } from './http-error.ts';
 
 /** Bytes of a request line and its headers. */
 export const HEADER_SIZE_MAX = 8192;
+/** Where no HttpDeadlines take over. */
 const KEEP_ALIVE_MS = 5000;
 
 /** `handler` must call `writeContinue` before it reads the body of a request that expects it. */
@@ -24,7 +25,7 @@ export function createHttpServer(handler: RequestListener, more: ServerOptions =
 }
 
 /** node:http hands CONNECT over with the bare socket. */
-export function refuseConnect(socket: Duplex): void {
+function refuseConnect(socket: Duplex): void {
   socket.on('error', () => socket.destroy());
   refuseRaw(socket, 405, 'this is no proxy: CONNECT is not offered', 'Allow: GET, HEAD\r\n');
 }

@@ -58,9 +58,10 @@ async function follow(call: Call, state: LogState, first: ReadStart): Promise<vo
   const untilMs = ports.nowMs() + EVENTS_MS;
   let start = first;
   // A client is told at once where it is, and when it has caught up.
+  let isAtEnd = false;
   let isUpToDate = false;
   do {
-    const waitMs = isUpToDate ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0;
+    const waitMs = isAtEnd ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0;
     call.willWait(HEARTBEAT_MS);
     const chunk: Chunk | null = await sendNext(call, state, start, waitMs, isUpToDate);
     if (chunk === null) {
@@ -68,6 +69,7 @@ async function follow(call: Call, state: LogState, first: ReadStart): Promise<vo
       continue;
     }
     if (chunk.closed) return;
+    isAtEnd = chunk.nextOffset >= chunk.committedEnd;
     isUpToDate = chunk.upToDate;
     start = { from: From.OFFSET, value: chunk.nextOffset };
   } while (ports.nowMs() < untilMs && !logs.draining && !response.destroyed);
@@ -103,7 +105,8 @@ async function sendNext(
       control,
     ]);
   } else {
-    await send(call, [wasUpToDate && !chunk.closed ? HEARTBEAT : control]);
+    const hasNews = waitMs === 0 || chunk.closed || chunk.upToDate !== wasUpToDate;
+    await send(call, [hasNews ? control : HEARTBEAT]);
   }
   return chunk;
 }

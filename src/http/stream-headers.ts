@@ -8,7 +8,7 @@ import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { HttpError } from './http-error.ts';
 
 const DEFAULT_TYPE = 'application/octet-stream';
-export const TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+\s*(;[\x20-\x7e]*)?$/;
+const TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+\s*(;[\x20-\x7e]*)?$/;
 const COUNT = /^(0|[1-9]\d{0,15})$/;
 export const SECONDS_MAX = 1e12;
 /** RFC 3339 §5.6. */
@@ -37,7 +37,7 @@ export function contentTypeOf(headers: IncomingHttpHeaders): string {
 }
 
 /** Unix ms; NaN = it is no time. */
-export function expiryOf(time: string): number {
+function expiryOf(time: string): number {
   return TIME.test(time) ? Math.max(0, Date.parse(time)) : NaN;
 }
 

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BODY_MS_MAX, HTTP_STEP_MS, HttpDeadlines, WORK_MS_MAX } from '../../src/http/deadlines.ts';
+import { BODY_MS_MAX, HTTP_STEP_MS, HttpDeadlines, IDLE_MS, WORK_MS_MAX } from '../../src/http/deadlines.ts';
 import { createHttpServer } from '../../src/http/server.ts';
 import { until } from '../support/sidecar.ts';
 import { head, Raw } from './support.ts';
@@ -39,8 +39,8 @@ test('a body may take long while it keeps coming, but not for ever', async () =>
   const { raw, seen, pass } = await connection(POST);
   const stepMs = HTTP_STEP_MS - 1;
   for (let ms = stepMs; ms < BODY_MS_MAX; ms += stepMs) {
-    await pass(stepMs);
     raw.socket.write('x');
+    await pass(stepMs);
   }
   assert.not.ok(seen.response!.headersSent);
   await pass(stepMs);
@@ -63,12 +63,12 @@ test('a change that waits is not cut, and gets 504 in the end', async () => {
   await raw.last(/^HTTP\/1.1 504 .*"outcomeUnknown":true/s);
 });
 
-test('a connection has its whole step for the next request, however long the last one took', async () => {
+test('a connection is kept for the next request, however long the last one took', async () => {
   const { raw, seen, pass } = await connection(head('GET', '/'));
   await pass(3 * HTTP_STEP_MS);
   seen.response!.end('first');
   await raw.sees(/first/);
-  await pass(HTTP_STEP_MS - 1);
+  await pass(IDLE_MS - 1);
   assert.not.ok(seen.request!.socket.destroyed);
   await pass(1);
   await until(() => raw.socket.destroyed);
