@@ -3,6 +3,7 @@
 //
 // Invariant: the file never has a token, only what recognizes it.
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { StringTable } from '../serve/string-table.ts';
 import { csvRows } from '../text/csv.ts';
 import type { Row } from '../text/csv.ts';
 
@@ -81,10 +82,19 @@ function expiryOf(text: string): number {
 
 /** The tokens that a server takes. */
 export class Tokens {
-  readonly #byId: ReadonlyMap<string, Token>;
+  /** Id → the token's other fields, with commas between them. The name is last, since it may have some. */
+  readonly #byId = new StringTable();
 
   constructor(tokens: readonly Token[]) {
-    this.#byId = new Map(tokens.map((token) => [token.id, token]));
+    for (const { id, hash, expiresMs, name } of tokens) this.#byId.add(id, `${hash},${expiresMs},${name}`);
+  }
+
+  /** Of several lines with one id the last counts. */
+  #get(id: string): Token | undefined {
+    const [packed] = this.#byId.valuesOf(id);
+    if (packed === undefined) return undefined;
+    const [hash, expires, ...name] = packed.split(',');
+    return { id, name: name.join(','), hash: hash!, expiresMs: Number(expires) };
   }
 
   get size(): number {
@@ -93,14 +103,14 @@ export class Tokens {
 
   /** Null when `secret` is none of them, or no longer. Takes the same time wherever two tokens differ. */
   find(secret: string, nowMs: number): Token | null {
-    const token = this.#byId.get(FORM.exec(secret)?.[1] ?? '');
+    const token = this.#get(FORM.exec(secret)?.[1] ?? '');
     const isSame = timingSafeEqual(hashOf(secret), token === undefined ? Buffer.alloc(SECRET_SIZE) : Buffer.from(token.hash, 'hex'));
     return token !== undefined && isSame && nowMs < token.expiresMs ? token : null;
   }
 
   /** Whether somebody who came with `token` may stay. */
   holds({ id, hash, name }: Token, nowMs: number): boolean {
-    const now = this.#byId.get(id);
+    const now = this.#get(id);
     return now !== undefined && now.hash === hash && now.name === name && nowMs < now.expiresMs;
   }
 }

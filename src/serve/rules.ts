@@ -6,6 +6,7 @@ import type { Row } from '../text/csv.ts';
 import { excerpt } from '../text/lines.ts';
 import { isNameRange } from '../wire/layout.ts';
 import type { Action } from './policy.ts';
+import { StringTable } from './string-table.ts';
 
 /** What a line can allow. */
 const GRANTS = ['produce', 'consume', 'admin'] as const;
@@ -21,32 +22,27 @@ export interface Rule {
   readonly grant: Grant;
 }
 
-interface Membership {
-  /** A user, or a group that is part of another. */
-  readonly subject: string;
-  readonly group: string;
-}
-
 /** Lines `p` and `g` together. */
 export const POLICY_LINES_MAX = 200_000;
 /** Subjects whose rules are remembered, and rules that are remembered for all of them together. */
 const KNOWN_MAX = 10_000;
-const KNOWN_RULES_MAX = 500_000;
+const KNOWN_RULES_MAX = 100_000;
 
 export class Rules {
-  /** Both are sorted by subject, which finds a subject's lines without the memory of an index. */
-  readonly #rules: readonly Rule[];
-  readonly #memberships: readonly Membership[];
+  /** Subject → its rules, as `packRule` writes them. */
+  readonly #rules: StringTable;
+  /** User or group → the groups that it is in. */
+  readonly #groups: StringTable;
   readonly #known = new Map<string, readonly Rule[]>();
   #knownRules = 0;
 
-  constructor(rules: readonly Rule[], memberships: readonly Membership[]) {
-    this.#rules = rules.toSorted(bySubject);
-    this.#memberships = memberships.toSorted(bySubject);
+  constructor(rules: StringTable, groups: StringTable) {
+    this.#rules = rules;
+    this.#groups = groups;
   }
 
   get size(): number {
-    return this.#rules.length;
+    return this.#rules.size;
   }
 
   /** The first line that allows `action`, or null. `log` is '' where all of the cluster is concerned. */
@@ -63,8 +59,8 @@ export class Rules {
     const names = new Set([subject]);
     const found: Rule[] = [];
     for (const name of names) {
-      for (const { group } of linesAbout(name, this.#memberships)) names.add(group);
-      for (const rule of linesAbout(name, this.#rules)) found.push(rule);
+      for (const group of this.#groups.valuesOf(name)) names.add(group);
+      for (const packed of this.#rules.valuesOf(name)) found.push(unpackRule(name, packed));
     }
     found.sort((a, b) => a.line - b.line);
     if (this.#known.size >= KNOWN_MAX || this.#knownRules + found.length > KNOWN_RULES_MAX) {
@@ -77,21 +73,14 @@ export class Rules {
   }
 }
 
-function bySubject(a: Rule | Membership, b: Rule | Membership): number {
-  if (a.subject === b.subject) return 0;
-  return a.subject < b.subject ? -1 : 1;
+function packRule({ line, grant, isPrefix, object }: Rule): string {
+  return `${line} ${GRANTS.indexOf(grant)} ${Number(isPrefix)} ${object}`;
 }
 
-function linesAbout<T extends Rule | Membership>(subject: string, sorted: readonly T[]): T[] {
-  let start = 0;
-  for (let above = sorted.length; start < above; ) {
-    const middle = (start + above) >>> 1;
-    if (sorted[middle]!.subject < subject) start = middle + 1;
-    else above = middle;
-  }
-  let end = start;
-  while (sorted[end]?.subject === subject) end++;
-  return sorted.slice(start, end);
+function unpackRule(subject: string, packed: string): Rule {
+  const [line, grantIndex, isPrefix, object] = packed.split(' ');
+  const grant = GRANTS[Number(grantIndex)]!;
+  return { line: Number(line), subject, object: object!, isPrefix: isPrefix === '1', grant };
 }
 
 /** Any right to a log shows it; `admin` also creates, alters, trims and deletes it. */
@@ -107,32 +96,41 @@ const COMMENT_ADVICE = 'a comment needs a line of its own';
 
 /** Throws RangeError that names the line and what is accepted. */
 export function parseRules(text: string): Rules {
-  const rules: Rule[] = [];
-  const memberships: Membership[] = [];
-  const maybeCommented: Row[] = [];
-  for (const row of csvRows(text, ([first]) => HEADER.test(first!))) {
+  const rules = new StringTable();
+  const groups = new StringTable();
+  let hasDoubtfulGroup = false;
+  for (const row of rowsOf(text)) {
     const [kind, ...fields] = row.cells;
     try {
-      if (rules.length + memberships.length === POLICY_LINES_MAX) {
+      if (rules.size + groups.size === POLICY_LINES_MAX) {
         throw new RangeError(`a policy has at most ${POLICY_LINES_MAX} lines; use groups and prefixes`);
       }
-      if (kind === 'p' || kind === 'P') rules.push(parseRule(row.line, fields));
-      else if (kind === 'g' || kind === 'G') memberships.push(parseMembership(fields));
+      if (kind === 'p' || kind === 'P') rules.add(fields[0] ?? '', packRule(parseRule(row.line, fields)));
+      else if (kind === 'g' || kind === 'G') addMember(groups, fields);
       else throw new RangeError('it begins with neither p nor g; a title or comment begins with #');
     } catch (error) {
       throw rowError(row, (error as Error).message);
     }
-    if (fields.length === 2 && /\s#(\D|$)/.test(fields[1]!)) maybeCommented.push(row);
+    hasDoubtfulGroup ||= mayEndInComment(row);
   }
-  if (maybeCommented.length > 0) checkGroupsExist(maybeCommented, [...rules, ...memberships]);
-  return new Rules(rules, memberships);
+  if (hasDoubtfulGroup) checkDoubtfulGroups(text, (name) => rules.has(name) || groups.has(name));
+  return new Rules(rules, groups);
+}
+
+function rowsOf(text: string): Iterable<Row> {
+  return csvRows(text, ([first]) => HEADER.test(first!));
+}
+
+function mayEndInComment({ cells }: Row): boolean {
+  return cells.length === 3 && /\s#(\D|$)/.test(cells[2]!);
 }
 
 /** `staff # since May` may be the name of a group, but only if some line is about that group. */
-function checkGroupsExist(rows: readonly Row[], lines: readonly (Rule | Membership)[]): void {
-  const subjects = new Set(lines.map(({ subject }) => subject));
-  const stray = rows.find(({ cells }) => !subjects.has(cells[2]!));
-  if (stray !== undefined) throw rowError(stray, `no line is about this group; ${COMMENT_ADVICE}`);
+function checkDoubtfulGroups(text: string, isSubject: (name: string) => boolean): void {
+  for (const row of rowsOf(text)) {
+    if (!mayEndInComment(row) || isSubject(row.cells[2]!)) continue;
+    throw rowError(row, `no line is about this group; ${COMMENT_ADVICE}`);
+  }
 }
 
 function parseRule(line: number, fields: readonly string[]): Rule {
@@ -153,9 +151,9 @@ function parseRule(line: number, fields: readonly string[]): Rule {
   return { line, subject, object: name, isPrefix, grant };
 }
 
-function parseMembership(fields: readonly string[]): Membership {
-  const [subject, group] = fields;
+function addMember(groups: StringTable, fields: readonly string[]): void {
+  const [user, group] = fields;
   if (fields[2]?.startsWith('#')) throw new RangeError(COMMENT_ADVICE);
-  if (!subject || !group || fields.length > 2) throw new RangeError('expected g, USER, GROUP');
-  return { subject, group };
+  if (!user || !group || fields.length > 2) throw new RangeError('expected g, USER, GROUP');
+  groups.add(user, group);
 }

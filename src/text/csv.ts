@@ -44,7 +44,7 @@ function cellsAt(number: number, line: string): string[] {
     const found = cellsOf(line);
     // A spreadsheet that expects another separator keeps each line in one cell.
     const cells = found.length === 1 ? cellsOf(found[0]!) : found;
-    for (const cell of cells) checkCharacters(cell);
+    if (/[^ -~]/.test(line)) cells.forEach(checkCharacters);
     return cells;
   } catch (error) {
     throw new RangeError(`line ${number}: ${(error as Error).message}`);
@@ -85,5 +85,5 @@ function splitQuoted(line: string, separator: string): string[] {
 
 function bare(cell: string): string {
   const text = cell.trim();
-  return /^'.*'$/.test(text) ? text.slice(1, -1).trim() : text;
+  return text.length > 1 && text.startsWith("'") && text.endsWith("'") ? text.slice(1, -1).trim() : text;
 }

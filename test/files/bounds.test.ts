@@ -1,6 +1,6 @@
 // Inputs that are far too large are refused in a line, and those at their limits are read, on a small heap.
 import { execFileSync } from 'node:child_process';
-import { truncateSync, writeFileSync } from 'node:fs';
+import { appendFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -66,6 +66,21 @@ test('one user in 50,000 groups is served, also after the policy has changed', a
   await client.logs.create('more');
   await client.close();
   assert.is(await server.end(), 0);
+});
+
+test('the largest policy and the most tokens are replaced within a small heap', async () => {
+  const files = [
+    ['--policy', repeated(POLICY_LINES_MAX, (i) => `p, client-${i}, log-${i}, consume\n`)],
+    ['--tokens', tokenLines(TOKENS_MAX)],
+  ];
+  for (const [flag, text] of files) {
+    // One character beyond Latin-1 doubles the size of the text in the heap.
+    const file = fileWith(`# €\n${text}`);
+    const server = await serve({ args: [flag, file], env: SMALL_HEAP });
+    appendFileSync(file, '# more\n');
+    await until(() => server.output.stderr.includes('renewed') || server.child.signalCode !== null, 60_000);
+    assert.is(await server.end(), 0, flag);
+  }
 });
 
 test('the largest policy is read and compared with its successor; one line more is refused', () => {
