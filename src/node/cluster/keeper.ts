@@ -265,7 +265,8 @@ export class Keeper {
     const step = leaderStep(log, sight);
     if (step?.kind === 'change' && needsCheck(log, sight.config, step.change) && this.#checked.get(replica) !== log.generation) {
       // One log at a time, and a damaged one only when it is repaired.
-      if (replica.log.damage.length === 0) this.begin('check', nowMs, () => this.#check(log, replica));
+      const isWhole = replica.log.damage.length === 0 && !replica.group.awaitsLostStart;
+      if (isWhole) this.begin('check', nowMs, () => this.#check(log, replica));
     } else if (step !== null) this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step));
   }
 
