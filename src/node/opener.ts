@@ -8,6 +8,7 @@
 // at a time. Only an idle log is closed while the node runs.
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { RaftNode } from '../raft/node.ts';
+import { FIRST_GENERATION } from '../replica/catch-up/staging.ts';
 import type { Replacement } from '../replica/catch-up/staging.ts';
 import { StateError } from '../replica/control.ts';
 import { openLog } from '../replica/open.ts';
@@ -59,6 +60,8 @@ export class LogSlot {
   ended: Ending | null = null;
   /** Why it could not be opened; it is not tried again before the node restarts. '' = it can be opened. */
   failure = '';
+  /** Its folder was just made, and no opening has put anything into it. */
+  isEmpty = false;
   /** All its segments are gone, so nothing is lost when a new replica takes its place. */
   lacksFiles = false;
   /** Monotonic milliseconds of the last use. The log that was unused for longest is closed first. */
@@ -152,6 +155,8 @@ const FILE_FAULTS = [DiskError, DamageError, StateError, RestoreError];
 
 /** Logs that write their last snapshot at once. Were it all of them, none might be done when a stop runs out of time. */
 const SNAPSHOTS_AT_ONCE = 16;
+/** Bytes of a replicated log up to which it is closed without a snapshot. */
+const REPLAYED_SIZE_MAX = 64 * 1024;
 
 /** How long a log waits for another to be closed when all open ones are in use. */
 const ROOM_PATIENCE_MS = 1_000;
@@ -285,8 +290,7 @@ export class LogOpener {
     }
     let opened: OpenLog;
     try {
-      const folder = await this.#files.generationFolder(slot.directory);
-      opened = await openLog(this.#context, slot.descriptor, folder, (replica, replacement) => this.reinstall(slot, replica, replacement));
+      opened = await this.#openFiles(slot);
       if (slot.sleep !== null) {
         opened.group.receive(slot.sleep.heartbeat);
         await new Promise<void>((resolve) => this.#context.defer(resolve));
@@ -305,6 +309,15 @@ export class LogOpener {
     this.#context.counters.logsOpened++;
     slot.runTasks(opened.replica);
     if (slot.sleep !== null) this.#context.ledAnew();
+  }
+
+  async #openFiles(slot: LogSlot): Promise<OpenLog> {
+    const { isEmpty, directory } = slot;
+    // An attempt that fails may leave files.
+    slot.isEmpty = false;
+    const folder = isEmpty ? `${directory}/${FIRST_GENERATION}` : await this.#files.generationFolder(directory);
+    const reinstall = (replica: LogReplica, files: Replacement): Promise<void> => this.reinstall(slot, replica, files);
+    return openLog(this.#context, slot.descriptor, folder, reinstall, isEmpty);
   }
 
   /**
@@ -368,7 +381,7 @@ export class LogOpener {
     try {
       await replica.group.settled();
       const hasTime = (): boolean => this.#context.clock.monotonicMs() < this.#snapshotsUntilMs;
-      await this.#snapshotGate.run(() => slot.upkeep!.finish(hasTime()));
+      await this.#snapshotGate.run(() => slot.upkeep!.finish(hasTime() && isWorthSnapshot(replica)));
     } catch (error) {
       this.#closedBadly(slot, error);
     }
@@ -476,6 +489,14 @@ export class LogOpener {
     this.#stopping = true;
     this.wake();
   }
+}
+
+/**
+ * A sole voter always is: with a snapshot it survives damage to the entries below it. Where other voters repair
+ * damage, a snapshot only saves time, and a short log is replayed faster than one is written.
+ */
+function isWorthSnapshot({ group, log, state }: LogReplica): boolean {
+  return group.core.isSoleVoter || state.machine !== null || log.sizeBytes > REPLAYED_SIZE_MAX;
 }
 
 function isIdle({ replica, upkeep, changing }: LogSlot): boolean {

@@ -294,6 +294,7 @@ export class Replicas {
     await this.#enterUnknown();
     await this.#context.journal.ensureStored();
     const slot = this.#begin(await make());
+    slot.isEmpty = slot.descriptor.formerUid === undefined;
     // The request is answered once the log takes records.
     await this.opener.open(slot);
     while (slot.replica === null && slot.changing !== null) await slot.changing;

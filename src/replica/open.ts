@@ -8,7 +8,6 @@ import type { Disk } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import { describeDamage } from '../segment/damage.ts';
-import { segmentFirstIndex } from '../segment/head.ts';
 import { listSegments } from '../segment/heads-read.ts';
 import { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
@@ -25,6 +24,7 @@ import { LogReplica } from './replica.ts';
 import { segmentAgeMsMax } from './settings.ts';
 import type { LogDescriptor, LogSettings } from './settings.ts';
 import { SnapshotStore } from './snapshot-store.ts';
+import type { LoadedSnapshot } from './snapshot-store.ts';
 import { ReplicaState } from './state.ts';
 import type { KnownEnd } from './state.ts';
 import { LogUpkeep } from './upkeep.ts';
@@ -38,16 +38,22 @@ export interface OpenLog {
 /** Ticks may be this far apart, so an interval is shortened by it. With a shorter interval each write is synced. */
 const TICK_MS = 50;
 
-/** Rejects with DiskError, DamageError or Error when the log cannot even be read. */
+const NO_SNAPSHOT: LoadedSnapshot = { state: null, damaged: [], unreadable: null };
+
+/**
+ * `isEmpty`: `directory` was made a moment ago, so there is nothing to look for. Rejects with DiskError, DamageError
+ * or Error when the log cannot even be read.
+ */
 export async function openLog(
   context: ReplicaContext, descriptor: LogDescriptor, directory: string, reinstall: (replica: LogReplica, replacement: Replacement) => Promise<void>,
+  isEmpty = false,
 ): Promise<OpenLog> {
   const folder = parentPath(directory);
-  await removeOtherGenerations(context.disk, folder, baseName(directory));
+  if (!isEmpty) await removeOtherGenerations(context.disk, folder, baseName(directory));
 
   const uid = Buffer.from(descriptor.uid, 'hex');
   const snapshots = new SnapshotStore(context.disk, directory, context.yieldTurn);
-  const loaded = await snapshots.load(uid);
+  const loaded = isEmpty ? NO_SNAPSHOT : await snapshots.load(uid);
   // The state of trimmed entries is only in the snapshot. A log opened without it would store an incomplete state.
   if (loaded.state === null && loaded.unreadable !== null && (await isTrimmed(context.disk, directory))) throw loaded.unreadable;
   for (const damage of loaded.damaged) context.logEvent('error', 'snapshot damaged', { log: descriptor.name, damage });
@@ -58,7 +64,8 @@ export async function openLog(
   state.plugIn(context.machineOf(descriptor));
   const scan = new RaftScan(state, replicaId, founding);
   let group: RaftGroup | undefined;
-  const log = await openSegments(context, descriptor, directory, scan, () => group?.core.isAlone === true && group.core.configCommitted);
+  const isAlone = (): boolean => group?.core.isAlone === true && group.core.configCommitted;
+  const log = await openSegments(context, descriptor, directory, scan, isAlone, isEmpty);
   let upkeep: LogUpkeep | null = null;
   try {
     await writeFounding(log, scan, founding, descriptor.createdMs, isLost(context.journal, uid, replicaId));
@@ -133,6 +140,7 @@ async function openGroup(
 
 async function openSegments(
   context: ReplicaContext, descriptor: LogDescriptor, directory: string, scan: RaftScan, isAlone: () => boolean,
+  isEmpty: boolean,
 ): Promise<SegmentedLog> {
   const { disk, journal } = context;
   const uid = Buffer.from(descriptor.uid, 'hex');
@@ -140,12 +148,11 @@ async function openSegments(
   // A log without fsync has other replicas only while it moves. What they promise each other must be on disk (I3): the old
   // copy is given up on the word of the new one.
   const options = asked.durability === SYNCED ? asked : { ...asked, get durability() { return isAlone() ? asked.durability : SYNCED; } };
-  const names = await disk.list(directory);
-  const isNew = !names.some((name) => segmentFirstIndex(name) > 0);
+  const isNew = async (): Promise<boolean> => isEmpty || listSegments(await disk.list(directory)).length === 0;
   const entered = isLost(journal, uid, descriptor.replicaId) || (journal.get(uid, descriptor.replicaId)?.term ?? 0) > 0;
   // A lost replica takes no part in its group, and can say so only once its log is open.
   const isGivenUp = !scan.alone && isLost(journal, uid, descriptor.replicaId);
-  if (isNew && (!entered || isGivenUp)) return SegmentedLog.create(options);
+  if ((!entered || isGivenUp) && (await isNew())) return SegmentedLog.create(options);
   return SegmentedLog.open(options, (buffer, at) => scan.visit(buffer, at), scan.rebuild.state.appliedIndex);
 }
 

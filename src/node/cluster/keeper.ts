@@ -118,8 +118,8 @@ export class Keeper {
   }
 
   /** Begins a step unless it is under way, or has just failed. */
-  begin(key: Id, nowMs: number, work: () => Promise<void>): void {
-    if (this.#busy.has(key) || this.#busy.size >= STEPS_MAX || (this.#retryMs.get(key) ?? 0) > nowMs) return;
+  begin(key: Id, nowMs: number, work: () => Promise<void>, stepsMax = STEPS_MAX): void {
+    if (this.#busy.has(key) || this.#busy.size >= stepsMax || (this.#retryMs.get(key) ?? 0) > nowMs) return;
     this.#busy.add(key);
     this.#retryMs.delete(key);
     work().catch((error: unknown) => {
@@ -267,7 +267,11 @@ export class Keeper {
       // One log at a time, and a damaged one only when it is repaired.
       const isWhole = replica.log.damage.length === 0 && !replica.group.awaitsLostStart;
       if (isWhole) this.begin('check', nowMs, () => this.#check(log, replica));
-    } else if (step !== null) this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step));
+    } else if (step !== null) {
+      // Foundings that are nearly done must not time out behind those that have not begun.
+      const stepsMax = step.kind === 'declareLive' ? 2 * STEPS_MAX : STEPS_MAX;
+      this.begin(`lead ${log.uid}`, nowMs, () => this.#leaderStep(log, replica, step), stepsMax);
+    }
   }
 
   async #leaderStep({ uid, name }: CatalogLog, replica: LogReplica, step: LeaderStep): Promise<void> {
