@@ -217,11 +217,11 @@ export function missingFolders(entries: readonly RaftStateRecord[], found: reado
   return [...newest].filter(([, { state }]) => state !== 'removed').map(([uid]) => uid);
 }
 
-/** Writes a small file into a folder that is not in use yet. The caller syncs the folder. */
+/** Writes a file into a folder that is not in use yet. The caller syncs the folder. */
 async function writeNew(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const file = await disk.open(path, 'create');
   try {
-    file.writeNow(bytes, 0, bytes.length, 0);
+    await file.write(bytes, 0, bytes.length, 0);
     await file.sync();
   } finally {
     await file.close();

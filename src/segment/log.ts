@@ -88,8 +88,9 @@ export class SegmentedLog {
       await discardUnnamed(disk, unnamed);
       throw error;
     }
+    await unnamed.file.close();
     // All of it was just written and synced, so there is nothing to recover.
-    segment.file = unnamed.file;
+    segment.file = await disk.open(segment.path, 'write');
     segment.state = SegmentState.ACTIVE;
     const end = segment.end.copy();
     const made = { segments: [segment], end, commitIndex: 0, damage: [], endUnknown: false, cutBytes: 0 };
