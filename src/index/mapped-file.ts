@@ -2,6 +2,9 @@
 // through the disk port (shared mmap, or a mirror that is written back). Blocks are only added. This file knows
 // nothing of their content.
 //
+// A `deferred` one keeps its first block in plain memory, and makes its file only for a second block or at `store`.
+// So a short log costs no inode, descriptor or write for an index that the next start would build again anyway.
+//
 // Invariants: every mapped block has stored bytes behind it, so writing to it never needs space; blocks are
 // unmapped only after the last release.
 import { assert } from '../wire/assert.ts';
@@ -17,7 +20,10 @@ export class MappedFile {
   readonly path: string;
   /** Blocks that the file has; they are mapped at first use. */
   blockCount: number;
-  readonly #file: DiskFile;
+  readonly #disk: Disk;
+  /** Null while it is deferred. */
+  #file: DiskFile | null;
+  #storing: Promise<void> | null = null;
   readonly #mappings: (Mapping | undefined)[] = [];
   readonly #views: (DataView | undefined)[] = [];
   #holders = 1;
@@ -25,8 +31,9 @@ export class MappedFile {
   readonly #closed: Promise<void>;
   #settleClosed!: { resolve: () => void; reject: (error: unknown) => void };
 
-  private constructor(file: DiskFile, blockCount: number) {
-    this.path = file.path;
+  private constructor(disk: Disk, path: string, file: DiskFile | null, blockCount: number) {
+    this.path = path;
+    this.#disk = disk;
     this.#file = file;
     this.blockCount = blockCount;
     this.#closed = new Promise((resolve, reject) => {
@@ -37,13 +44,14 @@ export class MappedFile {
 
   /** Makes an empty file, and replaces an existing one. Throws DiskError. */
   static async create(disk: Disk, path: string): Promise<MappedFile> {
-    try {
-      return new MappedFile(await disk.open(path, 'create'), 0);
-    } catch (error) {
-      if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
-    }
-    await disk.unlink(path);
-    return new MappedFile(await disk.open(path, 'create'), 0);
+    return new MappedFile(disk, path, await createAnew(disk, path), 0);
+  }
+
+  /** One block of zeros that has no file yet. */
+  static deferred(disk: Disk, path: string): MappedFile {
+    const deferred = new MappedFile(disk, path, null, 1);
+    deferred.#views[0] = new DataView(new ArrayBuffer(BLOCK_SIZE));
+    return deferred;
   }
 
   /** Opens the first `blockCount` blocks of a file; null when it is missing or shorter. Throws DiskError. */
@@ -55,7 +63,7 @@ export class MappedFile {
       if (error instanceof DiskError && error.code === 'ENOENT') return null;
       throw error;
     }
-    if ((await file.size()) >= blockCount * BLOCK_SIZE) return new MappedFile(file, blockCount);
+    if ((await file.size()) >= blockCount * BLOCK_SIZE) return new MappedFile(disk, path, file, blockCount);
     await file.close();
     return null;
   }
@@ -85,8 +93,18 @@ export class MappedFile {
     this.#mappings[number]?.flush(start, end);
   }
 
+  /** Gives a deferred one its file, unsynced, in place of an existing one. Throws DiskError; it stays usable. */
+  async store(): Promise<void> {
+    if (this.#file !== null) return;
+    this.#storing ??= this.#makeFile().finally(() => {
+      this.#storing = null;
+    });
+    await this.#storing;
+  }
+
   /** Makes what was flushed durable. Throws DiskError. */
   sync(): Promise<void> {
+    assert(this.#file !== null, 'a deferred file is stored before it is synced');
     return this.#file.sync();
   }
 
@@ -103,7 +121,8 @@ export class MappedFile {
     for (const mapping of this.#mappings) mapping?.unmap();
     this.#mappings.length = 0;
     this.#views.length = 0;
-    this.#file.close().then(this.#settleClosed.resolve, this.#settleClosed.reject);
+    const closing = this.#file?.close() ?? this.#storing?.catch(() => {}) ?? Promise.resolve();
+    closing.then(this.#settleClosed.resolve, this.#settleClosed.reject);
   }
 
   /** Releases the first holder; resolves when all others have released too and the file is closed. */
@@ -112,19 +131,54 @@ export class MappedFile {
     return this.#closed;
   }
 
+  async #makeFile(): Promise<void> {
+    const file = await createAnew(this.#disk, this.path);
+    try {
+      this.#checkHeld();
+      // In one step, so that no change of the block is lost between memory and file.
+      file.writeNow(this.bytes(0), 0, BLOCK_SIZE, 0);
+      this.#mapFrom(file, 0);
+    } catch (error) {
+      await file.close().catch(() => {});
+      throw error;
+    }
+    this.#file = file;
+  }
+
+  /** Growing in advance is not waited for, so the last release may come in between. */
+  #checkHeld(): void {
+    if (this.#holders === 0) throw new DiskError('EBADF', 'write', this.path);
+  }
+
   async #addBlock(): Promise<void> {
-    await this.#file.write(ZEROS, 0, BLOCK_SIZE, this.blockCount * BLOCK_SIZE);
+    if (this.#file === null) await this.store();
+    this.#checkHeld();
+    await this.#file!.write(ZEROS, 0, BLOCK_SIZE, this.blockCount * BLOCK_SIZE);
     this.blockCount++;
   }
 
   #map(number: number): DataView {
     assert(this.#holders > 0, 'mapped after the last release');
     assert(number >= 0 && number < this.blockCount, 'no such block');
-    const mapping = this.#file.map(number * BLOCK_SIZE, BLOCK_SIZE);
+    return this.#mapFrom(this.#file!, number);
+  }
+
+  #mapFrom(file: DiskFile, number: number): DataView {
+    const mapping = file.map(number * BLOCK_SIZE, BLOCK_SIZE);
     const { buffer, byteOffset } = mapping.bytes;
     const view = new DataView(buffer, byteOffset, BLOCK_SIZE);
     this.#mappings[number] = mapping;
     this.#views[number] = view;
     return view;
   }
+}
+
+async function createAnew(disk: Disk, path: string): Promise<DiskFile> {
+  try {
+    return await disk.open(path, 'create');
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
+  }
+  await disk.unlink(path);
+  return disk.open(path, 'create');
 }

@@ -75,6 +75,11 @@ export class OffsetIndex {
     return new OffsetIndex(await MappedFile.create(disk, path), firstIndex, firstOffset, firstMs, 0);
   }
 
+  /** An empty index for an active segment. While it is short it has no file, until `store`. */
+  static deferred(disk: Disk, path: string, firstIndex: number, firstOffset: number, firstMs: number): OffsetIndex {
+    return new OffsetIndex(MappedFile.deferred(disk, path), firstIndex, firstOffset, firstMs, 0);
+  }
+
   /**
    * Opens an index that was sealed with `count` entries; null when the file is missing or too short.
    * Blocks are mapped and verified at the first lookup in them. Throws DiskError.
@@ -200,6 +205,11 @@ export class OffsetIndex {
     }
     // The time of a lost batch is anywhere between those of its neighbours, so a search between them finds the lost ones first.
     return this.#guesses.find(({ to }) => to === low)?.from ?? low;
+  }
+
+  /** Makes sure that it has its own file, unsynced: before its segment ends, and before `seal`. Throws DiskError. */
+  store(): Promise<void> {
+    return this.#file.store();
   }
 
   /**

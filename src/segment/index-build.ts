@@ -31,6 +31,8 @@ export interface BuildOptions {
   readonly lost: ((end: LogEnd) => void) | null;
   readonly damaged: (range: DamageRange) => void;
   readonly yieldTurn: () => Promise<void>;
+  /** The index needs no file yet, because its segment is the active one. */
+  readonly isDeferred?: boolean;
 }
 
 /** The append_time of the first batch, right behind the head; NONE when its header is bad or missing. */
@@ -46,7 +48,9 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
     // The first batch is damaged, and with it the base of all times. So it is guessed, with room for later ones.
     segment.firstMs = Math.max(segment.appendTimeBefore, final.appendTime - Math.floor(U32_MAX / 2));
   }
-  const index = await OffsetIndex.create(disk, segment.indexPath, segment.firstIndex, segment.firstOffset, segment.firstMs);
+  const { indexPath, firstIndex, firstOffset, firstMs } = segment;
+  const make = options.isDeferred === true ? OffsetIndex.deferred : OffsetIndex.create;
+  const index = await make(disk, indexPath, firstIndex, firstOffset, firstMs);
   try {
     await walkDurable({
       file,

@@ -138,7 +138,8 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
     const damaged = (range: DamageRange): void => segment.noteDamage(range);
     const visit = visitor(recovery);
     segment.indexBuilt = true;
-    segment.index = await buildIndex({ disk, segment, file, final, visit, header, lost, damaged, yieldTurn });
+    const build = { disk, segment, file, final, visit, header, lost, damaged, yieldTurn };
+    segment.index = await buildIndex({ ...build, isDeferred: true });
     await scanBehindMark(recovery, segment, file, segment.index, Math.max(size, final.position));
   }
   if (segment.count === 0) {

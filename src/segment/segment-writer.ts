@@ -84,7 +84,7 @@ export class SegmentWriter {
   async #writeParts(segment: Segment, group: WriteGroup): Promise<void> {
     const file = segment.file!;
     if (segment.index === null) {
-      segment.index = await this.#createIndex(segment);
+      segment.index = this.#createIndex(segment);
       segment.indexBuilt = true;
     }
     const index = segment.index;
@@ -111,10 +111,10 @@ export class SegmentWriter {
     index.ensureRoom(2 * group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
   }
 
-  #createIndex(segment: Segment): Promise<OffsetIndex> {
+  #createIndex(segment: Segment): OffsetIndex {
     const { indexPath, firstIndex, firstOffset, firstMs } = segment;
     assert(firstMs !== NONE, 'a segment with a batch has a first time');
-    return OffsetIndex.create(this.#parts.options.disk, indexPath, firstIndex, firstOffset, firstMs);
+    return OffsetIndex.deferred(this.#parts.options.disk, indexPath, firstIndex, firstOffset, firstMs);
   }
 
   async #sync(file: DiskFile): Promise<void> {
@@ -184,6 +184,8 @@ export class SegmentWriter {
   async #settle(segment: Segment, commitIndex: number): Promise<void> {
     if (segment.state === SegmentState.SEALED) return;
     if (segment.synced.index < segment.end.index) await this.#syncAndMark(segment, commitIndex);
+    // Before the folder is synced for the next segment, so that no index file of an earlier run outlives that.
+    await segment.index?.store();
     await cutZeros(segment);
     await this.#sync(segment.file!);
   }

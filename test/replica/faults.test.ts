@@ -69,7 +69,7 @@ test('a sync that fails for want of room stops the log like any other failed syn
 });
 
 test('a log that cannot be opened leaves no file open, however often it is tried', async () => {
-  const faults: [DiskCall, string, RegExp][] = [['open', 'EMFILE', /\.idx$/], ['syncDirectory', 'ENOSPC', /00000001$/]];
+  const faults: [DiskCall, string, RegExp][] = [['read', 'ENOMEM', /\.seg$/], ['syncDirectory', 'ENOSPC', /00000001$/]];
   for (const [call, code, path] of faults) {
     const { world, client } = await ready();
     await client.produce('default', records('safe'));
