@@ -58,13 +58,10 @@ async function stop({ process: child }, signal = 'SIGTERM') {
   if (child?.kill(signal)) await new Promise((resolve) => child.once('exit', resolve));
 }
 
-/** '' when it is ready. */
-function whyUnready({ address }) {
-  const told = (answer) => (answer.ok ? '' : answer.text());
-  return fetch(`http://${address}/readyz`).then(told, () => 'it does not answer');
-}
+const get = ({ address }, path) => fetch(`http://${address}${path}`).catch(() => null);
+const whyUnready = async (host) => (await get(host, '/status'))?.text().catch(() => '');
 
-const ready = (host) => until(`${host.name} is ready`, async () => (await whyUnready(host)) === '');
+const ready = (host) => until(`${host.name} is ready`, async () => (await get(host, '/readyz'))?.ok);
 const retired = (host) =>
   until(`${host.name} is out of service`, async () => /takes no writes/.test(await whyUnready(host)));
 

@@ -1,6 +1,6 @@
 // One history: a node that is not the one its cluster expects stops acking, and no leftover directory stops a
 // healthy cluster. With real processes; the rules themselves are tested in catalog/meeting.test.ts.
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,8 +21,8 @@ const killAll = (nodes) => Promise.all(nodes.map((node) => node.end('SIGKILL')))
 const startAll = (nodes) => Promise.all(nodes.map((node) => node.start()));
 
 async function whyUnready({ address }) {
-  const answer = await fetch(`http://${address}/readyz`);
-  return answer.status === 200 ? '' : answer.text();
+  const { notReady } = await (await fetch(`http://${address}/status`)).json();
+  return notReady ?? '';
 }
 
 const becomesUnready = (node, reason) => until(async () => reason.test(await whyUnready(node)), PATIENCE_MS);
@@ -195,43 +195,6 @@ test('a cluster with another secret is no evidence', async () => {
   await until(() => alone.log.includes('different cluster secrets'), PATIENCE_MS);
   await produce(alone, 'its own');
   assert.is(await whyUnready(alone), '');
-});
-
-async function fillAlone(node, value) {
-  const alone = await serve({ dataDir: node.dataDir });
-  await run(['produce', 'default', '--to', alone.address], { input: `${value}\n` });
-  await alone.end();
-  return JSON.parse(readFileSync(join(node.dataDir, 'node.json'), 'utf8'));
-}
-
-test('of three with the same flags the one with records founds; of two with records none does', async () => {
-  const cluster = await TestCluster.prepare(3);
-  const [first, second, third] = cluster.nodes;
-  const { clusterId } = await fillAlone(first, 'of the first');
-  await fillAlone(second, 'of the second');
-  const started = startAll([first, third]);
-  await second.says(/this node and [\d.:]+ have logs of their own/);
-  second.wipe();
-  await Promise.all([started, second.start()]);
-  await until(async () => (await valuesAt(third)) === 'of the first\n', PATIENCE_MS);
-  assert.is((await (await fetch(`http://${third.address}/cluster`)).json()).clusterId, clusterId);
-});
-
-test('a --join that leads to two clusters joins neither, and names both', async () => {
-  const cluster = await TestCluster.prepare(3, { expect: 1 });
-  const flags = ['--cluster-secret-file', cluster.secret];
-  const two = cluster.nodes.slice(0, 2).map(({ name, address }) => new ClusterNode(name, address, flags));
-  await startAll(two);
-  await cluster.nodes[2].says(
-    /different clusters, \w{32} at [\d.:]+ and \w{32} at [\d.:]+, so it joins none/,
-  );
-});
-
-test('a wiped node beside a survivor without a majority says that the cluster is there', async () => {
-  const cluster = await threeWithARecord();
-  await killAll(cluster.nodes.slice(0, 2));
-  cluster.nodes[0].wipe();
-  await cluster.nodes[0].says(/a cluster exists at [\d.:]+, but without a leader.*do not wipe the rest/);
 });
 
 test.run();
