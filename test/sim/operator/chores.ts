@@ -52,6 +52,12 @@ export async function joinEmpty({ site }: Day, node): Promise<void> {
   await site.stop(node);
   node.wipe();
   site.start(node, 'member', site.prng.pick([0, 3]));
+  if (site.prng.chance(0.25)) {
+    // A restart while it joins or is filled must not make it ready any sooner.
+    await site.pass(site.prng.next(3 * SECOND_US));
+    await site.stop(node);
+    site.start(node, 'member');
+  }
   await site.ready(node);
 }
 
@@ -100,7 +106,7 @@ export const CHORES: Record<string, (day: Day) => Promise<void>> = {
 
   async 'new disks'(day) {
     const nodes = someMembers(day.site);
-    await day.site.mayGo(nodes[0]);
+    if (!(await day.site.mayGo(nodes[0]))) return;
     // From here on as an orchestrator, which knows nothing but readiness.
     for (const node of nodes) await joinEmpty(day, node);
   },
@@ -120,8 +126,12 @@ export const CHORES: Record<string, (day: Day) => Promise<void>> = {
   async shrinking(day) {
     const { site } = day;
     // One removal right behind the other: it is for the product to say when that is too much.
-    for (const node of site.prng.shuffle(site.members).slice(3)) await remove(day, node);
-    await site.allIsWell();
+    for (const node of site.prng.shuffle(site.members).slice(site.prng.between(1, 3)))
+      await remove(day, node);
+    await site.pass(site.prng.next(3 * SECOND_US));
+    const node = site.prng.pick(site.members);
+    if (await site.mayGo(node)) await joinEmpty(day, node);
+    while (site.members.length < 3) await joinEmpty(day, site.prng.pick(site.spares));
   },
 
   async 'swapped directories'({ site }) {

@@ -130,9 +130,14 @@ export class Site {
     });
   }
 
-  /** As `sidelog cluster remove NODE --dry-run`, until it has no objection. */
-  mayGo({ name }: SimNode): Promise<void> {
-    return this.#untilStatus(({ logs }) => remainders(logs, name).find(({ danger }) => danger)?.danger ?? '');
+  /** As `sidelog cluster remove NODE --dry-run`. */
+  async mayGo({ name }: SimNode): Promise<boolean> {
+    let isSafe = false;
+    await this.#untilStatus(({ logs, doubt }) => {
+      isSafe = remainders(logs, name).every(({ danger }) => danger === '');
+      return doubt;
+    });
+    return isSafe;
   }
 
   #untilStatus(whyNot): Promise<void> {
