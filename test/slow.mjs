@@ -56,6 +56,8 @@ export const SLOW = [
   'test/hostile/port',
   'test/hostile/readers',
   'test/hostile/small-heap',
+  'test/http/cluster',
+  'test/http/small-heap',
   'test/page/page',
   'test/raft-driver/soak',
   'test/releases/conformance',
