@@ -10,8 +10,8 @@ imagePullSecrets: []
 replicas: 3
 
 rollout:
-  # After an upgrade a job replaces the pods, each only while all others are ready. It has a role for these pods alone.
-  # Without it they go on as they are until you delete them, one at a time.
+  # After an upgrade a job replaces the pods, each only while all others are ready.
+  # It has a role for these pods alone. Without it they stay as they are until you delete them, one at a time.
   enabled: true
 
 # Who may do what; all else is denied. Each client gets a secret with its certificate.

@@ -146,14 +146,16 @@ export class Access {
   /** Who sends a request over HTTP. A token counts more than the place that it comes from. */
   identify(request: IncomingMessage, transport: Transport): Admission {
     const admission = this.#admitRequest(request, transport);
-    if (admission.refusal !== undefined) this.audit.unknown(peerOf(request.socket), admission.refusal.message);
+    const { refusal } = admission;
+    if (refusal !== undefined) this.audit.unknown(peerOf(request.socket), refusal.message);
     return admission;
   }
 
   #admitRequest({ socket, headers }: IncomingMessage, transport: Transport): Admission {
     const from = peerOf(socket);
     const bearer = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
-    if (bearer === undefined || this.#files.tokens === null) return this.#admit(shownBy(socket), transport, from);
+    const hasToken = bearer !== undefined && this.#files.tokens !== null;
+    if (!hasToken) return this.#admit(shownBy(socket), transport, from);
     const identity = this.#byToken(bearer, from);
     if (identity !== null) return { identity };
     return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: UNKNOWN_TOKEN } };
@@ -163,7 +165,9 @@ export class Access {
    * Why a request may not see the pages that name every log, or change what all of them depend on; null = it
    * may. Changes and refusals are audited.
    */
-  judgePage(request: IncomingMessage, transport: Transport, action: 'describe' | 'admin'): PageRefusal | null {
+  judgePage(
+    request: IncomingMessage, transport: Transport, action: 'describe' | 'admin',
+  ): PageRefusal | null {
     const { identity, refusal } = this.identify(request, transport);
     if (refusal !== undefined) return { status: 401, message: refusal.message };
     const isAllowed = this.policy.allows(identity, action, EVERY_LOG);
@@ -180,7 +184,9 @@ export class Access {
   }
 
   /** Calls `end` once, if the client of a live read loses its token, its certificate or a permission. */
-  whenWithdrawn(request: IncomingMessage, transport: Transport, response: ServerResponse, end: () => void): void {
+  whenWithdrawn(
+    request: IncomingMessage, transport: Transport, response: ServerResponse, end: () => void,
+  ): void {
     if (!this.hasFiles && this.#tls === null) return;
     const { identity, refusal } = this.#admitRequest(request, transport);
     if (refusal !== undefined) return end();
@@ -213,7 +219,8 @@ export class Access {
     if (token !== undefined) {
       return this.#files.tokens!.value.holds(token, Date.now()) ? null : { code: ErrorCode.AUTH_REQUIRED, message: 'the token holds no longer' };
     }
-    const isRevoked = identity.mechanism === 'certificate' && this.#tls!.value.trust.hasRevoked(connection.shown);
+    if (identity.mechanism !== 'certificate') return null;
+    const isRevoked = this.#tls!.value.trust.hasRevoked(connection.shown);
     return isRevoked ? { code: ErrorCode.AUTH_REQUIRED, message: 'the certificate was revoked' } : null;
   };
 

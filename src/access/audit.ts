@@ -30,12 +30,13 @@ export class Audit {
     this.#path = path;
   }
 
-  readonly judged: Judged = (identity, op, log, isAllowed, effect?: string) => {
+  readonly judged: Judged = (identity, op, log, isAllowed, effect) => {
     this.note(identity, opName(op), log, isAllowed, effect);
   };
 
   /** `op` is the name of an op, or the method and path of a request over HTTP. */
-  note({ name: subject, mechanism, from }: Identity, op: string, log: string, isAllowed: boolean, effect?: string): void {
+  note(identity: Identity, op: string, log: string, isAllowed: boolean, effect?: string): void {
+    const { name: subject, mechanism, from } = identity;
     const event = isAllowed ? 'allowed' : 'refused';
     const entry = { event, subject, mechanism, from, op, log: log || undefined, effect };
     if (isAllowed) return this.#write(entry);

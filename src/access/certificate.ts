@@ -159,7 +159,8 @@ function revokedIn(place: Place | null, content: Buffer, authorities: readonly X
   const lists = attempt(wrong, () => readRevocationLists(content.toString('latin1')));
   const issuers = attempt(wrong, () => lists.map(({ issuer }) => nameKey(issuer)));
   // The list of an intermediate's own issuer can revoke that intermediate.
-  const known = authorities.map(({ raw }) => partsOf(raw)).flatMap(({ subject, issuer }) => [subject, issuer]);
+  const parts = authorities.map(({ raw }) => partsOf(raw));
+  const known = parts.flatMap(({ subject, issuer }) => [subject, issuer]);
   // Beside a list that belongs here, the others may be of intermediates that only clients bring along.
   if (!known.some((name) => issuers.includes(nameKey(name)))) {
     throw new SettingError(
@@ -167,7 +168,10 @@ function revokedIn(place: Place | null, content: Buffer, authorities: readonly X
         "if it is an intermediate's, add that intermediate's certificate to their file",
     );
   }
-  return new Set(lists.flatMap(({ issuer, revoked }) => revoked.map(({ serial }) => revocationKey(issuer, serial))));
+  const keys = lists.flatMap(({ issuer, revoked }) => {
+    return revoked.map(({ serial }) => revocationKey(issuer, serial));
+  });
+  return new Set(keys);
 }
 
 function attempt<T>(wrong: string, parse: () => T): T {

@@ -194,8 +194,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   if (figures !== undefined && !areFigures(figures)) return 'figures are not numbers';
   const founders = voters === undefined ? {} : { voters };
   const undeleted = isUid(json['undeletedAs']) ? { undeletedAs: json['undeletedAs'] } : {};
-  const ended = { deletedMs, trashKeepMs, figures };
-  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...ended, formerUid, ...undeleted };
+  const history = { deletedMs, trashKeepMs, figures, formerUid, ...undeleted };
+  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history };
 }
 
 function isUid(value: unknown): value is string {

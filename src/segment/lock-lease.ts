@@ -64,7 +64,7 @@ export class DirectoryLease {
   #own: Owner;
   /** False where the file cannot be made, on a local file system. */
   #isWritten = false;
-  /** When the last read began that found the own name, by both clocks: the monotonic one stops in a suspend. */
+  /** When the last read of the own name began, by both clocks: the monotonic one stops in a suspend. */
   #readAt = { monotonicMs: -Infinity, wallMs: -Infinity };
 
   /** `stablePath` leads to `directory`, whose name is for messages. `mount` is given by tests only. */
@@ -109,7 +109,7 @@ export class DirectoryLease {
     if (other !== null) throw this.#inUse(other);
   }
 
-  /** Reads the file, and answers a knock. Returns who has the directory instead, or null. Throws errno errors. */
+  /** Reads the file and answers a knock. Returns who has the directory instead, or null. May throw. */
   renew(): LockHolder | null {
     if (!this.#isWritten) return null;
     const readAt = { monotonicMs: performance.now(), wallMs: Date.now() };
@@ -258,7 +258,7 @@ function parseOwner(text: string): Owner {
   }
 }
 
-/** It is the same in all containers of a host that share a mount, and for a local disk also after a reboot. */
+/** The same in all containers that share a mount, and for a local disk also after a reboot. */
 function mountOf(directory: string): string {
   if (process.platform === 'linux' && LOCAL_TYPES.has(fs.statfsSync(directory).type >>> 0)) return LOCAL;
   return `${kernelId()}:${fs.statSync(directory).dev}`;

@@ -1,7 +1,7 @@
 // Listening on `::`, which takes IPv6 and IPv4 alike. So that one setting serves every network, it also works
 // on a kernel without IPv6.
 
-/** Calls `listen` with `host`, or with 0.0.0.0 for `::` where there is no IPv6. Resolves with the one used. */
+/** Calls `listen` with `host`, or with 0.0.0.0 for `::` without IPv6. Resolves with that host. */
 export async function listenOn(host: string, listen: (host: string) => Promise<void>): Promise<string> {
   try {
     await listen(host);

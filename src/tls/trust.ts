@@ -139,7 +139,8 @@ export class Trust {
       return hasPath(certificate, anchors, { ...rules, isUsable: () => true }) ? 'revoked' : 'unknown';
     } catch (error) {
       // OpenSSL reads encodings that are not DER, and Node throws for a key of a type that it does not know.
-      if (error instanceof RangeError || (error as NodeJS.ErrnoException).code !== undefined) return 'unknown';
+      const isOfNode = (error as NodeJS.ErrnoException).code !== undefined;
+      if (error instanceof RangeError || isOfNode) return 'unknown';
       throw error;
     }
   }

@@ -181,7 +181,8 @@ export function urisIn(certificate: Buffer): string[] {
 /** The fields of a certificate's basic constraints; null when it has none. Throws RangeError. */
 export function basicConstraintsOf(certificate: Buffer): Element[] | null {
   const found = partsOf(certificate).extensions.find(({ whole }) => isExtension(whole, BASIC_CONSTRAINTS));
-  return found === undefined ? null : elementsIn(elementAt(elementsIn(found.content).at(-1)!.content).content);
+  if (found === undefined) return null;
+  return elementsIn(elementAt(elementsIn(found.content).at(-1)!.content).content);
 }
 
 /** How many intermediates an authority allows below itself (RFC 5280 §4.2.1.9). Throws RangeError. */
@@ -199,7 +200,8 @@ export function nameKey(name: Buffer): string {
   const parts = attributes.map(({ content }) => {
     const [type, value] = elementsIn(content);
     if (value === undefined) throw new RangeError('a name is incomplete');
-    return [type!.content.toString('hex'), value.content.toString().trim().replace(/\s+/g, ' ').toLowerCase()];
+    const text = value.content.toString().trim().replace(/\s+/g, ' ');
+    return [type!.content.toString('hex'), text.toLowerCase()];
   });
   return JSON.stringify(parts);
 }

@@ -103,7 +103,8 @@ function addNamespace(name: string): void {
 
 /** False where the kernel has no IPv6. Needs `makeNetwork`. */
 export function addIpv6(): boolean {
-  return spawnSync('ip', `-n ${OUTSIDE} addr add ${NETWORK_6}254/64 dev switch nodad`.split(' ')).status === 0;
+  const line = `-n ${OUTSIDE} addr add ${NETWORK_6}254/64 dev switch nodad`;
+  return spawnSync('ip', line.split(' ')).status === 0;
 }
 
 /** False where that is not permitted. */

@@ -58,7 +58,7 @@ rendered('pods start together, are found before they are ready, are evicted one 
   assert.is(release.container.image, `sidelog:${JSON.parse(readFileSync('package.json', 'utf8')).version}`);
 });
 
-rendered('Kubernetes replaces no pod of a cluster by itself; a job does, with a right to these pods alone', () => {
+rendered('not Kubernetes replaces the pods of a cluster, but a job with a right to them alone', () => {
   const strategyOf = (release: Release) => release.get('StatefulSet').spec.updateStrategy.type;
   const release = new Release({});
   const [job] = release.names('Job');

@@ -57,7 +57,7 @@ test('in no state of three pods is a running server stopped while another is dow
   }
 });
 
-test('pods are replaced from the last to the first, each when the one before has been ready for a while', () => {
+test('pods are replaced from the last to the first, each when all have been ready for a while', () => {
   assert.is(stepFor(['old ready', 'old ready', 'old ready'], { observedGeneration: 1 }), 'wait');
   assert.is(stepFor(['old ready', 'old ready', 'old ready']), 'evict log-2');
   assert.is(stepFor(['old ready', 'old ready', 'new ready'], { availableReplicas: 2 }), 'wait');

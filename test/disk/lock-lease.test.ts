@@ -36,7 +36,7 @@ test('a holder that answers keeps the directory, and its lock on the mount is le
   assert.equal(readdirSync(directory), []);
 });
 
-test('a silent holder is displaced once its lease is over, and learns it even after the other has left', async () => {
+test('a silent holder is displaced after its lease, and learns it even when the other has left', async () => {
   const directory = temporaryFolder();
   const [silent, next, last] = ['here', 'there', 'there'].map((mount) => leaseOn(directory, mount));
   await take(silent!);
@@ -72,7 +72,7 @@ test('a holder writes its file again when somebody has removed it', async () => 
   assert.equal(readdirSync(directory), ['lock.owner']);
 });
 
-/** Another path to `share` that shares its files, and neither its sockets nor its flock. Null without FUSE. */
+/** Another path to `share` with its files, and neither its sockets nor its flock. Null without FUSE. */
 async function mountOf(share: string): Promise<string | null> {
   const path = temporaryFolder();
   const child = spawn('bindfs', ['-f', '-o', 'attr_timeout=0,entry_timeout=0', share, path], {

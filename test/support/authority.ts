@@ -34,7 +34,8 @@ export class Pki {
   /** The list, in PEM, by which `issuer` revokes these certificates. */
   revoke(issuer: string, ...names: string[]): string {
     const signer = `certificate=${issuer}.pem\nprivate_key=${issuer}.key`;
-    const config = `[ca]\ndefault_ca=it\n[it]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=9\n${signer}\n`;
+    const defaults = 'database=index\ndefault_md=sha256\ndefault_crl_days=9';
+    const config = `[ca]\ndefault_ca=it\n[it]\n${defaults}\n${signer}\n`;
     writeFileSync(this.path('ca.cnf'), config);
     writeFileSync(this.path('index'), '');
     for (const name of names) this.#openssl('ca', '-config', 'ca.cnf', '-revoke', `${name}.pem`);

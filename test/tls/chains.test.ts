@@ -74,7 +74,7 @@ test('no link that a peer sends makes a certificate of the clients one of a node
   assert.is(uriOf('by-member', 'member', 'nodes'), '', 'a node is no authority');
 });
 
-test('a certificate of the nodes with a forged link to the authority of the clients is no client', async () => {
+test('a forged link to the authority of the clients makes no node a client', async () => {
   const pki = hierarchy();
   pki.issue('nodes', 'nodes', AUTHORITY);
   pki.issue('member', 'nodes', nodeCalled('member'));

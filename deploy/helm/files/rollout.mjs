@@ -21,8 +21,8 @@ function hasRunningServer({ status }) {
 }
 
 /**
- * What to do next: `{ done }`, `{ wait: reason }`, `{ evict: pod }` or `{ remove: pod }`. `pods` has an element
- * for each ordinal, null where the pod is missing.
+ * What to do next: `{ done }`, `{ wait: reason }`, `{ evict: pod }` or `{ remove: pod }`. `pods` has an
+ * element for each ordinal, null where the pod is missing.
  */
 export function nextStep(set, pods) {
   const { observedGeneration, updateRevision, availableReplicas = 0 } = set.status;

@@ -1,4 +1,4 @@
-{{- /* The job that replaces pods after an upgrade (files/rollout.mjs). One pod alone is left to Kubernetes. */}}
+{{- /* The job that replaces pods after an upgrade (files/rollout.mjs). */}}
 {{- if include "sidelog.hasRollout" . }}
 {{- $name := include "sidelog.name" . }}
 {{- $script := .Files.Get "files/rollout.mjs" }}

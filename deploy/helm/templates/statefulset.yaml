@@ -11,7 +11,7 @@ spec:
     {{- if eq (int .Values.replicas) 1 }}
     type: RollingUpdate
     {{- else if include "sidelog.podsToHold" . }}
-    # Server-side apply cannot turn a rolling update into OnDelete. So this holds all pods, and the job does it.
+    # Server-side apply cannot turn a rolling update into OnDelete. This holds all pods until the job has.
     type: RollingUpdate
     rollingUpdate: { partition: {{ include "sidelog.podsToHold" . }} }
     {{- else }}
