@@ -118,7 +118,9 @@ const COMMANDS: readonly LogCommand[] = [
     details: 'Prints the log_uid, with which `sidelog log undelete` brings the records back until --trash-after of the server is over.',
     prepare: ({ operands }) => async (client) => {
       const [log] = operands as [string];
-      const { logUid } = await client.logs.describe(log);
+      // A list is answered also when no node of the log is left.
+      const listed = (await client.logs.list({ prefix: log })).find((one) => one.log === log);
+      const { logUid } = listed ?? (await client.logs.describe(log));
       await client.logs.delete(log, { logUid });
       printJson({ log, logUid, undelete: `sidelog log undelete ${logUid}` });
     },

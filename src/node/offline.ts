@@ -17,8 +17,9 @@ import { describeDamage, messageOf } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
 import { segmentName } from '../segment/head.ts';
+import { NO_SEGMENT } from '../segment/heads-read.ts';
 import { RaftStateJournal } from '../segment/journal.ts';
-import type { RaftStateRecord } from '../segment/journal-format.ts';
+import type { MergedState, RaftStateRecord } from '../segment/journal-format.ts';
 import { SegmentedLog } from '../segment/log.ts';
 import { acceptLoss, mendHeads } from '../segment/repair.ts';
 import { verifyLog } from '../segment/verify.ts';
@@ -108,6 +109,21 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     faults.push(messageOf(error));
     return { ...identity, report: null };
   }
+}
+
+/**
+ * A node may stop between making the folder of a replica and its first segment. That is no damage if the journal
+ * shows that the replica has taken part in no term: the next start begins it.
+ */
+export function excuseUnbegun(check: LogCheck, { uid, descriptor }: FoundLog, journal: MergedState): LogCheck {
+  const { report } = check;
+  if (report?.segments !== 0 || typeof descriptor === 'string' || descriptor.voters === undefined) return check;
+  const entries = [...journal.entries.values()];
+  const own = entries.find((one) => one.replicaId === descriptor.replicaId && one.logUid.toString('hex') === uid);
+  const isComplete = !journal.incomplete && entries.length > 0;
+  const isUnbegun = own === undefined ? isComplete : own.term === 0 && own.state === 'active';
+  if (!isUnbegun) return check;
+  return { ...check, report: { ...report, damage: report.damage.filter(({ reason }) => reason !== NO_SEGMENT) } };
 }
 
 /** The catalog of a cluster is a log whose commands only its own state machine can read. */

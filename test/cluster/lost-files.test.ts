@@ -7,10 +7,10 @@ import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
-import { alterLogRequest } from '../../src/wire/messages.ts';
+import { alterLogRequest, trimRequest } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
-import { replicaOn, Story } from '../sim/story.ts';
+import { partOf, replicaOn, Story } from '../sim/story.ts';
 import type { SimDisk } from '../support/sim-disk.ts';
 
 const test = suite('cluster/lost-files');
@@ -190,6 +190,25 @@ for (const which of [0, 1]) {
     await story.until(() => damaged.every((node) => replicaOn(node, LOG)?.log.damage.length === 0), 30);
   });
 }
+
+test('a damaged only replica says what keeps it from growing, and grows once the damage is trimmed', async () => {
+  const story = await new Story(3).start();
+  const uid = Buffer.from((await story.create(story.nodes[0]!, LOG, { replication: 1 })).logUid).toString('hex');
+  await story.pass(1);
+  const node = story.leaderOf(LOG)!;
+  for (const value of VALUES) await story.produce(node, LOG, value);
+  await restartAfter(story, node, uid, loseBit);
+  await story.pass(3);
+  const grow = { log: LOG, retainBytes: NONE, retainMs: NONE, replication: 3, compressions: 0 } as const;
+  await story.call(node, Op.ALTER_LOG, alterLogRequest, grow, { read: () => null });
+  await story.pass(10);
+  const { logs } = await story.finish(partOf(node).status());
+  const { problem, remedy } = logs.find(({ name }) => name === LOG)!;
+  assert.match(problem, /damage/);
+  assert.match(remedy, /trim/);
+  await story.call(node, Op.TRIM, trimRequest, { log: LOG, offset: 20 }, { read: () => null });
+  await story.until(() => story.nodes.every((one) => replicaOn(one, LOG)?.group.core.config.config.voters.length === 3));
+});
 
 test('while the copies that stay are read, other logs can be made', async () => {
   const story = await new Story(3).start();

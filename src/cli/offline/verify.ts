@@ -2,11 +2,12 @@
 // finding is one line with file, position and offsets; the exit code tells whether there was any.
 import { DiskError, readWholeFile } from '../../index/disk.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
-import { acceptLossOf, checkLog, findLogs, findMissing, giveUpMissing } from '../../node/offline.ts';
+import { acceptLossOf, checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing } from '../../node/offline.ts';
 import type { LogCheck } from '../../node/offline.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/journal.ts';
 import { mergeCopies } from '../../segment/journal-format.ts';
+import type { MergedState } from '../../segment/journal-format.ts';
 import type { NodeDisk } from '../../segment/node-disk.ts';
 import { formatSize } from '../../text/units.ts';
 import { Exit } from '../command.ts';
@@ -50,7 +51,7 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   const acceptsLoss = values['accept-loss'] === true;
   const mends = acceptsLoss || values['repair-index'] === true;
   const say = (line: string): Promise<void> | null => (values['json'] === true ? null : writeStdout(`${line}\n`));
-  const findings: Finding[] = await checkNodeFiles(disk, acceptsLoss);
+  const { findings, journal } = await checkNodeFiles(disk, acceptsLoss);
   const accepted: string[] = [];
   const checks: LogCheck[] = [];
   for (const finding of findings) await say(`DAMAGE ${finding.message}`);
@@ -59,11 +60,12 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
     if (isStdoutGone() && !mends) return Exit.failed;
     const given = acceptsLoss ? await accept(found, disk) : [];
-    const check = await checkLog(found, {
+    const checked = await checkLog(found, {
       disk, yieldTurn, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
     });
     progress.end();
+    const check = excuseUnbegun(checked, found, journal);
     const ofLog = findingsOf(check, acceptsLoss);
     await say(`${title(check).padEnd(24)} ${figures(check)}`);
     for (const line of given) await say(`  ACCEPTED ${line}`);
@@ -88,7 +90,9 @@ async function accept(found: Parameters<typeof acceptLossOf>[0], disk: NodeDisk)
   }
 }
 
-async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Finding[]> {
+async function checkNodeFiles(
+  disk: NodeDisk, acceptsLoss: boolean,
+): Promise<{ findings: Finding[]; journal: MergedState }> {
   const findings: Finding[] = [];
   const fault = (message: string, settled = false): void => void findings.push({ log: '', kind: 'file', message, settled });
   try {
@@ -105,7 +109,7 @@ async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Fin
   const missing = await findMissing(disk, [...merged.entries.values()]);
   for (const folder of missing) fault(`${folder}: the folder of this log is missing, with everything that was in it`, acceptsLoss);
   if (acceptsLoss && missing.length > 0) await giveUpMissing(disk);
-  return findings;
+  return { findings, journal: merged };
 }
 
 function findingsOf(check: LogCheck, acceptsLoss: boolean): Finding[] {
