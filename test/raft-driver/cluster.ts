@@ -148,7 +148,11 @@ export class Member implements Transport {
   /** The committed records here, as `offset:value`. */
   async values(): Promise<string[]> {
     const client = await this.connect();
-    const found = await client.fetch(LOG, { value: this.replica.logStart, maxBytes: 4 * 1024 * 1024 });
+    const id = client.sendFetch(LOG, { value: this.replica.logStart, maxBytes: 4 * 1024 * 1024 });
+    await this.world!.settle();
+    // The first read after a start waits for the leader's word, and messages travel only while time passes.
+    if (client.fetched(id) === null) await this.cluster.until('an answer', () => client.fetched(id) !== null);
+    const found = client.fetched(id)!;
     if (found.code !== 'OK') throw new Error(`node ${this.number}: ${found.code} ${found.error.message}`);
     return valuesOf(found.value.batches);
   }
