@@ -416,7 +416,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   lost(fromIndex: number, code: ErrorCode): void {
     this.#countWritten();
     this.pending.fail(fromIndex, this.group.confirmedTicket, code);
-    this.writes.sealLost(code);
+    // Where only reads have failed, the seal may still be committed.
+    if (fromIndex !== Infinity) this.writes.sealLost(code);
     this.commands.lost(fromIndex, code);
     this.releaseReady();
     this.readers.unconfirmed(this.group.confirmedTicket);

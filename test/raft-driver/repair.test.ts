@@ -254,6 +254,8 @@ test('a replica whose log ends below its snapshot is lost, and opens all the sam
     assert.is(client.produced(id)!.code, 'OK');
   }
   await cluster.converge();
+  // A stop writes none for so short a log.
+  await leader.world!.node.directory.find(LOG)!.here!.upkeep!.snapshot();
   let stopped = false;
   void leader.world!.node.stop().then(() => (stopped = true));
   await cluster.until('the end', () => stopped);
