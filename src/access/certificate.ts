@@ -11,6 +11,7 @@ import type { Settings } from '../start/config.ts';
 import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
 import { decodeText, encodingOf } from '../text/lines.ts';
 import type { Logger } from '../text/logger.ts';
+import { asTrustAnchor } from '../tls/chain.ts';
 import { fromPem, pem } from '../tls/der.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsIdentity } from '../tls/listener.ts';
@@ -149,6 +150,8 @@ function authoritiesIn(place: Place | null, content: Buffer): X509Certificate[] 
   const wrong = `${named(place)}: is not a certificate in PEM`;
   const found = fromPem('CERTIFICATE', content.toString('latin1')).map((der) => attempt(wrong, () => new X509Certificate(pem('CERTIFICATE', der))));
   if (found.length === 0) throw new SettingError(wrong);
+  // A key that cannot be used is found now, and not when the listener takes the file.
+  attempt(wrong, () => found.map(asTrustAnchor));
   return found;
 }
 
