@@ -135,9 +135,12 @@ function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
   if (first === undefined) return null;
   const source = replicas.find(hasLastingDamage);
   if (source !== undefined && lagging.every(({ votes }) => !votes)) {
+    const { node, found } = source;
     return {
-      problem: `${names(lagging)} cannot be filled past the damage on ${source.node}: ${source.found?.detail}`,
-      remedy: 'if this stays, trim the log past the damage: sidelog log trim',
+      problem: `${names(lagging)} cannot be filled past the damage on ${node}: ${found?.detail}`,
+      remedy:
+        'trim the log past the end of the damaged segment (sidelog log trim), ' +
+        `or stop ${node} and see sidelog verify --accept-loss`,
     };
   }
   if (unheard.length > 0) {

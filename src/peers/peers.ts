@@ -371,7 +371,9 @@ export class Peers implements Transport {
         this.#ports.reset(node.nodeId);
       },
     };
-    this.#connect(address, lane.attempts, (host, channel) => this.#link('dialer', plane.charCodeAt(0), node.nodeId, host, channel, events), failed);
+    const connected = (host: LinkHost, channel: Channel): PeerLink =>
+      this.#link('dialer', plane.charCodeAt(0), node.nodeId, host, channel, events);
+    this.#connect(address, lane.attempts, connected, failed);
   }
 
   /** An address comes from the catalog or from another node. One that is none fails like any other. */

@@ -11,7 +11,7 @@ export interface OwnAddresses {
 /** What is wrong with them, for people; '' = nothing is known. */
 export function addressWarning({ listen, advertise }: OwnAddresses): string {
   if (advertise?.host === '0.0.0.0' || advertise?.host === '::') {
-    return `--advertise ${formatAddress(advertise)} leads each host to itself: give this host's name or address`;
+    return `--advertise ${formatAddress(advertise)} leads each host to itself: give this host's name`;
   }
   const { host, port } = listen;
   if (isIP(host) !== 0 || isLoopback(host)) return '';

@@ -15,7 +15,10 @@ test.after(endAll);
 
 test('a node that has just joined, and knows no log yet, does not say that all is well', async () => {
   // A real node answers so for a fraction of a second.
-  const status = { clusterId: '', isWell: false, catalogLeader: '', doubt: '', activeVersion: 1, newestVersion: 1, nodes: [], logs: [] };
+  const status = {
+    clusterId: '', isWell: false, catalogLeader: '', doubt: '', activeVersion: 1, newestVersion: 1,
+    nodes: [], logs: [],
+  };
   const server = createServer((_request, response) => response.end(JSON.stringify(status))).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { code } = await run(['cluster', 'status', '--to', `127.0.0.1:${(server.address() as AddressInfo).port}`]);

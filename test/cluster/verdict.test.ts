@@ -42,7 +42,7 @@ async function threeOf(count: number, config = {}) {
   return story;
 }
 
-test('three nodes are replaced, each as soon as the last new one is ready, and no record is lost', async () => {
+test('three nodes are replaced, each when the last new one is ready, and no record is lost', async () => {
   const story = await threeOf(6, SLOW);
   await fill(story, story.nodes[0]);
   for (let i = 0; i < 3; i++) {
@@ -74,7 +74,7 @@ test('a new server also waits for replicas that are filled on another node', asy
   assert.is(replicaOn(early, 'default')?.committedEnd, RECORDS);
 });
 
-test('a new server beside a dead one is not ready, even after a restart, until it has taken over', async () => {
+test('a new server beside a dead one is unready until it has taken over, also if restarted', async () => {
   const story = await threeOf(4);
   const [old, other, , fresh] = story.nodes as Five;
   kill(old);

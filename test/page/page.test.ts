@@ -72,7 +72,7 @@ inBrowser('asks for a token, shows records only with the right to consume, and s
   const server = await serve({ cwd, args: ['--tokens', 'tokens.csv', '--policy', 'policy.csv', '--no-local-identity'] });
   await run(['produce', 'default', '--to', server.address, '--token', token], { input: 'secret\n' });
   await browser.open(`http://${server.address}/#/default`);
-  await browser.sees('#state', /known identity/);
+  await browser.sees('#state', /only clients with a token/);
   await browser.sees('main', /^\s*Token\s*Show\s*$/);
   await browser.press('Tab');
   await browser.send('Input.insertText', { text: token });
@@ -96,7 +96,7 @@ inBrowser('shows a cluster, also logs that lie elsewhere, and what it does about
   await browser.sees('#records', /far/);
   await browser.sees('#nodes', /catalog leader.* n4 \S+ alive forwarder/);
   await cluster.nodes[2]!.end('SIGKILL');
-  await browser.sees('#problems', /default: n3 is silent .* takes its place/);
+  await browser.sees('#problems', /default: n3 has been down .* restart n3/);
   await browser.sees('#logs', /default n[12] 2 of 3/);
   await browser.sees('#nodes', /n3 \S+ (suspect|dead)/);
   assert.equal(browser.faults, []);

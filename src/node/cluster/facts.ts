@@ -198,7 +198,8 @@ export class ClusterFacts {
       const message = refusalOfRemoval(status, node);
       const nowMs = clock.monotonicMs();
       // A node that has just stopped still counts as alive for a moment, and the catalog would refuse.
-      const isFading = status.nodes.some((one) => one.node === node && one.state === 'alive' && one.leads === null);
+      const going = status.nodes.find((one) => one.node === node);
+      const isFading = going?.state === 'alive' && going.leads === null;
       if (message === '' && (!isFading || nowMs >= lastMs)) return;
       if (nowMs >= lastMs) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message });
       await this.#own.until(() => clock.monotonicMs() >= nowMs + SETTLE_STEP_MS, Infinity);

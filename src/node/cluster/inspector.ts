@@ -211,10 +211,8 @@ function stopOf({ failure, lacksFiles, replica }: LogSlot): Finding | null {
 /** Damage that has been found in an open replica, and records that it lacks at its start. */
 export function damageIn(replica: LogReplica): Finding | null {
   const { log, logStart, group } = replica;
-  // What was trimmed may stay in its file for a while.
-  const damage = log.damage.filter(({ firstOffset, lastOffset }) => {
-    return lastOffset < firstOffset || lastOffset >= logStart;
-  });
+  // Also in records that were trimmed: a segment is copied whole, so it is in the way until its file goes.
+  const { damage } = log;
   const ranges = damage.slice(0, RANGES_MAX).map(indexesOf);
   const details = damage.slice(0, 1).map(offsetsOf);
   const readable = lostBelow(replica);
@@ -222,7 +220,7 @@ export function damageIn(replica: LogReplica): Finding | null {
     ranges.push([0, log.firstIndex - 1]);
     details.push(`offsets ${logStart} to ${readable - 1} are missing`);
   }
-  if (ranges.length === 0 && group.core.serving === 'damaged' && log.damage.length === 0) {
+  if (ranges.length === 0 && group.core.serving === 'damaged') {
     ranges.push([0, 0]);
     details.push('it needs a new copy');
   }

@@ -46,7 +46,7 @@ export class Readiness {
       confirmed(replica).then(() => this.#caughtUp.add(uid), () => this.#asking.delete(replica));
     }
     if (behind.some((uid) => catalog.logs.get(uid)?.configured.voters.length === 1)) this.#askSources(nowMs);
-    if (this.#filling.reason === null || !catalog.logs.has(catalog.logUid) || this.#ownReason !== null) return;
+    if (this.#filling.reason === null || catalog.clusterId === '' || this.#ownReason !== null) return;
     this.#filling.tick(nowMs, (nodeId) => this.isThere(nodeId));
   }
 

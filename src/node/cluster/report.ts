@@ -52,7 +52,12 @@ export interface ClusterStatus {
   readonly logs: readonly (LogStatus & { readonly figures?: LogFigures | undefined })[];
 }
 
-export function clusterStatus(parts: ClusterParts, facts: ClusterFacts, survey: Survey, doubt: string): ClusterStatus {
+export function clusterStatus(
+  parts: ClusterParts,
+  facts: ClusterFacts,
+  survey: Survey,
+  doubt: string,
+): ClusterStatus {
   const { catalog, sight, figures } = survey;
   const { clusterId, nodeId } = parts.context.raft;
   const byName = new Map([...figures].map(([uid, told]) => [catalog.logs.get(uid)?.name, told]));
@@ -102,7 +107,8 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   }
   const answer = answers.get(nodeId);
   const cut = [...answers].find(([, { unreached }]) => unreached?.[nodeId] !== undefined);
-  const cause = cut && `${catalog.nodes.get(cut[0])?.name} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
+  const caller = cut && catalog.nodes.get(cut[0])?.name;
+  const cause = cut && `${caller} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
   if (answer === undefined && state !== NodeState.ALIVE) {
     const remedy = `start it; if it is gone for good: sidelog cluster remove ${name}`;
     return { problem: cause ? `it is down; ${cause}` : 'it is down', remedy };

@@ -30,8 +30,8 @@ export class SelfEntry {
     const known = catalog.nodes.get(self.nodeId);
     if (known === undefined || !isNameTaken(catalog, self)) return this.#refusal;
     return (
-      `it was started as ${self.name}, but its data directory belongs to ${known.name}, and another node is ` +
-      `called ${self.name}: if volumes were swapped, stop both nodes and give each its own`
+      `it was started as ${self.name}, but its data directory belongs to ${known.name}, and another ` +
+      `node is called ${self.name}: if volumes were swapped, stop both nodes and give each its own`
     );
   }
 
