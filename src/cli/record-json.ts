@@ -26,5 +26,5 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
 
 /** DOS tools end a file with Ctrl-Z. */
 function isBlank(bytes: Buffer): boolean {
-  return ['', '\x1a'].includes(bytes.toString('utf8').trim());
+  return bytes.length <= 1024 && ['', '\x1a'].includes(bytes.toString('utf8').trim());
 }
