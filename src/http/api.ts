@@ -4,14 +4,13 @@
 // Invariant: a route runs to its end, also when its client has gone, so that a change of several steps is not
 // left half done. Only waits for records end early.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { getHeapStatistics } from 'node:v8';
 import { isLevel } from '../text/logger.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { answer, answerJson, API_PATH, refuse, STREAM_PATH } from './answer.ts';
-import { Budget } from './budget.ts';
+import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
@@ -26,7 +25,7 @@ export const LEVEL_PATH = `${STREAM_PATH}$level`;
 
 const INCOMING_SIZE_MIN = 32 * 1024 * 1024;
 const OUTGOING_SIZE_MIN = 128 * 1024 * 1024;
-/** Heap to set aside for each request in progress: about four times what one takes. */
+/** Heap to set aside for each request in progress: one takes 15 KiB, and the collector needs room. */
 const REQUEST_HEAP_SIZE = 40 * 1024;
 /** Of those requests. The rest is kept for appends, which waiting readers must not shut out. */
 const WAITING_SHARE = 0.75;
@@ -68,7 +67,7 @@ function routeOf(path: string): Route {
 export class Api {
   readonly #shared: Shared;
   readonly #calls = new Set<Call>();
-  readonly #callsMax = Math.floor(getHeapStatistics().heap_size_limit / REQUEST_HEAP_SIZE);
+  readonly #callsMax = Math.floor(oldSpaceSize() / REQUEST_HEAP_SIZE);
   #drained: (() => void) | null = null;
 
   constructor(ports: ApiPorts) {

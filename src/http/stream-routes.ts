@@ -91,7 +91,7 @@ async function head({ request, response, logs, log }: Call): Promise<void> {
 }
 
 async function buffer({ response, logs, log }: Call): Promise<void> {
-  answerJson(response, 200, describeBuffer(await logs.confirmedState({ log })));
+  answerJson(response, 200, describeBuffer(await logs.state({ log })));
 }
 
 /** The log that a change is for, once the request's conditions hold. */

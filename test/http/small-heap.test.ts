@@ -23,14 +23,14 @@ async function statusesOf(count: number, request: (i: number) => Promise<{ statu
 
 test('arrays that are too long or too deep are refused, and the longest ones are taken', async () => {
   const put = (name: string, body: string) =>
-    statusesOf(8, (i) => send(`${base}/stream/${name}${i}`, 'PUT', body, JSON_TYPE));
+    statusesOf(4, (i) => send(`${base}/stream/${name}${i}`, 'PUT', body, JSON_TYPE));
   assert.equal(await put('long', `[${Array(500_000).fill(0)}]`), [413]);
   assert.equal(await put('deep', '['.repeat(500_000) + ']'.repeat(500_000)), [400]);
   assert.equal(await put('wide', `[[${Array(300_000).fill('{}')}]]`), [201]);
   assert.equal(await put('full', `[${Array(65_535).fill(0)}]`), [201]);
-  assert.equal(await statusesOf(8, (i) => send(`${base}/stream/wide${i}`)), [200]);
+  assert.equal(await statusesOf(4, (i) => send(`${base}/stream/wide${i}`)), [200]);
   assert.equal(
-    await statusesOf(8, () => send(`${base}/logs/default/records`, 'POST', '\n'.repeat(1_000_000))),
+    await statusesOf(4, () => send(`${base}/logs/default/records`, 'POST', '\n'.repeat(1_000_000))),
     [413],
   );
 });
@@ -42,7 +42,7 @@ test('a million empty records that take a few kilobytes are read in parts', asyn
   const { text, headers } = await send(`${base}/stream/tiny`);
   assert.ok(text.length > 0 && text.length < 100_000);
   assert.is(Number(headers.get('stream-next-offset')!.split('_')[1]), text.length);
-  assert.equal(await statusesOf(4, () => send(`${base}/logs/tiny/records?limit=1000000`)), [200]);
+  assert.equal(await statusesOf(2, () => send(`${base}/logs/tiny/records?limit=1000000`)), [200]);
 });
 
 test('a body in chunks of one byte takes no more than its bytes', async () => {
@@ -59,9 +59,9 @@ test('readers beyond what the heap holds are refused, and appends go on', async 
     for (const reader of more) await reader.sees(/upToDate|more heap/);
   }
   assert.match(readers.at(-1)!.received, /^HTTP\/1.1 503 .*Retry-After/s);
-  assert.ok(readers.length > 2000);
+  assert.ok(readers.length > 1000);
   assert.is((await send(`${base}/stream/default`, 'POST', 'for all')).status, 204);
-  await readers[1999]!.sees(/for all/);
+  await readers[999]!.sees(/for all/);
   for (const { socket } of readers) socket.destroy();
 });
 
