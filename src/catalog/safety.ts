@@ -75,6 +75,8 @@ export function remainders(logs: readonly LogStatus[], node: string): Remainder[
     const whole = others.filter(hasRecords);
     const voters = others.filter(({ votes }) => votes);
     const slow = voters.filter(({ isCurrent, fault }) => !isCurrent || fault === 'stopped');
+    // The vote of the node that goes counts until the others have agreed to drop it.
+    const keepsMajority = (voters.length - slow.length) * 2 > voters.length + 1;
     let danger = '';
     if (going.votes && voters.length === 0) {
       danger = `${node} has the only vote of ${name}`;
@@ -82,8 +84,9 @@ export function remainders(logs: readonly LogStatus[], node: string): Remainder[
       danger = `${name} has no leader, so nobody knows which of its replicas are whole`;
     } else if (whole.length === 0) {
       danger = `${name} would have no whole replica`;
-    } else if (going.votes && slow.length * 2 >= voters.length) {
-      danger = `${name} would have no majority, with ${names(slow)} down or behind`;
+    } else if (going.votes && !keepsMajority) {
+      const why = slow.length > 0 ? `${names(slow)} down or behind` : 'only two voters';
+      danger = `${name} would have no majority, with ${why}`;
     }
     return [{ log: name, left: whole.map((replica) => replica.node), danger }];
   });

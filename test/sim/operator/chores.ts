@@ -61,26 +61,25 @@ export async function joinEmpty({ site }: Day, node): Promise<void> {
   await site.ready(node);
 }
 
-/** Stops a node and asks for its removal; '' = it is removed. One that is refused is started again. */
-export async function remove({ site, apps }: Day, node): Promise<string> {
+/** Asks whether a node may go, stops it, and removes it. One that is refused then is started again. */
+export async function remove({ site, apps }: Day, node): Promise<boolean> {
+  if (!(await site.mayGo(node))) return false;
   await site.stop(node);
   let refusal = '';
-  // The others need a moment to see that it has stopped.
-  for (let attempt = 0; attempt < 5; attempt++) {
+  await site.until(async () => {
     await site.pass(SECOND_US);
     const request = { node: node.name, flags: 0 };
     const outcome = await apps.command(Op.REMOVE_NODE, removeNodeRequest, request, NO_ANSWER);
     refusal = outcome?.ok ? '' : (outcome?.error.message ?? 'no answer');
-    if (refusal === '' || /no node has this name/.test(refusal)) {
-      site.roles.delete(node);
-      return '';
-    }
-    if (outcome?.code !== ErrorCode.INVALID_ARGUMENT) attempt--;
-  }
+    const isDecided = refusal === '' || outcome?.code === ErrorCode.INVALID_ARGUMENT;
+    return isDecided ? '' : `the removal of ${node.name} is not decided: ${refusal}`;
+  });
+  // An attempt whose answer was lost may have removed it.
+  if (refusal === '' || /no node has this name/.test(refusal)) return site.roles.delete(node);
   site.say(`may not remove ${node.name}: ${refusal}`);
   site.start(node, 'member');
   await site.ready(node);
-  return refusal;
+  return false;
 }
 
 const someMembers = ({ prng, members }: Site) => prng.shuffle(members).slice(0, prng.pick([1, 3, 7]));
@@ -117,8 +116,8 @@ export const CHORES: Record<string, (day: Day) => Promise<void>> = {
     for (const node of someMembers(site)) {
       const spare = site.prng.pick(site.spares);
       if (isNewFirst) await joinEmpty(day, spare);
-      const refusal = await remove(day, node);
-      if (!isNewFirst && refusal === '') await joinEmpty(day, spare);
+      const isRemoved = await remove(day, node);
+      if (!isNewFirst && isRemoved) await joinEmpty(day, spare);
       if (site.spares.length < 2) return;
     }
   },

@@ -83,7 +83,7 @@ export const MISTAKES: Record<string, (day: Day) => Promise<void>> = {
     const { site } = day;
     await site.allIsWell();
     const node = site.prng.pick(site.members);
-    if ((await remove(day, node)) !== '') return;
+    if (!(await remove(day, node))) return;
     await site.pass(site.prng.next(10 * SECOND_US));
     site.start(node, 'barred');
     await site.retired(node);
