@@ -35,7 +35,10 @@ export const produceCommand: Command = {
   arity: [1, 2],
   options: {
     key: { type: 'string', hint: 'KEY', help: 'the key of each record' },
-    header: { type: 'string', multiple: true, hint: 'NAME=VALUE', help: 'a header of each record (repeatable)' },
+    header: {
+      type: 'string', multiple: true, hint: 'NAME=VALUE',
+      help: 'a header of each record (repeatable)',
+    },
     batch: { type: 'string', hint: 'N', help: `records per batch at most (default ${BATCH_RECORDS_DEFAULT})` },
     producer: { type: 'string', hint: 'NAME', help: 'idempotent producer: retries and reconnects never double a record' },
     resume: { type: 'string', hint: 'NAME', help: 'the input starts at its first line again: leave out what is stored of it (see below)' },
@@ -46,8 +49,8 @@ export const produceCommand: Command = {
     compression: { type: 'string', hint: 'NAME', help: 'none (default), gzip or zstd' },
     ...CONNECTION_OPTIONS,
   },
-  details: `VALUE is one record, even with newlines in it, and stdin is not read. With --input json, a key in the
-input wins over --key, and headers in the input follow those of --header.
+  details: `VALUE is one record, even with newlines in it, and stdin is not read. With --input json, a key
+in the input wins over --key, and headers in the input follow those of --header.
 
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
 arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
@@ -217,7 +220,9 @@ async function appendAll(
   stop: Stop,
   tally: Tally,
 ): Promise<CliError | null> {
-  if (value === undefined && fstatSync(0).isDirectory()) return new CliError('cannot read stdin: it is a directory');
+  if (value === undefined && fstatSync(0).isDirectory()) {
+    return new CliError('cannot read stdin: it is a directory');
+  }
   const inputSize = value === undefined ? stdinSize() : null;
   const resumed = resume === undefined ? null : new ResumedInput(resume, (await producer.ready())!.nextSeq);
   const progress = new Progress();

@@ -33,7 +33,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'crate', 'a'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, trim; did you mean sidelog log create?'],
     [['log', 'alter', 'a', '--retan-time', '7d'], "Unknown option '--retan-time'; did you mean --retain-time?"],
     [['log'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, trim'],
-    [['produce'], 'something is missing; usage: sidelog produce LOG [OPTIONS]'],
+    [['produce'], 'something is missing; usage: sidelog produce LOG [VALUE] [OPTIONS]'],
     [['produce', 'a', 'b', 'c'], '"c" is one too many; usage: sidelog produce LOG [VALUE] [OPTIONS]'],
     [['produce', 'a', '--nope'], "Unknown option '--nope'; see: sidelog produce --help"],
     [['produce', 'a', '--batch', '0'], '--batch: "0" is not accepted; expected a whole number from 1 to 65535'],

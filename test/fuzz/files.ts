@@ -92,7 +92,8 @@ export const certificates: Target = {
       return;
     }
     const { trust } = SOURCE.parse([Buffer.from(pem('CERTIFICATE', FILES.own)), FILES.key, ...[FILES.authority, FILES.authority].map((der) => Buffer.from(pem('CERTIFICATE', der))), Buffer.from(pem('X509 CRL', FILES.list))]);
-    const shown = { certificate, fault: '', chain: [new X509Certificate(FILES.authority).fingerprint256] };
+    const sent = [certificate, new X509Certificate(FILES.authority)];
+    const shown = { certificate, fault: '', sent, atMs: Date.now() };
     trust.judgeClient(shown);
     trust.nodeUri(shown);
   },
