@@ -82,7 +82,7 @@ inBrowser('asks for a token, shows records only with the right to consume, and s
   allow('*, produce', 'another, consume');
   await browser.sees('#records', /"ann" has no right/);
   allow('x, produce');
-  await browser.sees('#state', /known identity/);
+  await browser.sees('#state', /"ann" has no right to GET \/events/);
   assert.not.match(browser.requests.join(), token);
 });
 

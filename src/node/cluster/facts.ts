@@ -1,6 +1,6 @@
 // What a node can say of its cluster to clients and operators, and what it does for them there: who belongs to it, who has
 // a log and who leads it; leads are passed on, and nodes removed.
-import { votingNodes } from '../../catalog/members.ts';
+import { isOnlyVoter, votingNodes } from '../../catalog/members.ts';
 import { replicationShown } from '../../catalog/placement.ts';
 import { remainders } from '../../catalog/safety.ts';
 import type { CatalogLog, CatalogNode, Id } from '../../catalog/types.ts';
@@ -142,8 +142,12 @@ export class ClusterFacts {
     const replica = here?.replica ?? null;
     const known = this.#own.catalog.logs.get(log.uid);
     const roles = replica?.group.core.isListed === true ? configured(replica) : known === undefined ? [] : wished(known);
+    const { nodeId: self } = this.#context.raft;
+    // A closed log with no other voter leads as soon as it is used.
+    const leadsWhenOpen = here?.failure === '' && known !== undefined && isOnlyVoter(known, self);
+    const closedLeader = leadsWhenOpen ? self : (here?.sleep?.leaderNode ?? '');
     return {
-      leader: this.#nameOf(replica === null ? (here?.sleep?.leaderNode ?? '') : leaderOf(replica, this.#context.raft.nodeId)),
+      leader: this.#nameOf(replica === null ? closedLeader : leaderOf(replica, self)),
       replicas: roles.map(({ nodeId, role }) => ({ node: this.#nameOf(nodeId), role })),
       replication: replicationShown(this.#own.catalog, log.settings),
     };
