@@ -1,32 +1,62 @@
 // The conformance suite of each release finds this server conformant.
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, exitOf, serve, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
-import { testEachRelease } from './release.ts';
+import { endAll, exitOf, serve, skipUnless, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
+import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
 
 /** Those that need no hooks into the server. */
 const PROFILES = ['core', 'idempotence', 'conditional', 'streaming', 'http'];
+
+/**
+ * Cases of 2b9cc06 that ca5bf8f contradicts, each with the one reason it may fail for. The later release
+ * stands, and its suite has the same cases in their corrected form.
+ */
+const SUPERSEDED = {
+  '2b9cc06': {
+    // IDLE_TIMEOUT and SEQ_GAP became retriable.
+    'hello/in-time': /class of the GOAWAY IDLE_TIMEOUT/,
+    'idle/ping-then-end': /class of the GOAWAY IDLE_TIMEOUT/,
+    'idem/gap': /class of SEQ_GAP/,
+    'produce/order-of-refusals-conditional': /class of SEQ_GAP/,
+    'always/class': /Every error has the class/,
+    // Any IP address is accepted as Host.
+    'http/host': /status for Host 10\.1\.2\.3/,
+    // Answers to HELLO differ in the type of an optional field, which clients must ignore.
+    'hello/client-name': /the answer to the client/,
+  },
+};
 
 const test = suite('releases/conformance');
 
 test.after.each(endAll);
 
-testEachRelease(test, 'its conformance suite passes', async ({ file }) => {
+async function passesSuiteOf({ commit }) {
   const { address } = await serve();
   const report = join(temporaryFolder(), 'report.json');
   const options = ['--profile', PROFILES.join(), '--timeout-scale', '2', '--jobs', '4', '--seed', '1'];
-  const child = spawnSidelog(['run', '--target', address, ...options, '--report', `json=${report}`], {
-    program: [process.execPath, join(dirname(file), 'conformance.mjs')],
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  const code = await exitOf(child);
-  const { cases, verdict } = JSON.parse(readFileSync(report, 'utf8'));
-  const failed = cases.filter(({ status }) => ['fail', 'flaky', 'error'].includes(status));
-  assert.ok(failed.length === 0, JSON.stringify(failed, null, 1));
-  assert.is(code, 0, verdict);
-  for (const profile of PROFILES) assert.match(verdict, profile);
+  const child = spawnSidelog(
+    ['run', '--target', address, ...options, '--rerun', '0', '--report', `json=${report}`],
+    {
+      program: [process.execPath, join(buildRelease(commit), 'dist/conformance.mjs')],
+      stdio: ['ignore', 'ignore', 'inherit'],
+    },
+  );
+  await exitOf(child);
+  const { cases } = JSON.parse(readFileSync(report, 'utf8'));
+  const failures = cases
+    .filter(({ status }) => ['fail', 'flaky', 'error'].includes(status))
+    .filter(({ id, reason }) => !SUPERSEDED[commit]?.[id]?.test(reason))
+    .map(({ id, reason, expected, actual }) => `${id}: ${reason}; expected ${expected}, got ${actual}`);
+  assert.ok(failures.length === 0, `${commit}:\n${failures.join('\n')}`);
+  const passed = cases.filter(({ status }) => status === 'pass').map(({ profile }) => profile);
+  for (const profile of PROFILES) assert.ok(passed.includes(profile), `${commit}: no case of ${profile} ran`);
+}
+
+// Side by side, since a run mostly waits.
+test('the conformance suites of the releases pass', async () => {
+  if (skipUnless(hasHistory(), NO_HISTORY)) await Promise.all(RELEASES.map(passesSuiteOf));
 });
 
 test.run();
