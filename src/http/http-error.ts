@@ -107,6 +107,7 @@ const SENTENCES: ReadonlyMap<number, string> = new Map<number, string>([
   [ErrorCode.STORAGE_FULL, 'the disk is full: free some space, then try again'],
   [ErrorCode.LOG_STOPPED, 'the log has stopped on this node: "sidelog status" says why'],
   [ErrorCode.SHUTTING_DOWN, 'the node is shutting down: try again, or ask another node'],
+  [ErrorCode.OVERLOADED, 'the log cannot be served here at the moment: try again'],
   [ErrorCode.NOT_LEADER, NO_LEADER],
   [ErrorCode.NO_LEADER, NO_LEADER],
   [ErrorCode.BEHIND, 'this node does not have those records yet: try again, or ask another node'],

@@ -212,8 +212,7 @@ export class Caller extends Exchange implements Logs {
       try {
         return await this.#send(op, codec, request);
       } catch (error) {
-        // The replica here has given up on it, for example with a full disk. The next try is passed on.
-        if (!hasCode(error, ErrorCode.NOT_LEADER) || tries === READ_TRIES_MAX) throw withoutEffect(error);
+        if (!isDroppedByReplica(error) || tries === READ_TRIES_MAX) throw withoutEffect(error);
       }
     }
   }
@@ -236,7 +235,16 @@ function stateOf(log: string, replica: LogReplica): LogState {
   return { log, logUid, logStart, nextOffset, bytes, rules, closed, contentType, ttlSeconds, expiresAtMs };
 }
 
-function hasCode(error: unknown, code: ErrorCode): boolean {
+/**
+ * The replica here gave up on a read that waited: its disk is full, or it is opened anew after catching up. The
+ * next try is passed on, or finds the new one. An OVERLOADED that names a pause comes from a quota.
+ */
+function isDroppedByReplica(error: unknown): boolean {
+  if (hasCode(error, ErrorCode.NOT_LEADER)) return true;
+  return hasCode(error, ErrorCode.OVERLOADED) && error.retryAfterMs === 0;
+}
+
+function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
   return error instanceof ProtocolError && error.status === code;
 }
 
