@@ -19,8 +19,12 @@ export function formatOffset(logUid: Buffer, offset: number): string {
   return `${prefixOf(logUid)}_${String(offset).padStart(OFFSET_LENGTH, '0')}`;
 }
 
+/** A replica hands out the same buffer each time, and converting it is a call into C++. */
+let last: { logUid: Buffer | null; prefix: string } = { logUid: null, prefix: '' };
+
 function prefixOf(logUid: Buffer): string {
-  return logUid.toString('hex', 0, UID_LENGTH / 2);
+  if (logUid !== last.logUid) last = { logUid, prefix: logUid.toString('hex', 0, UID_LENGTH / 2) };
+  return last.prefix;
 }
 
 /** The entity tag, without its quotes, of the records from `start` up to `end`. */

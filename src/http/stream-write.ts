@@ -120,14 +120,15 @@ function appendFor(write: Write, state: LogState, body: Buffer, note: StreamNote
   }
   if (body.length === 0 && note.closes) return { batch: NO_BODY, note, expectedOffset };
   if (body.length === 0) throw new HttpError(400, "an empty body appends nothing: curl takes one with -d 'text'");
-  if (headers['content-type'] !== state.contentType) checkType(state.contentType, contentTypeOf(headers));
+  checkType(state.contentType, headers);
   const batch = batchFor(write, state.contentType, body, note);
   if (batch.length === 0) throw new HttpError(400, 'an empty array appends nothing');
   return { batch, note, expectedOffset };
 }
 
-function checkType(taken: string, sent: string): void {
-  if (taken === '') return;
+function checkType(taken: string, headers: IncomingHttpHeaders): void {
+  if (taken === '' || headers['content-type'] === taken) return;
+  const sent = contentTypeOf(headers);
   if (sent === '') throw new HttpError(400, `the request needs the Content-Type of the stream, ${taken}`);
   if (mediaTypeOf(sent) !== mediaTypeOf(taken)) throw new HttpError(409, `the stream takes Content-Type ${taken}`);
 }

@@ -97,8 +97,17 @@ export function httpPorts(
 
 const isTrusted = ({ encrypted, local }: Transport): boolean => encrypted || local;
 
+/** Each request over HTTP asks several times. */
+const transports = new WeakMap<Socket, Transport>();
+
 /** How a socket that was accepted is reached. */
 export function transportOf(socket: Socket): Transport {
-  // A Unix socket has no remote address.
-  return { encrypted: socket instanceof TLSSocket, local: socket.remoteAddress === undefined || isLoopback(socket.remoteAddress) };
+  let transport = transports.get(socket);
+  if (transport === undefined) {
+    // A Unix socket has no remote address.
+    const local = socket.remoteAddress === undefined || isLoopback(socket.remoteAddress);
+    transport = { encrypted: socket instanceof TLSSocket, local };
+    transports.set(socket, transport);
+  }
+  return transport;
 }
