@@ -23,7 +23,13 @@ test('a list opens no log on any node, and names the end and the leader of each'
   await story.pass(5);
   const opens = () => story.nodes.map(({ node }) => node!.counters.logsOpened);
   const before = opens();
-  const { logs } = await story.call(asked, Op.LIST_LOGS, listLogsRequest, { prefix: 'chat-' }, listLogsResponse);
+  const { logs } = await story.call(
+    asked,
+    Op.LIST_LOGS,
+    listLogsRequest,
+    { prefix: 'chat-' },
+    listLogsResponse,
+  );
   assert.equal(opens(), before);
   assert.equal(
     logs.map(({ log, committedEnd, leader }) => [log, committedEnd, leader]),

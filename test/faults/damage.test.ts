@@ -225,11 +225,13 @@ async function assertWhole(damage: (dataDir: string) => void, verifyCode: number
 
 test('indexes are disposable', async () => {
   await assertWhole((dataDir) => {
-    const [first, second, third] = files(dataDir, /\.idx$/);
+    const [first, second] = files(dataDir, /\.idx$/);
     flip(first!, 16 + 25);
     truncateSync(second!, 30);
-    rmSync(third!);
+    // That of the active segment is never read.
+    writeFileSync(files(dataDir, /\.seg$/).at(-1)!.replace(/seg$/, 'idx'), 'left by an earlier run');
   }, 1);
+  await assertWhole((dataDir) => rmSync(files(dataDir, /\.idx$/)[0]!), 0);
 });
 
 test('snapshots and one copy of raft-state are spare', async () => {
