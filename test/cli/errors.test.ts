@@ -223,7 +223,9 @@ test('help is there for everything, on stdout, with exit code 0', async () => {
   assert.match(overview.stdout, 'exit codes: 0 done');
   const commands = [...overview.stdout.matchAll(/^ {2}([a-z]+(?: [a-z]+)?) {2,}/gm)].map((match) => match[1]!);
   assert.ok(commands.length >= 15, commands.join(', '));
-  const helps = await Promise.all(commands.map((command) => run([...command.split(' '), '--help'])));
+  // One after the other, so that no process waits for the others within its time limit.
+  const helps = [];
+  for (const command of commands) helps.push(await run([...command.split(' '), '--help']));
   for (const [i, { code, stdout, stderr }] of helps.entries()) {
     assert.is(code, 0, stderr);
     assert.ok(stdout.startsWith(`usage: sidelog ${commands[i]}`), stdout);
