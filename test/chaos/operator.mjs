@@ -182,7 +182,10 @@ function stepsOf(pick, apps) {
       apps.isPaused = true;
       await until('the apps rest', () => apps.underWay === 0);
       await allIsWell();
-      await delay(1000);
+      await until('no replica lacks an entry', async () => {
+        const { logs } = await (await get(members[0], '/cluster')).json();
+        return logs.every(({ replicas }) => replicas.every(({ behind }) => behind === 0));
+      });
       const [survivor, ...others] = members;
       await Promise.all(members.map((host) => stop(host, 'SIGKILL')));
       await succeeds('recover', '--data-dir', survivor.dir, '--accept-loss');

@@ -60,6 +60,7 @@ export class Apps {
       if (!outcome.ok) return;
       const offset = outcome.value.baseOffset;
       demand(role !== 'barred', 'one history', () => `${node.name} must not ack, and acked ${log} ${offset}`);
+      this.#site.trace.line(`${link.name} has record ${number} acked by ${node.name} at ${log} ${offset}`);
       const offsets = this.acked.get(log);
       if (role !== 'member' || offsets === undefined) return;
       demand(!offsets.has(offset), 'I8', () => `offset ${offset} of ${log} was acked twice`);

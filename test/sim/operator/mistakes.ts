@@ -109,7 +109,7 @@ export const MISTAKES: Record<string, (day: Day) => Promise<void>> = {
     apps.isPaused = true;
     await site.until(() => (apps.underWay === 0 ? '' : 'an append gets no answer'));
     await site.allIsWell();
-    await site.pass(SECOND_US);
+    await site.nobodyLags();
     const [survivor, ...others] = site.prng.shuffle(site.members);
     for (const node of site.members) await site.stop(node);
     const disk = offline(survivor.disk.media);

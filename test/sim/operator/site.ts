@@ -140,6 +140,14 @@ export class Site {
     return isSafe;
   }
 
+  /** Until `sidelog cluster status` shows that no replica lacks an entry. All is well before that. */
+  nobodyLags(): Promise<void> {
+    return this.#untilStatus(({ logs }) => {
+      const lagging = logs.find(({ replicas }) => replicas.some(({ behind }) => behind !== 0));
+      return lagging === undefined ? '' : `a replica lags: ${JSON.stringify(lagging)}`;
+    });
+  }
+
   #untilStatus(whyNot): Promise<void> {
     return this.until(async () => {
       const cluster = this.prng.pick(this.members).node?.cluster;
