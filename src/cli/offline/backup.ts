@@ -16,6 +16,7 @@ import { becomeRestored } from '../../node/recover.ts';
 import { RestoreError } from '../../node/restore.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
+import { readInputFileSync } from '../../start/input-file.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { printJson } from '../stdout.ts';
@@ -24,6 +25,7 @@ import { copyLog } from './log-copy.ts';
 import type { LogCopy } from './log-copy.ts';
 
 const MANIFEST = 'backup.json';
+const MANIFEST_SIZE_MAX = 64 * 1024 * 1024;
 const FORMAT = 1;
 /** A copy that fails may only have met a trim, so it is made again. */
 const ATTEMPTS = 6;
@@ -110,7 +112,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
 
 function readManifest(folder: string): Manifest {
   try {
-    const manifest = JSON.parse(readFileSync(join(folder, MANIFEST), 'utf8')) as Manifest;
+    const manifest = JSON.parse(readInputFileSync(join(folder, MANIFEST), MANIFEST_SIZE_MAX).toString()) as Manifest;
     if (manifest.format === FORMAT && Array.isArray(manifest.faults) && manifest.logs.every(({ logUid }) => logUid)) return manifest;
     throw new Error(`${MANIFEST} is of another version`);
   } catch (error) {
