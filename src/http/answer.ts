@@ -67,7 +67,8 @@ export function refuse(request: IncomingMessage, response: ServerResponse, error
     response.end(body);
     return;
   }
-  // Closing with unread bytes resets the connection, and a client that is still sending would lose the answer.
+  // Closing with unread bytes resets the connection, and a client that is still sending would lose the
+  // answer.
   response.write(body);
   request.once('end', () => response.end());
 }

@@ -5,8 +5,8 @@ import { getHeapStatistics } from 'node:v8';
 const SMALL_SIZE = 16 * 1024;
 
 /**
- * Bytes of heap for objects that live long. V8 tells only a limit that includes the young generation, which is
- * the larger part under a small --max-old-space-size.
+ * Bytes of heap for objects that live long. V8 tells only a limit that includes the young generation, which
+ * is the larger part under a small --max-old-space-size.
  */
 export function oldSpaceSize(): number {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
@@ -22,7 +22,9 @@ export class Budget {
     this.#sizeMax = sizeMax;
   }
 
-  /** Counts `size` more bytes for one who has `held`. False, and nothing is counted, when there is no room. */
+  /**
+   * Counts `size` more bytes for one who has `held`. False, and nothing is counted, when there is no room.
+   */
   take(size: number, held = 0): boolean {
     if (held + size > SMALL_SIZE && this.#size + size > this.#sizeMax) return false;
     this.#size += size;

@@ -4,7 +4,9 @@ import { HttpError } from './http-error.ts';
 
 const TAG = /(W\/)?"([^"]*)"/g;
 
-/** Whether an entity tag, without its quotes, is that of the target as it is now; null = there is no target. */
+/**
+ * Whether an entity tag, without its quotes, is that of the target as it is now; null = there is no target.
+ */
 export type IsCurrent = ((tag: string) => boolean) | null;
 
 export function isConditional(headers: IncomingHttpHeaders): boolean {
@@ -38,7 +40,9 @@ export function checkConditions(headers: IncomingHttpHeaders, isCurrent: IsCurre
   throw new HttpError(412, 'the log exists, which If-None-Match rules out', {}, { code: 'LOG_EXISTS' });
 }
 
-/** For a change of what has no entity tag. `instead` names its own kind of condition. Throws HttpError 412. */
+/**
+ * For a change of what has no entity tag. `instead` names its own kind of condition. Throws HttpError 412.
+ */
 export function refuseConditions(headers: IncomingHttpHeaders, instead: string): void {
   if (isConditional(headers))
     throw preconditionFailed(`this path has no ETag: make it conditional with ${instead}`);

@@ -99,7 +99,9 @@ export function queryOf<F extends Fields>({ query }: Call, fields: F): Values<F>
   return values as Values<F>;
 }
 
-/** The body as a JSON object, whatever its Content-Type; an empty one has no fields. Rejects with HttpError. */
+/**
+ * The body as a JSON object, whatever its Content-Type; an empty one has no fields. Rejects with HttpError.
+ */
 export async function bodyOf<F extends Fields>(call: Call, fields: F): Promise<Values<F>> {
   const body = await call.body(FIELDS_SIZE_MAX);
   const object = body.length === 0 ? {} : parsed(jsonOf(body.subarray(afterByteOrderMark(body)), 'the body'));

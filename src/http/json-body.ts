@@ -1,4 +1,5 @@
-// JSON in the body of a request. It is read in place, since JSON.parse takes twenty times a text's size in heap.
+// JSON in the body of a request. It is read in place, since JSON.parse takes twenty times a text's size in
+// heap.
 import { isUtf8 } from 'node:buffer';
 import { JsonError, kindOf, partsOf, readJson } from '../text/json.ts';
 import type { JsonValue } from '../text/json.ts';

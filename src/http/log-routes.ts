@@ -102,7 +102,9 @@ async function create(call: Call): Promise<void> {
 /** The settings that are entries of the log, and so follow its creation. */
 const LATER: readonly string[] = ['contentType', 'ttlSeconds', 'expiresAtMs', 'budgetBytes', 'dropRead'];
 
-/** An equal PUT has created the log, and is still at work or has failed: it is empty, and lacks only these. */
+/**
+ * An equal PUT has created the log, and is still at work or has failed: it is empty, and lacks only these.
+ */
 async function isUnfinished({ logs }: Call, found: LogState, wanted: Wanted): Promise<boolean> {
   if (!isBlank(found)) return false;
   const other = differences(wanted, descriptionOf(await logs.describe(found), found));

@@ -118,7 +118,7 @@ const RECORDS = {
   post: {
     operationId: 'appendRecords',
     summary: 'Append records, all or none',
-    description: `Also takes ${JSON_LINES_TYPES[0]}, with a NewRecord on each line, and Content-Encoding: gzip.`,
+    description: `Also takes ${JSON_LINES_TYPES[0]}, a NewRecord on each line, and Content-Encoding: gzip.`,
     parameters: [...inQuery(APPEND_QUERY), ...PRODUCER_HEADERS],
     requestBody: {
       required: true,

@@ -52,7 +52,9 @@ export async function sendEvents(call: Call): Promise<void> {
   response.end();
 }
 
-/** Sends records, and after them where the client is, until the stream or the time is over or a side stops. */
+/**
+ * Sends records, and after them where the client is, until the stream or the time is over or a side stops.
+ */
 async function follow(call: Call, state: LogState, first: ReadStart): Promise<void> {
   const { response, ports, logs } = call;
   const untilMs = ports.nowMs() + EVENTS_MS;

@@ -236,8 +236,8 @@ function stateOf(log: string, replica: LogReplica): LogState {
 }
 
 /**
- * The replica here gave up on a read that waited: its disk is full, or it is opened anew after catching up. The
- * next try is passed on, or finds the new one. An OVERLOADED that names a pause comes from a quota.
+ * The replica here gave up on a read that waited: its disk is full, or it is opened anew after catching up.
+ * The next try is passed on, or finds the new one. An OVERLOADED that names a pause comes from a quota.
  */
 function isDroppedByReplica(error: unknown): boolean {
   if (hasCode(error, ErrorCode.NOT_LEADER)) return true;

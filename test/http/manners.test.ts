@@ -1,4 +1,5 @@
-// HTTP as browsers, proxies and log shippers expect it (RFC 9110, and the HTML standard's server-sent events).
+// HTTP as browsers, proxies and log shippers expect it (RFC 9110, and the HTML standard's server-sent
+// events).
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -64,7 +65,7 @@ test('gzip is unpacked within the limit, and other encodings are refused', async
   assert.is((await send(`${base}/packed`)).text, 'hello');
 });
 
-test('a body that is too large is refused before it is sent, and the answer reaches one that sends it', async () => {
+test('a body that is too large is refused before it is sent, or while it is', async () => {
   const asking = head('POST', '/v1/stream/default', 'Content-Length: 5000000', 'Expect: 100-continue');
   assert.match(await new Raw(server.port, asking).last(/max-batch/), /^HTTP\/1.1 413/);
   const sending = new Raw(
