@@ -7,6 +7,7 @@ import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
 import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
+import type { Status } from '../http/status.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage } from './page.ts';
@@ -131,7 +132,7 @@ async function connected(options: ServerOptions): Promise<Client> {
     if ([...failures.values()].every(isHopeless)) giveUp(state.error);
     if ((state.error as SidelogError).code === ErrorCode.OVERLOADED && !hasToldOfRefusal) {
       hasToldOfRefusal = true;
-      void tellWhyRefused({ ...options, address: [state.address] });
+      tellWhyRefused(options).catch((error: Error) => giveUp(error));
     }
   };
   let client: Client;
@@ -145,6 +146,7 @@ async function connected(options: ServerOptions): Promise<Client> {
     return client;
   } catch (error) {
     await client.close();
+    if (error instanceof CliError) throw error;
     if (failures.size < 2) throw unreachable(options.address.join(), isTls, error);
     throw noneReachable([...failures].map(([address, failure]) => unreachable(address, isTls, failure)));
   }
@@ -157,13 +159,22 @@ function whyUnserved(address: string, message: string): string {
   return 'waiting for a leader; see: sidelog cluster status';
 }
 
-/** A node that waits for its cluster refuses clients without words. Its status has them. */
+/**
+ * A node that waits for its cluster, or is out of service, refuses clients without words. Its status has them.
+ * Rejects with CliError when all are out of service, which no waiting mends.
+ */
 async function tellWhyRefused(options: ServerOptions): Promise<void> {
-  const reason = await fetchPage<{ stopped: unknown }>(options, '/status', 'stopped').then(
-    () => '',
-    ({ message }: Error) => (message.includes('not ready: ') ? message : ''),
+  const refusals = await Promise.all(options.address.map((address) => refusalAt(options, address)));
+  const reasons = refusals.flatMap(({ reason }) => reason || []).join('; ');
+  if (refusals.every(({ isFinal }) => isFinal)) throw new CliError(reasons, Exit.unreachable);
+  if (reasons !== '') process.stderr.write(`sidelog: waiting: ${reasons}\n`);
+}
+
+function refusalAt(options: ServerOptions, address: string): Promise<{ reason: string; isFinal: boolean }> {
+  return fetchPage<Status>({ ...options, address: [address] }, '/status', 'stopped').then(
+    ({ notReady, outOfService }) => ({ reason: notReady ? `${address}: ${notReady}` : '', isFinal: outOfService }),
+    ({ message }: Error) => ({ reason: message.includes('not ready: ') ? message : '', isFinal: false }),
   );
-  if (reason !== '') process.stderr.write(`sidelog: waiting: ${reason}\n`);
 }
 
 /** An error of the server or the client as one line; any other error is returned as it is. */

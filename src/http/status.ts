@@ -24,6 +24,8 @@ export interface Status {
   readonly notReady: string | null;
   /** What is worth knowing, and does not make it unready. The previous release has none. */
   readonly notes?: readonly string[];
+  /** It gave way or was removed, and takes no writes until a person acts. */
+  readonly outOfService: boolean;
   readonly uptimeSeconds: number;
   readonly runtime: string;
   readonly indexBackend: string;
@@ -86,6 +88,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     address: facts.address,
     ready: facts.notReady === null,
     notReady: facts.notReady,
+    outOfService: facts.node.cluster?.standing.isRetired ?? false,
     notes: notesOf(facts),
     uptimeSeconds: facts.uptimeSeconds,
     runtime: process.version,

@@ -137,6 +137,9 @@ test('a node that was replaced learns of it, and still knows when nobody is ther
   await killAll(cluster.running);
   await node.start();
   assert.match(await whyUnready(node), 'was removed from its cluster');
+  const { code, stderr } = await run(['log', 'list', '--to', node.address]);
+  assert.is(code, 3);
+  assert.match(stderr, /^sidelog: [\d.:]+: this node was removed[^\n]*--join [\d.:]+\n$/);
   await node.end();
 
   writeFileSync(join(oldDirectory, 'standing.json'), '{"state":"remo');
