@@ -1,6 +1,6 @@
 // The fields of a JSON body and the parameters of a query. One table says how each is checked, and how the
 // OpenAPI document describes it, so the two cannot drift apart.
-import { parsed } from '../text/json.ts';
+import { membersOf, parsed } from '../text/json.ts';
 import { U64_MAX } from '../wire/limits.ts';
 import type { Call } from './call.ts';
 import { HttpError, quoted } from './http-error.ts';
@@ -104,7 +104,9 @@ export function queryOf<F extends Fields>({ query }: Call, fields: F): Values<F>
  */
 export async function bodyOf<F extends Fields>(call: Call, fields: F): Promise<Values<F>> {
   const body = await call.body(FIELDS_SIZE_MAX);
-  const object = body.length === 0 ? {} : parsed(jsonOf(body.subarray(afterByteOrderMark(body)), 'the body'));
+  if (body.length === 0) return {};
+  const json = jsonOf(body.subarray(afterByteOrderMark(body)), 'the body');
+  const object = parsed(json);
   if (typeof object !== 'object' || object === null || Array.isArray(object)) {
     throw new HttpError(
       400,
@@ -112,10 +114,19 @@ export async function bodyOf<F extends Fields>(call: Call, fields: F): Promise<V
     );
   }
   const values: Record<string, unknown> = {};
-  for (const [name, given] of Object.entries(object)) {
-    values[name] = readField(fieldOf(fields, name, 'field'), name, given);
+  for (const [written, given] of membersOf(json, FIELDS_SIZE_MAX)) {
+    const name = parsed(written) as string;
+    const field = fieldOf(fields, name, 'field');
+    if (name in values) throw new HttpError(400, `${name} is given twice`);
+    values[name] = readField(field, name, parsed(given));
   }
   return values as Values<F>;
+}
+
+/** For a request whose conditions are parameters: one in its body must not be taken for none. */
+export async function refuseBody(call: Call): Promise<void> {
+  if ((await call.body(FIELDS_SIZE_MAX)).length === 0) return;
+  throw new HttpError(400, `${call.request.method} takes no body: give conditions in the query`);
 }
 
 function fieldOf(fields: Fields, name: string, kind: string): Field<unknown> {

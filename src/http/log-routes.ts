@@ -8,7 +8,7 @@ import type { Call, Methods } from './call.ts';
 import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
 import type { IsCurrent } from './conditions.ts';
 import { ensureLog, isBlank } from './ensure-log.ts';
-import { bodyOf, LOG_UID, queryOf, text, whole } from './fields.ts';
+import { bodyOf, LOG_UID, queryOf, refuseBody, text, whole } from './fields.ts';
 import { HttpError } from './http-error.ts';
 import {
   CHANGE_FIELDS,
@@ -45,6 +45,7 @@ export const LOG: Methods = {
     answerJson(call.response, 200, await describe(call, target));
   },
   async DELETE(call) {
+    await refuseBody(call);
     await call.logs.delete(await targetOf(call));
     answer(call.response, 204);
   },

@@ -16,6 +16,8 @@ import { SECONDS_MAX } from './stream-headers.ts';
 const MIB = 1024 * 1024;
 /** The last moment that a Date can show. */
 const TIME_MS_MAX = 8.64e15;
+/** In 2001. A time that was given in seconds is below it, and would delete the stream at once. */
+const TIME_MS_MIN = 1e12;
 const DURABILITIES = { fsync: Durability.FSYNC, interval: Durability.INTERVAL, memory: Durability.MEMORY };
 
 /** The same in every dialect of regular expressions, and short enough for a log to keep. */
@@ -55,7 +57,7 @@ export const CREATE_FIELDS = {
   ...CHANGE_FIELDS,
   contentType: text('Makes the log a stream of this type.', TYPE, 'a type like application/json', String),
   ttlSeconds: whole('The stream is deleted after this long without a read or an append.', 0, SECONDS_MAX),
-  expiresAtMs: whole('The stream is deleted at this time, in Unix milliseconds.', 0, TIME_MS_MAX),
+  expiresAtMs: whole('The stream is deleted at this time, in Unix milliseconds.', TIME_MS_MIN, TIME_MS_MAX),
 };
 
 export type Wanted = Values<typeof CREATE_FIELDS>;

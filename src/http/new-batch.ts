@@ -81,8 +81,11 @@ export function afterByteOrderMark(body: Buffer): number {
   return body[0] === BYTE_ORDER_MARK[0] && body.subarray(0, size).equals(BYTE_ORDER_MARK) ? size : 0;
 }
 
-/** A record for each line, without its LF or CRLF. The last line needs no line break. */
+/** A record for each line, without its LF or CRLF. The last line needs no line break. Throws HttpError. */
 export function linesOf(body: Buffer): RecordSource {
+  const mark = body.toString('hex', 0, 2);
+  if (mark === '1f8b') throw new HttpError(400, 'the body is compressed: add Content-Encoding: gzip');
+  if (mark === 'fffe' || mark === 'feff') throw new HttpError(400, 'the body is UTF-16: send UTF-8');
   return (add) => {
     for (let start = afterByteOrderMark(body); start < body.length; ) {
       const found = body.indexOf(NEWLINE, start);

@@ -4,7 +4,7 @@ import type { LogState } from '../wire/session/logs.ts';
 import { answer, answerJson } from './answer.ts';
 import type { Call, Methods } from './call.ts';
 import { refuseConditions } from './conditions.ts';
-import { bodyOf, LOG_UID, queryOf, whole } from './fields.ts';
+import { bodyOf, LOG_UID, queryOf, refuseBody, whole } from './fields.ts';
 import { HttpError } from './http-error.ts';
 import { LOG_QUERY } from './log-routes.ts';
 
@@ -39,7 +39,11 @@ async function put(call: Call): Promise<void> {
   const { logs, log, position, request } = call;
   refuseConditions(request.headers, 'expected');
   const conditions = queryOf(call, POSITION_CONDITIONS);
-  const { offset, expected = NONE, logUid } = { ...conditions, ...(await bodyOf(call, POSITION_FIELDS)) };
+  const fields = await bodyOf(call, POSITION_FIELDS);
+  const repeated = Object.keys(conditions).find((name) => name in fields);
+  if (repeated !== undefined)
+    throw new HttpError(400, `${repeated} is in the query and in the body: give one`);
+  const { offset, expected = NONE, logUid } = { ...conditions, ...fields };
   if (offset === undefined)
     throw new HttpError(400, 'the body needs the next offset to read, as in {"offset":12}');
   let state = await logs.state({ log, logUid });
@@ -62,6 +66,7 @@ async function remove(call: Call): Promise<void> {
   const { logs, log, position, request, response } = call;
   refuseConditions(request.headers, 'expected');
   const { expected = NONE, logUid } = queryOf(call, POSITION_CONDITIONS);
+  await refuseBody(call);
   await logs.putPosition({ log, logUid }, position, NONE, expected);
   answer(response, 204);
 }

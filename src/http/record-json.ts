@@ -12,7 +12,7 @@ import type { RecordBytes } from '../wire/record.ts';
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** `offset` and `appendTime` are in what `consume` prints, and are ignored. */
 const FIELDS = ['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime'];
-/** Bytes of a name that are decoded: more than a field or header name can have. */
+/** Bytes of a name that are decoded: more than that of a field can have. */
 const NAME_SIZE_SHOWN = 1024;
 
 /** `wholeLines` names the way to store lines as they are. Throws RangeError. */
@@ -65,7 +65,7 @@ function headersOf(headers: JsonValue | undefined, countMax: number): [string, B
   const pairs = isList ? partsOf(headers, countMax).map(pairOf) : membersOf(headers, countMax);
   if (pairs.length > countMax) throw new RangeError(`a record has at most ${countMax} headers`);
   return pairs.map(([written, value]) => {
-    const name = nameOf(written);
+    const name = utf8Of(written, 'a name').toString();
     const bytes = bytesOf(value, `header ${excerpt(name)}`);
     if (bytes !== null) return [name, bytes];
     throw new RangeError(

@@ -3,11 +3,11 @@ import { readJson } from '../text/json.ts';
 import type { JsonValue } from '../text/json.ts';
 import { parseDuration, parseTime } from '../text/units.ts';
 import { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { NONE, U16_MAX, U64_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import type { RecordBytes } from '../wire/record.ts';
-import type { ReadStart } from '../wire/session/logs.ts';
+import type { LogRef, ReadStart } from '../wire/session/logs.ts';
 import { Outcome } from '../wire/stream.ts';
 import { batchCount } from '../wire/batch.ts';
 import { answerJson, JSON_TYPE } from './answer.ts';
@@ -90,7 +90,10 @@ async function read(call: Call): Promise<void> {
     logUid,
   } = queryOf(call, READ_QUERY);
   if (waitMs > 0) call.willWait(waitMs);
-  const state = await call.logs.state({ log: call.log, logUid });
+  let state = await call.logs.state({ log: call.log, logUid });
+  // Another node may just have acked up to that offset.
+  if (from.from === From.OFFSET && from.value! > state.nextOffset)
+    state = await call.logs.confirmedState(state);
   const found = await call.logs
     .read(state, from, { maxBytes: CHUNK_SIZE, waitMs })
     .catch((error: unknown) => {
@@ -102,10 +105,21 @@ async function read(call: Call): Promise<void> {
   const chunk = await call.scan(found, limit, (record) => {
     addText(body, record.offset === found.startOffset ? jsonOfRecord(record) : `,${jsonOfRecord(record)}`);
   });
-  const { nextOffset, logStart, committedEnd, upToDate, closed } = chunk;
+  const { nextOffset, logStart, committedEnd, closed } = chunk;
+  const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
   const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: state.logUid.toString('hex') };
   addText(body, `],${JSON.stringify(end).slice(1)}\n`);
   call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
+}
+
+/** A follower hears of a commit a moment after its ack has left another node, so the leader is asked. */
+async function endsAt({ logs }: Call, ref: LogRef, offset: number): Promise<boolean> {
+  try {
+    return (await logs.confirmedState(ref)).nextOffset <= offset;
+  } catch (error) {
+    if (error instanceof ProtocolError) return false;
+    throw error;
+  }
 }
 
 function readError(error: unknown, start: ReadStart): unknown {

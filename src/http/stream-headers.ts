@@ -38,7 +38,9 @@ export function contentTypeOf(headers: IncomingHttpHeaders): string {
 
 /** Unix ms; NaN = it is no time. */
 function expiryOf(time: string): number {
-  return TIME.test(time) ? Math.max(0, Date.parse(time)) : NaN;
+  // Date.parse would turn a 31st of February into a day of March.
+  const isDay = new Date(time.slice(0, 10)).getUTCDate() === Number(time.slice(8, 10));
+  return TIME.test(time) && isDay ? Math.max(0, Date.parse(time)) : NaN;
 }
 
 /** How a PUT wants the stream to be. */

@@ -28,6 +28,7 @@ export const STREAM: Methods = {
     answer(call.response, status, headers);
   },
   async POST(call) {
+    refuseForeignConditions(call);
     const { status, headers } = await appendTo(call, await call.body());
     answer(call.response, status, headers);
   },
@@ -95,11 +96,22 @@ async function buffer({ response, logs, log }: Call): Promise<void> {
 }
 
 /** The log that a change is for, once the request's conditions hold. */
-async function targetOf({ request, logs, log }: Call): Promise<LogRef> {
+async function targetOf(call: Call): Promise<LogRef> {
+  const { request, logs, log } = call;
+  refuseForeignConditions(call);
   if (!isConditional(request.headers)) return { log };
   const state = await logs.confirmedState({ log });
   checkConditions(request.headers, tagsOf(state));
   return state;
+}
+
+/** Unknown parameters are ignored here, but a condition of /v1/logs/ must not be taken for none. */
+function refuseForeignConditions({ query }: Call): void {
+  if (!query.has('logUid') && !query.has('expectedOffset')) return;
+  throw new HttpError(
+    400,
+    'logUid and expectedOffset are for /v1/logs/: here it is If-Match, or Stream-Expected-Offset',
+  );
 }
 
 function urlOf({ socket, headers, url }: IncomingMessage): string {

@@ -59,7 +59,9 @@ export async function makeStream(write: Write, body: Buffer, location: string): 
 
 /** The headers for a stream that is there already. Throws HttpError 409 unless it was made the same way. */
 function asWished(state: LogState, made: StreamProperties, closes: boolean): Headers {
-  if (state.contentType === '') throw new HttpError(409, 'there is a log of this name that was not made over HTTP');
+  if (state.contentType === '') {
+    throw new HttpError(409, 'a log of this name has records and no content type: POST to it, or delete it first');
+  }
   const isSame =
     mediaTypeOf(state.contentType) === mediaTypeOf(made.contentType) &&
     state.ttlSeconds === made.ttlSeconds &&

@@ -39,6 +39,17 @@ test('each node shows what it has acked, and takes a stream that another has jus
   }
 });
 
+test('no node says upToDate while it lacks a record that another has acked', async () => {
+  await send(at(0, 'logs/balanced'), 'PUT');
+  for (let i = 0; i < 12; i++) {
+    const { nextOffset } = (await send(at(i, 'logs/balanced/records'), 'POST', { value: 'x' })).json;
+    const from = i % 2 === 0 ? nextOffset : nextOffset - 1;
+    const { status, json, text } = await send(at(i + 1, `logs/balanced/records?from=${from}`));
+    assert.is(status, 200, text);
+    assert.ok(!json.upToDate || json.nextOffset === nextOffset, text);
+  }
+});
+
 test('a node without its peers serves what it has, and gives no final answer', async () => {
   const { headers } = await send(at(0, 'stream/a'));
   await Promise.all(cluster.nodes.slice(1).map((node) => node.end('SIGKILL')));

@@ -200,4 +200,45 @@ test('the command line creates a stream, and describes all that HTTP can set', a
   assert.is((await send(`${logs}/untyped`)).status, 404);
 });
 
+test('a long header name is stored whole, or refused', async () => {
+  await send(`${logs}/names`, 'PUT');
+  const append = (name) => send(`${logs}/names/records`, 'POST', { value: 'x', headers: { [name]: 'v' } });
+  const name = `${'h'.repeat(1023)}é${'z'.repeat(100)}`;
+  assert.equal([(await append(name)).status, (await append('h'.repeat(70_000))).status], [200, 400]);
+  const { records } = (await send(`${logs}/names/records`)).json;
+  assert.equal(
+    records.map(({ headers }) => headers),
+    [[[name, 'v']]],
+  );
+});
+
+test('a condition in the wrong place, or given twice, is refused and changes nothing', async () => {
+  const [log, stream] = [`${logs}/guarded`, `http://${server.address}/v1/stream/guarded`];
+  const logUid = '0'.repeat(32);
+  await send(log, 'PUT');
+  await send(`${log}/records`, 'POST', { value: 'a' });
+  await send(`${log}/positions/p`, 'PUT', { offset: 1 });
+  const requests = [
+    [`${log}/positions/p`, 'DELETE', { expected: 0 }],
+    [`${log}/positions/p?expected=5`, 'PUT', { offset: 0, expected: 1 }],
+    [`${log}/positions/p`, 'PUT', '{"offset":0,"expected":0,"expected":1}'],
+    [`${stream}?expectedOffset=99`, 'POST', 'b'],
+    [`${stream}?logUid=${logUid}`, 'DELETE'],
+    [log, 'DELETE', { logUid }],
+  ];
+  for (const request of requests) assert.is((await send(...request)).status, 400, request.join(' '));
+  const { offset, committedEnd } = (await send(`${log}/positions/p`)).json;
+  assert.equal([offset, committedEnd], [1, 1]);
+});
+
+test('UTF-16, unannounced gzip, seconds for milliseconds and a 31st of February are refused', async () => {
+  const append = (body) => send(`${logs}/default/records?format=lines`, 'POST', body);
+  assert.match((await append(Buffer.from('\ufeffa\r\nb\r\n', 'utf16le'))).text, 'send UTF-8');
+  assert.match((await append(gzipSync('a\n'))).text, 'Content-Encoding: gzip');
+  const expiring = { contentType: 'text/plain', expiresAtMs: 1_898_290_421 };
+  assert.is((await send(`${logs}/expiring`, 'PUT', expiring)).status, 400);
+  const headers = { 'Stream-Expires-At': '2030-02-31T00:00:00Z' };
+  assert.is((await send(`http://${server.address}/v1/stream/expiring`, 'PUT', '', headers)).status, 400);
+});
+
 test.run();

@@ -175,7 +175,7 @@ test('a mistake is answered with what to do', async () => {
     [fetch(`${base}/default?live=no&offset=-1`), 400, /long-poll or sse/],
     [fetch(`${base}/default`, { method: 'PURGE' }), 405, /take/],
     [put('forked', { 'Stream-Forked-From': '/v1/stream/default' }), 501, /forked/],
-    [put('default', JSON_TYPE), 409, /not made over HTTP/],
+    [put('default', JSON_TYPE), 409, /has records and no content type/],
     [put('bad', { 'Content-Type': 'json' }), 400, /like application/],
     [put('bad', { 'Stream-Expires-At': 'tomorrow' }), 400, /2030/],
     [post('default', 'x', { 'Producer-Id': 'a' }), 400, /Producer-Seq/],
