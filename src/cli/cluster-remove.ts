@@ -1,16 +1,21 @@
 // `sidelog cluster remove`: says what would be left of each log without a node, and then asks the cluster to
 // take it out. The server refuses by itself what would endanger a log (node/cluster/facts.ts).
+import { setTimeout as pause } from 'node:timers/promises';
 import { remainders } from '../catalog/safety.ts';
 import type { Remainder } from '../catalog/safety.ts';
 import type { LogStatus } from '../catalog/status.ts';
 import type { ClusterStatus } from '../node/cluster/report.ts';
+import { fetchCluster } from './cluster-page.ts';
 import { abridged } from './cluster-status.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { confirm } from './log.ts';
-import { fetchPage } from './page.ts';
 import { printJson } from './stdout.ts';
+
+/** The node that was just stopped may have led the cluster. */
+const ELECTION_MS = 5_000;
+const POLL_MS = 250;
 
 export const clusterRemoveCommand: Command = {
   name: 'cluster remove',
@@ -28,11 +33,15 @@ Without --force it is refused while the node is alive, or where a log cannot do 
   async run({ values, operands: [node = ''] }): Promise<ExitCode> {
     if (values['dry-run'] === true) return dryRun(values, node);
     // An administrator may remove a node without the permission to see the cluster.
-    const left = await remaindersOf(values, node).catch((error: unknown) => {
+    const status = await statusWithLeader(values).catch((error: unknown) => {
       if (!(error instanceof CliError)) throw error;
-      return [];
+      return null;
     });
-    tell(node, left);
+    if (status?.catalogLeader === '' && !status.doubt) {
+      const advice = 'start its nodes; if most are gone for good, see sidelog recover';
+      throw new CliError(`the cluster has no majority, so it cannot remove a node: ${advice}`);
+    }
+    if (status !== null && !status.doubt) tell(node, remaindersOf(status, node));
     const force = values.force === true;
     await withClient(values, async (client) => {
       // Whoever needs --force for a dead node is one key away from the name of a living one.
@@ -50,7 +59,11 @@ Without --force it is refused while the node is alive, or where a log cannot do 
 };
 
 async function dryRun(values: OptionValues, node: string): Promise<ExitCode> {
-  const left = await remaindersOf(values, node);
+  const status = await statusWithLeader(values);
+  if (status.doubt) throw new CliError(`ask another node: ${status.doubt}`);
+  const known = status.nodes.map((one) => one.node);
+  if (!known.includes(node)) throw new CliError(`no node has this name; there are ${abridged(known)}`);
+  const left = remaindersOf(status, node);
   tell(node, left);
   const dangers = left.map(({ danger }) => danger).filter((danger) => danger !== '');
   printJson({ node, removed: false, isSafe: dangers.length === 0, logs: left });
@@ -58,12 +71,17 @@ async function dryRun(values: OptionValues, node: string): Promise<ExitCode> {
   return Exit.ok;
 }
 
-/** Rejects with CliError. */
-async function remaindersOf(values: OptionValues, node: string): Promise<Remainder[]> {
-  const { doubt, nodes, logs } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
-  if (doubt) throw new CliError(`ask another node: ${doubt}`);
-  const known = nodes.map((one) => one.node);
-  if (!known.includes(node)) throw new CliError(`no node has this name; there are ${abridged(known)}`);
+/** Without a leader only if there is none after the time of an election. Rejects with CliError. */
+async function statusWithLeader(values: OptionValues): Promise<ClusterStatus> {
+  const untilMs = performance.now() + ELECTION_MS;
+  for (;;) {
+    const status = await fetchCluster(connectOptions(values));
+    if (status.catalogLeader !== '' || status.doubt || performance.now() >= untilMs) return status;
+    await pause(POLL_MS);
+  }
+}
+
+function remaindersOf({ logs }: ClusterStatus, node: string): Remainder[] {
   return remainders(logs.map(withVerdict), node);
 }
 

@@ -4,6 +4,7 @@ import type { LogStatus, ReplicaStatus } from '../catalog/status.ts';
 import type { Status } from '../http/status.ts';
 import type { ClusterStatus } from '../node/cluster/report.ts';
 import { formatSize, parseDuration } from '../text/units.ts';
+import { fetchCluster } from './cluster-page.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
@@ -78,7 +79,7 @@ async function show(status: Shown, values: OptionValues): Promise<void> {
 /** Rejects with CliError. */
 async function fetchStatus(server: ServerOptions): Promise<Shown> {
   try {
-    return await fetchPage<ClusterStatus>(server, '/cluster', 'nodes');
+    return await fetchCluster(server);
   } catch (error) {
     if (!(error instanceof CliError && error.message.includes('404: this node runs alone'))) throw error;
   }
@@ -133,7 +134,12 @@ function problemsOf(status: Shown): string[] {
   // The previous release gives no verdict on nodes.
   const unheard = nodes.filter(({ freeBytes }) => !freeBytes);
   const ofNodes = unheard.map(({ node }) => [node, 'it does not answer, or has no room'] as const);
-  return grouped([...ofNodes, ...found]);
+  // And it calls a replica whole that lacks up to 1,000 entries, however large they are.
+  const lagging = logs.filter(
+    ({ replicas, isDeleted }) => !isDeleted && replicas.some(({ behind }) => behind !== 0),
+  );
+  const ofLogs = lagging.map((log) => [titleOf(log), 'a replica lacks entries'] as const);
+  return grouped([...ofNodes, ...found, ...ofLogs]);
 }
 
 /** One entry for each text that is not empty, after the first few names of those that it is about. */

@@ -3,9 +3,9 @@ import { names } from '../catalog/diagnosis.ts';
 import type { MemberView } from '../start/gossiping.ts';
 import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
-import type { ClusterStatus } from '../node/cluster/report.ts';
 import { clusterRemoveCommand } from './cluster-remove.ts';
 import { clusterStatusCommand } from './cluster-status.ts';
+import { fetchCluster } from './cluster-page.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
@@ -71,7 +71,7 @@ const recoverCommand: Command = {
 those nodes is lost. The log has a new log_uid, by which clients notice. A log without a whole copy is deleted.
 When the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
-    const { logs, catalogLeader, doubt } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
     const voters = logs.find((log) => log.name === name && !log.isDeleted)?.replicas.filter(({ votes }) => votes) ?? [];
     const silent = voters.filter(({ isAlive }) => !isAlive);
@@ -99,7 +99,7 @@ const upgradeCommand: Command = {
   options: { yes: { type: 'boolean', help: 'do it without a question' }, ...CONNECTION_OPTIONS },
   details: 'Until then nodes write only what the build before understands. Refused while any node, also a dead one, has an older build.',
   async run({ values }) {
-    const { activeVersion, newestVersion } = await fetchPage<ClusterStatus>(connectOptions(values), '/cluster', 'nodes');
+    const { activeVersion, newestVersion } = await fetchCluster(connectOptions(values));
     const upgraded = newestVersion > activeVersion;
     if (upgraded) {
       await confirm(values, `there is no way back: from version ${newestVersion} on, the cluster refuses older builds`);

@@ -26,6 +26,8 @@ export interface Recovery {
   readonly kept: readonly string[];
   /** Names of the logs that only other nodes have. */
   readonly lost: readonly string[];
+  /** Names of the other members, which give way when they reach the recovered node. */
+  readonly others: readonly string[];
   /** Replicas that were being replaced here, and may go further than their successors. They become deleted logs, for a week. */
   readonly earlier: readonly LogDescriptor[];
   /** Does it. Rejects with DiskError; it can be repeated. */
@@ -51,8 +53,10 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const isOver = (uid: string): boolean => ['deleted', 'gone'].includes(catalog.logs.get(uid)?.phase ?? '');
   const here = new Set(found.flatMap(({ uid, descriptor }) => [uid, typeof descriptor === 'string' ? '' : descriptor.formerUid]));
   const earlier = (await files.findTrash()).flatMap(({ uid, descriptor }) => (typeof descriptor !== 'string' && descriptor.uid === uid && uid !== catalogUid && catalog.logs.get(uid)?.phase === 'live' ? descriptor : []));
+  const others = [...catalog.nodes.values()].filter(({ nodeId, standing }) => nodeId !== identity.nodeId && standing !== 'removed');
   return {
     earlier,
+    others: others.map(({ name }) => name).sort(),
     kept: found.flatMap(({ uid, descriptor }) => (isOver(uid) ? [] : typeof descriptor === 'string' ? uid : descriptor.name)).sort(),
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {

@@ -54,11 +54,13 @@ export function explainStanding(note: StandingNote): string {
   }
   const causes = {
     'gave-way': `this node gave way to a running cluster that expects another node at ${note.address}`,
-    superseded: `this node gave way, because ${note.peer} was recovered into a new cluster`,
+    superseded:
+      `this node gave way, because ${note.peer} was recovered into a new cluster, ` +
+      'which may lack acknowledged records that this directory has',
     removed: 'this node was removed from its cluster, or replaced',
   };
   return (
     `${causes[note.state]}. It takes no writes and keeps its files: to read them, start it at another ` +
-    `address. To rejoin, start it with an empty --data-dir and --join ${note.peer}`
+    `address. To rejoin, start it with another, empty --data-dir and --join ${note.peer}`
   );
 }

@@ -430,6 +430,7 @@ export class Peers implements Transport {
     taken: () => {},
     ended: (link, why) => {
       if (link.verdict === Verdict.OTHER_NODE) this.#ports.sought?.();
+      if (!link.open && this.#closed) return;
       if (!link.open) return this.#complain('', link.host.peer.replace(/:\d+$/, ''), why);
       const peer = this.#peers.get(link.peer!.nodeId);
       // The end of a replaced connection says nothing about its node.

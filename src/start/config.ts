@@ -207,7 +207,10 @@ export function loadSettings(
 export function settingsOf(options: Record<string, unknown>, warn: Warn = IGNORE): Settings {
   const given: GivenSettings = new Map();
   for (const [name, raw] of Object.entries(options)) {
-    given.set(settingNamed(name, 'serve').key, { raw, source: `serve: ${name}` });
+    const { key } = settingNamed(name, 'serve');
+    // Files may spell a key in several ways. A program's options are those of its type.
+    if (key !== name) throw new SettingError(`serve: unknown setting "${name}"; did you mean ${key}?`);
+    given.set(key, { raw, source: `serve: ${name}` });
   }
   return withDefaults(given, warn);
 }

@@ -29,7 +29,7 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
       echo $! > $1.pid
     }
     ready() { until [ -s $1.out ]; do kill -0 $(cat $1.pid); sleep 0.05; done; }
-    start() { launch $1; ready $1; }
+    start() { launch $1; ready $1; sidelog status --wait 2m --to $(printenv $1) > /dev/null; }
     stop() { kill $(cat $1.pid); wait $(cat $1.pid) || true; }
     holds() {
       seq $1 | sidelog produce default --resume test --timeout 2m | grep '"records":1,'

@@ -50,6 +50,8 @@ test('a wiped node beside a survivor without a majority says that the cluster is
   await Promise.all(cluster.nodes.slice(0, 2).map((node) => node.end('SIGKILL')));
   cluster.nodes[0].wipe();
   await cluster.nodes[0].says(/a cluster exists at [\d.:]+, but without a leader.*do not wipe the rest/);
+  const { stderr } = await run(['cluster', 'remove', 'n2', '--to', cluster.nodes[2].address]);
+  assert.match(stderr, /the cluster has no majority.*sidelog recover/);
 });
 
 test.run();

@@ -108,7 +108,9 @@ test('the former peers of a recovered node give way, and it does not', async () 
   const cluster = await threeWithARecord();
   const [survivor, ...others] = cluster.nodes;
   await killAll(cluster.nodes);
-  assert.is((await run(['recover', '--data-dir', survivor.dataDir, '--accept-loss'])).code, 0);
+  const { code, stderr } = await run(['recover', '--data-dir', survivor.dataDir, '--accept-loss']);
+  assert.is(code, 0);
+  assert.match(stderr, 'if n2, n3 still run, they stop serving');
   await survivor.start();
   await startAll(others);
   for (const node of others) await becomesUnready(node, /was recovered into a new cluster/);
@@ -133,6 +135,8 @@ test('a node that was replaced learns of it, and still knows when nobody is ther
   node.dataDir = oldDirectory;
   await node.start();
   await becomesUnready(node, /was removed from its cluster/);
+  const all = [node, ...cluster.nodes.slice(0, 2)].map(({ address }) => address).join();
+  assert.is(JSON.parse((await run(['cluster', 'status', '--to', all])).stdout).doubt, '');
   await node.end();
   await killAll(cluster.running);
   await node.start();

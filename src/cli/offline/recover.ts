@@ -20,7 +20,7 @@ export const recoverCommand: Command = {
 ("sidelog verify" says how far each log goes), then start that node as ever, and the others with empty directories.
 What was acked and had not reached this node is lost. Each log gets a new log_uid, by which clients notice.`,
   run: ({ values }) => withDataDirectory(values, async (disk) => {
-    const { kept, lost, earlier, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
+    const { kept, lost, earlier, others, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
     const isDone = values['accept-loss'] === true;
     if (isDone) {
       const file = (values['audit-log'] as string | undefined) ?? (process.env[environmentName('auditLog')] || join(disk.root, 'audit.log'));
@@ -28,6 +28,11 @@ What was acked and had not reached this node is lost. Each log gets a new log_ui
       audit(file, { dataDir: disk.root, kept, lost });
       await carryOut();
       process.stderr.write(`sidelog: LOSS ACCEPTED, and noted in ${file}: what only the other nodes had is gone. Start them only with empty directories\n`);
+    }
+    if (others.length > 0) {
+      const effect = 'they stop serving once the recovered node starts at its old address, and what only they have is in no cluster';
+      const advice = 'To read this directory beside a running cluster, start it at another address';
+      process.stderr.write(`sidelog: if ${others.join(', ')} still run, ${effect}. ${advice}\n`);
     }
     for (const { name, uid } of earlier) {
       process.stderr.write(`sidelog: log "${name}" was being copied here anew, and the copy from before may have more. Within a week: sidelog log undelete ${uid} --as NAME\n`);

@@ -12,7 +12,8 @@ import { explainStanding, keepStanding, type Retirement, readStanding } from '..
 import type { StandingNote } from '../standing-note.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
-/** A member that is not heard is called this often. */
+/** A member that is not heard is called before an election could end, and then this often. */
+const FIRST_CALL_MS = 100;
 const CALL_EVERY_MS = 1_000;
 const CALL_TIMEOUT_MS = 2_000;
 /** A restored directory listens for so long before its first ack: time for an election and two calls. */
@@ -84,7 +85,7 @@ export class Standing {
     if (nowMs >= this.#storeAtMs) this.#store();
     const unheard = this.#parts.peers.unheard();
     if (unheard.length === 0 && this.#callAtMs.size === 0) return;
-    const callAt = ({ nodeId }: PeerNode): number => this.#callAtMs.get(nodeId) ?? nowMs + CALL_EVERY_MS;
+    const callAt = ({ nodeId }: PeerNode): number => this.#callAtMs.get(nodeId) ?? nowMs + FIRST_CALL_MS;
     this.#callAtMs = new Map(unheard.map((node) => [node.nodeId, callAt(node)]));
     for (const node of unheard) if (nowMs >= callAt(node)) void this.#call(node);
   }
