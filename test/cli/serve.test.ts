@@ -190,7 +190,7 @@ test('a second port has probes and metrics for everybody, and nothing else', asy
   for (const path of ['/status', '/cluster', '/v1/stream/default', '/']) assert.is((await ask(path)).status, 404, path);
   assert.is((await ask('/v1/stream/default', { method: 'POST', body: 'x' })).status, 405);
   const taken = await run(['serve', '--data-dir', join(temporaryFolder(), 'data'), ...openLoopback, '--metrics-listen', `127.0.0.1:${port}`]);
-  assert.is(taken.code, 2);
+  assert.is(taken.code, 1);
   assert.match(taken.stderr, `--metrics-listen 127.0.0.1:${port}: listen EADDRINUSE`);
   assert.is(await server.end(), 0);
 });
@@ -319,10 +319,10 @@ test('a disk that hangs does not keep it from ending, by one signal or two', asy
   const { logUid } = await client.logs.create('hangs');
   await client.close();
   await first.end();
-  const current = join(first.dataDir, 'logs', logUid, 'CURRENT');
-  rmSync(current);
+  const snapshot = join(first.dataDir, 'logs', logUid, '00000001', `snapshot-${'2'.padStart(20, '0')}`);
+  rmSync(snapshot, { force: true });
   // Who opens it waits for a writer: as on a network file system that is gone.
-  execFileSync('mkfifo', [current]);
+  execFileSync('mkfifo', [snapshot]);
   for (const twice of [false, true]) {
     const server = await serve({ dataDir: first.dataDir, args: ['--shutdown-grace', twice ? '60s' : '400ms'] });
     const asker = await connect({ address: server.address });
@@ -341,7 +341,7 @@ test('a disk that hangs does not keep it from ending, by one signal or two', asy
     await asker.close();
     await asked;
   }
-  rmSync(current);
+  rmSync(snapshot);
   const again = await serve({ dataDir: first.dataDir });
   assert.is((await run(['consume', 'default', '--to', again.address])).stdout.trim().split('\n').length, 2);
   await again.end();
