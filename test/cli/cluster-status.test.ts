@@ -43,7 +43,7 @@ test('a node that was removed, and still runs, does not say that the cluster has
   const [first, , removed] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   await cluster.voters('default', 3);
   await until(() => first.ask((client) => client.removeNode(removed.name, { force: true })).then(() => true, () => false), 20_000);
-  await until(async () => /^Ask another node: the other nodes refuse this one/.test(describe(await statusAt(removed))), 30_000);
+  await until(async () => /^Ask another node: this node was removed from its cluster/.test(describe(await statusAt(removed))), 30_000);
   assert.match((await run(['cluster', 'recover', 'default', '--to', removed.address])).stderr, /ask another node/);
   await endAll();
 });

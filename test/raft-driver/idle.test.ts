@@ -55,6 +55,18 @@ test('a record wakes it, is acked as fast as ever, and it sleeps again', async (
   await cluster.stop();
 });
 
+test('a sleeping follower whose question for the commit index is lost asks again', async () => {
+  const { cluster, followers } = await asleep();
+  const { group } = followers[0]!;
+  cluster.onBytes = (kind) => kind >= FIRST_WATCH_KIND;
+  const ticket = group.requestRead();
+  await cluster.advance(100);
+  cluster.onBytes = null;
+  assert.ok(group.confirmedTicket < ticket);
+  await cluster.until('the read to be confirmed', () => group.confirmedTicket >= ticket, 5000);
+  await cluster.stop();
+});
+
 test('a leader that is gone is missed within two election timeouts', async () => {
   const { cluster, leader } = await asleep();
   await cluster.advance(3000);

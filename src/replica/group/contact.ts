@@ -4,6 +4,8 @@
 export const CUT_OFF_MS = 2_500;
 /** A replica that takes longer to apply what the leader has committed leaves reads to the leader. */
 export const BEHIND_MS = 500;
+/** A sleeping follower gets no heartbeat at which it would repeat a lost question, so it does after this time. */
+export const UNANSWERED_MS = 1_000;
 
 /** A condition that counts only after it has held for some time without a break. */
 export class Lasting {

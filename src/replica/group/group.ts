@@ -35,7 +35,7 @@ import { CatchUpPeer } from '../catch-up/catch-up.ts';
 import { catchUpPeer } from './catching-up.ts';
 import { condition, stopReason } from './condition.ts';
 import type { Condition, Office } from './condition.ts';
-import { BEHIND_MS, CUT_OFF_MS, Lasting } from './contact.ts';
+import { BEHIND_MS, CUT_OFF_MS, Lasting, UNANSWERED_MS } from './contact.ts';
 import { RaftFeed, RaftReads } from './feed.ts';
 import { Lags } from './lags.ts';
 import { RaftLogPort } from './log-port.ts';
@@ -75,6 +75,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   #lags = new Lags();
   readonly #apart = new Lasting(CUT_OFF_MS);
   readonly #behind = new Lasting(BEHIND_MS);
+  readonly #unanswered = new Lasting(UNANSWERED_MS);
   readonly #settled = new Latch();
   readonly #opened = new Latch();
 
@@ -271,6 +272,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     const { events, ended } = this.#feed;
     // Asked ahead of the first read, while the group is awake anyway.
     if (!ended && events?.needsConfirmation === true && !this.#reads.undecided) this.requestRead();
+    if (this.#unanswered.tick(nowMs, !ended && this.core.asleep && this.#reads.undecided)) {
+      this.#unanswered.reset();
+      // Its answer settles all earlier reads too.
+      this.requestRead();
+    }
     const isNewlyCutOff = this.#apart.tick(nowMs, !this.isInTouch);
     const isNewlyBehind = this.#behind.tick(nowMs, this.#reads.awaitsEntries);
     if (isNewlyCutOff || isNewlyBehind) events?.contactLost();
