@@ -33,11 +33,12 @@ Without --force it is refused while the node is alive, or where a log cannot do 
   async run({ values, operands: [node = ''] }): Promise<ExitCode> {
     if (values['dry-run'] === true) return dryRun(values, node);
     // An administrator may remove a node without the permission to see the cluster.
-    const status = await statusWithLeader(values).catch((error: unknown) => {
+    const asked = values.force === true ? fetchCluster(connectOptions(values)) : statusWithLeader(values);
+    const status = await asked.catch((error: unknown) => {
       if (!(error instanceof CliError)) throw error;
       return null;
     });
-    if (status?.catalogLeader === '' && !status.doubt) {
+    if (status?.catalogLeader === '' && !status.doubt && values.force !== true) {
       const advice = 'start its nodes; if most are gone for good, see sidelog recover';
       throw new CliError(`the cluster has no majority, so it cannot remove a node: ${advice}`);
     }
