@@ -66,9 +66,10 @@ async function serve({ values }: CommandInput): Promise<ExitCode> {
   const breakOff = (): void => process.exit(Exit.ok);
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, breakOff);
   const { sidecar, settings, logger } = await begin(values);
-  for (const signal of ['SIGINT', 'SIGTERM']) process.off(signal, breakOff);
   // Before the ready line, because a signal may follow it at once.
   const ended = run(sidecar, settings, logger);
+  // Only now: with the last listener of a signal, Node drops one that has arrived and is not handled yet.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.off(signal, breakOff);
   printJson(sidecar.ready);
   if (process.stderr.isTTY === true) process.stderr.write(welcome(sidecar.ready));
   return ended;

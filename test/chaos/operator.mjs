@@ -42,7 +42,7 @@ function sidelog(...args) {
 }
 
 const succeeds = (...args) => until(`sidelog ${args.join(' ')} exits 0`, () => sidelog(...args));
-const allIsWell = () => succeeds('cluster', 'status', '--wait');
+const allIsWell = () => succeeds('cluster', 'status', '--wait', '30s');
 
 function start(host) {
   const flags = ['--node-name', host.name, '--listen', host.address, '--data-dir', host.dir];
@@ -55,7 +55,8 @@ function start(host) {
 }
 
 async function stop({ process: child }, signal = 'SIGTERM') {
-  if (child?.kill(signal)) await new Promise((resolve) => child.once('exit', resolve));
+  if (!child?.kill(signal)) return;
+  await until(`a node ends after ${signal}`, () => (child.exitCode ?? child.signalCode) !== null);
 }
 
 const get = ({ address }, path) => fetch(`http://${address}${path}`).catch(() => null);
