@@ -13,11 +13,13 @@ import { answer, answerJson, API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
+import { ROUTE_TABLES } from './features.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
 import { LOG, LOGS } from './log-routes.ts';
 import { openApiDocument } from './openapi.ts';
 import { POSITION, POSITIONS } from './position-routes.ts';
 import { RECORDS } from './record-routes.ts';
+import { type Route, Router } from './route-table.ts';
 import { STREAM } from './stream-routes.ts';
 
 /** The level of the server's own log, as releases before /v1/admin/ have it. No log has such a name. */
@@ -32,32 +34,25 @@ const WAITING_SHARE = 0.75;
 
 const LEVEL: Methods = { GET: level, HEAD: level, POST: level };
 const OPENAPI: Methods = { GET: openApi, HEAD: openApi };
-const FIXED_PATHS: ReadonlyMap<string, Methods> = new Map([
-  [LEVEL_PATH, LEVEL],
-  ['/v1/admin/level', LEVEL],
+const ROUTER = new Router([
+  ['/v1/logs/{log}/records', RECORDS],
+  ...ROUTE_TABLES.flatMap(({ routes }) =>
+    Object.entries(routes).map(([path, { methods }]) => [path, methods] as const),
+  ),
   ['/v1/logs', LOGS],
+  ['/v1/logs/{log}', LOG],
+  ['/v1/logs/{log}/positions', POSITIONS],
+  ['/v1/logs/{log}/positions/{position}', POSITION],
+  ['/v1/admin/level', LEVEL],
   ['/v1/openapi.json', OPENAPI],
 ]);
-const LOG_PATH = /^\/v1\/logs\/([^/]*)(?:\/(records|positions)|\/positions\/([^/]*))?$/;
-
-interface Route {
-  readonly methods: Methods;
-  /** As the path has them. */
-  readonly log?: string | undefined;
-  readonly position?: string | undefined;
-}
 
 function routeOf(path: string): Route {
-  if (path.startsWith(STREAM_PATH) && path !== LEVEL_PATH)
-    return { methods: STREAM, log: path.slice(STREAM_PATH.length) };
-  const match = LOG_PATH.exec(path);
-  if (match !== null) {
-    const [, log, part, position] = match;
-    if (position !== undefined) return { methods: POSITION, log, position };
-    return { methods: part === undefined ? LOG : part === 'records' ? RECORDS : POSITIONS, log };
-  }
-  const methods = FIXED_PATHS.get(path);
-  if (methods !== undefined) return { methods };
+  if (path === LEVEL_PATH) return { methods: LEVEL, names: {} };
+  if (path.startsWith(STREAM_PATH))
+    return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
+  const route = ROUTER.find(path);
+  if (route !== null) return route;
   throw new HttpError(
     404,
     'there is no such path, and names have no slashes: /v1/openapi.json lists the paths',
@@ -91,14 +86,14 @@ export class Api {
     const queryAt = url.indexOf('?');
     let call: Call | null = null;
     try {
-      const { methods, log, position } = routeOf(queryAt < 0 ? url : url.slice(0, queryAt));
+      const { methods, names, rest = '' } = routeOf(queryAt < 0 ? url : url.slice(0, queryAt));
       const serve = methods[method];
       if (serve === undefined) return answerOtherMethod(response, method, methods);
       const identity = this.#admit(request, response);
       call = new Call(this.#shared, request, response, identity, queryAt < 0 ? '' : url.slice(queryAt + 1));
       this.#calls.add(call);
-      if (log !== undefined) call.log = nameInPath('log', log);
-      if (position !== undefined) call.position = nameInPath('position', position);
+      for (const what in names) call.names[what] = nameInPath(what, names[what]!);
+      call.rest = rest;
       await serve(call);
     } catch (error) {
       const isRead = method === 'GET' || method === 'HEAD';

@@ -61,9 +61,10 @@ export class Call implements Receiver {
   readonly identity: Identity;
   readonly logs: Logs;
   readonly query: URLSearchParams;
-  /** The names in the path, checked; '' = there is none. */
-  log = '';
-  position = '';
+  /** The names in the path, checked, by what the route's template calls them. */
+  readonly names: Record<string, string> = {};
+  /** What a template's last `{path}` has taken, as it was sent; it begins with a slash. */
+  rest = '';
   readonly #shared: Shared;
   #held = 0;
   #isWaiting = false;
@@ -82,6 +83,15 @@ export class Call implements Receiver {
     this.identity = identity;
     this.logs = shared.ports.service.open(identity);
     this.query = query === '' ? NO_QUERY : new URLSearchParams(query);
+  }
+
+  /** '' = the path names none. */
+  get log(): string {
+    return this.names.log ?? '';
+  }
+
+  get position(): string {
+    return this.names.position ?? '';
   }
 
   /** Resolves with the request's body. Throws or rejects with HttpError. */

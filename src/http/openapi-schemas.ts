@@ -4,7 +4,7 @@ import type { Fields, Schema } from './fields.ts';
 import { CHANGE_FIELDS, CREATE_FIELDS } from './log-settings.ts';
 import { POSITION_FIELDS } from './position-routes.ts';
 
-type Properties = Record<string, Schema>;
+export type Properties = Record<string, Schema>;
 
 export const ref = (name: string): Schema => ({ $ref: `#/components/schemas/${name}` });
 
@@ -14,18 +14,18 @@ export const NAME: Schema = {
   maxLength: NAME_SIZE_MAX,
 };
 export const COUNT: Schema = { type: 'integer', minimum: 0, maximum: U64_MAX };
-const STRING: Schema = { type: 'string' };
-const BOOLEAN: Schema = { type: 'boolean' };
-const LOG_UID: Schema = {
+export const STRING: Schema = { type: 'string' };
+export const BOOLEAN: Schema = { type: 'boolean' };
+export const LOG_UID: Schema = {
   type: 'string',
   pattern: '^[0-9a-f]{32}$',
   description: "The log's identity. A log that is deleted and created again has another.",
 };
 
-const count = (description: string): Schema => ({ ...COUNT, description });
-const flag = (description: string): Schema => ({ ...BOOLEAN, description });
-const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'null'] });
-const listOf = (items: Schema): Schema => ({ type: 'array', items });
+export const count = (description: string): Schema => ({ ...COUNT, description });
+export const flag = (description: string): Schema => ({ ...BOOLEAN, description });
+export const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'null'] });
+export const listOf = (items: Schema): Schema => ({ type: 'array', items });
 const pairOf = (first: Schema, second: Schema): Schema => ({
   type: 'array',
   prefixItems: [first, second],
@@ -34,15 +34,15 @@ const pairOf = (first: Schema, second: Schema): Schema => ({
 });
 
 /** Later releases may add fields to an answer. */
-function answerOf(properties: Properties, optional: Properties = {}): Schema {
+export function answerOf(properties: Properties, optional: Properties = {}): Schema {
   return { type: 'object', properties: { ...properties, ...optional }, required: Object.keys(properties) };
 }
 
-function requestOf(properties: Properties, required: readonly string[] = []): Schema {
+export function requestOf(properties: Properties, required: readonly string[] = []): Schema {
   return { type: 'object', properties, required, additionalProperties: false };
 }
 
-function schemasOf(fields: Fields): Properties {
+export function schemasOf(fields: Fields): Properties {
   return Object.fromEntries(Object.entries(fields).map(([name, { schema }]) => [name, schema]));
 }
 

@@ -1,63 +1,24 @@
 // The OpenAPI 3.1 document of the JSON API, served at /v1/openapi.json. Parameters and settings come from the
 // tables that the routes check requests with; test/openapi/run.mjs has schemathesis compare the rest.
 import { STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
-import { JSON_TYPE } from './answer.ts';
-import type { Fields, Schema } from './fields.ts';
+import { ROUTE_TABLES } from './features.ts';
 import { LIST_QUERY, LOG_QUERY } from './log-routes.ts';
+import {
+  bodyOf,
+  ERRORS,
+  inPath,
+  inQuery,
+  json,
+  LOG_NAME,
+  OF_BODIES,
+  OF_CHANGES,
+  OF_READS,
+  ok,
+  responses,
+} from './openapi-parts.ts';
 import { COUNT, LEVEL, NAME, ref, SCHEMAS } from './openapi-schemas.ts';
 import { POSITION_CONDITIONS } from './position-routes.ts';
 import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from './record-routes.ts';
-
-const ERRORS: Readonly<Record<number, string>> = {
-  400: 'The request is wrong.',
-  401: 'The token or certificate is missing, or not trusted.',
-  403: 'Not permitted to this client, origin or transport; or the producer has begun a later epoch.',
-  404: 'There is no such log or position.',
-  408: 'The body came too slowly.',
-  409: 'The log or position is not as the request expects it.',
-  410: 'These records were deleted, or the log has another logUid.',
-  412: 'If-Match or If-None-Match does not hold.',
-  413: 'The body is too large, or has too many records.',
-  415: 'Content-Type or Content-Encoding is not accepted.',
-  421: 'The server does not know this Host name.',
-  500: 'Records are damaged, or the disk has failed.',
-  503: 'Not now, and nothing has changed. Try again after Retry-After seconds.',
-  504: 'The request may have had its effect.',
-  507: 'The disk is full, or the log has used up its budget.',
-};
-
-const ALWAYS = [400, 401, 403, 421, 503];
-const OF_READS = [404, 410, 500];
-const OF_CHANGES = [...OF_READS, 409, 412, 504, 507];
-const OF_BODIES = [...OF_CHANGES, 408, 413, 415];
-
-const json = (schema: Schema): object => ({ [JSON_TYPE]: { schema } });
-const ok = (description: string, name: string): object => ({ description, content: json(ref(name)) });
-const bodyOf = (name: string, required: boolean): object => ({ required, content: json(ref(name)) });
-const inPath = (name: string, schema: Schema, example: string): object => ({
-  name,
-  in: 'path',
-  required: true,
-  schema,
-  example,
-});
-
-function inQuery(fields: Fields): object[] {
-  return Object.entries(fields).map(([name, { schema }]) => {
-    const { description, ...rest } = schema;
-    return { name, in: 'query', description, schema: rest };
-  });
-}
-
-function responses(successes: Record<number, object>, errors: readonly number[]): object {
-  const refusals = [...ALWAYS, ...errors].map((status) => [
-    status,
-    { $ref: `#/components/responses/${status}` },
-  ]);
-  return { ...successes, ...Object.fromEntries(refusals) };
-}
-
-const LOG_NAME = inPath('log', NAME, 'default');
 
 const LOGS = {
   get: {
@@ -200,6 +161,7 @@ const DOCUMENT = {
 
 export function openApiDocument(): object {
   const refusals = Object.entries(ERRORS).map(([status, description]) => [status, ok(description, 'Error')]);
+  const routes = ROUTE_TABLES.flatMap((table) => Object.entries(table.routes));
   return {
     openapi: '3.1.0',
     info: {
@@ -216,12 +178,13 @@ export function openApiDocument(): object {
       '/v1/logs/{log}/records': RECORDS,
       '/v1/logs/{log}/positions': POSITIONS,
       '/v1/logs/{log}/positions/{position}': POSITION,
+      ...Object.fromEntries(routes.map(([path, { document }]) => [path, document])),
       '/v1/admin/level': SERVER_LEVEL,
       '/v1/admin/keyring/{change}/{keyId}': KEYRING,
       '/v1/openapi.json': DOCUMENT,
     },
     components: {
-      schemas: SCHEMAS,
+      schemas: Object.assign({}, SCHEMAS, ...ROUTE_TABLES.map((table) => table.schemas)),
       responses: Object.fromEntries(refusals),
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
     },
