@@ -26,7 +26,7 @@ x-settings: &settings
   SIDELOG_JOIN: sidelog-1:8400,sidelog-2:8400,sidelog-3:8400
   SIDELOG_BOOTSTRAP_EXPECT: 3
   SIDELOG_CLUSTER_SECRET_FILE: /secret/cluster
-  # Not for a network that others listen to: docs/security.md has certificates for the place of these two.
+  # Not for a network that others listen to: docs/operating/security.md has certificates for the place of these two.
   SIDELOG_ALLOW_PLAINTEXT: "true"
   SIDELOG_ALLOW_ANONYMOUS: "true"
 

@@ -4,7 +4,7 @@
 #   docker run -d --name log --read-only --network host -v log:/data sidelog
 #
 # With --network host the apps of this machine reach it at 127.0.0.1:8400. Another network makes them other hosts: say
-# who they may be (docs/security.md), or see deploy/compose.
+# who they may be (docs/operating/security.md), or see deploy/compose.
 FROM node:26-slim AS build
 WORKDIR /sidelog
 COPY package.json package-lock.json ./

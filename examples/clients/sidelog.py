@@ -5,7 +5,7 @@
     python3 sidelog.py consume default [FROM | --position NAME]
 
 SIDELOG_TO names the server, by default 127.0.0.1:8400; of a cluster several, as A,B,C. With SIDELOG_TLS_DIR, a folder
-as `sidelog certs` makes it, all goes through TLS. What the bytes mean is told in docs/client.md.
+as `sidelog certs` makes it, all goes through TLS. What the bytes mean is told in docs/guides/writing-a-client.md.
 """
 import os, random, socket, ssl, struct, sys, time, uuid, zlib
 from struct import pack, unpack_from

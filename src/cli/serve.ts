@@ -112,7 +112,7 @@ export async function begin(values: OptionValues): Promise<Begun> {
   return { sidecar, settings, logger };
 }
 
-/** Only up to the newest version that is tested: a later one may not know these flags. Figures: docs/decisions.md. */
+/** Only up to the newest version that is tested: a later one may not know these flags. Figures: docs/internals/decisions.md. */
 function tuneEngine(): void {
   avoidFastApiAbort();
   const major = parseInt(process.versions.node);

@@ -1,5 +1,5 @@
 // All that lies below /v1/: finds the route of a request, learns who asks, bounds how many are served at
-// once, and turns errors into answers. docs/http.md is the page for users.
+// once, and turns errors into answers. docs/guides/http.md is the page for users.
 //
 // Invariant: a route runs to its end, also when its client has gone, so that a change of several steps is not
 // left half done. Only waits for records end early.

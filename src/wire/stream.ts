@@ -1,4 +1,4 @@
-// What HTTP adds to a log (docs/http.md): how it was made, who has appended what, and whether it is closed. A `StreamNote`
+// What HTTP adds to a log (docs/guides/http.md): how it was made, who has appended what, and whether it is closed. A `StreamNote`
 // is one change of that. It lies in the log in one entry with the records that it is about, so both are there or neither:
 // as the header `stream` of the first record in a batch whose producer_id is NOTED_PRODUCER, or, without records, as a
 // control entry. Clients cannot write such a batch, because no producer has this id.

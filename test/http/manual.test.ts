@@ -1,4 +1,4 @@
-// The curl commands of docs/http.md, as a reader types them. Each must print what the page shows.
+// The curl commands of docs/guides/http.md, as a reader types them. Each must print what the page shows.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -25,7 +25,7 @@ function stepsOf(page: string) {
 test('with curl alone a log is made, written, read and drained', async () => {
   if (skipUnless(hasProgram('curl') && hasProgram('gzip'), 'it needs curl and gzip')) return;
   const server = await serve();
-  const steps = stepsOf(readFileSync('docs/http.md', 'utf8'));
+  const steps = stepsOf(readFileSync('docs/guides/http.md', 'utf8'));
   assert.ok(steps.length >= 8);
   for (const { command, pattern } of steps) {
     const script = command

@@ -6,7 +6,7 @@ import type { OptionWishes } from './options.ts';
 import { FAULT_KINDS } from './options.ts';
 import type { FaultKind } from './options.ts';
 
-export const HELP = `Simulated worlds of whole nodes: one seed, one world (docs/testing.md).
+export const HELP = `Simulated worlds of whole nodes: one seed, one world (docs/internals/simulator.md).
 
 usage: node test/sim/run.mjs [options]        or: npm run sim -- [options]
 
@@ -28,7 +28,7 @@ what is told
 planted bugs
   --mutant NAME      switch one on
   --mutants          look for each in up to 200 seeds, or in --seeds K; with --mutant a,b only for these
-  --from-table       with --mutants: each with the seed that the table of docs/testing.md names
+  --from-table       with --mutants: each with the seed that the table of docs/internals/planted-bugs.md names
   --renew-table      with --mutants: the same, then others for those that it does not show any more; writes the table
 how it is run
   --node PATH        on another Node

@@ -1,5 +1,5 @@
 // The proof that the simulator bites: looks for each planted bug in up to so many seeds, or replays the
-// seeds that the table of docs/testing.md names.
+// seeds that the table of docs/internals/planted-bugs.md names.
 //
 // Invariant: a world that fails counts only when the same world without the planted bug passes; one that
 // fails without it, too, is a bug of ours, and fails the run. A planted bug also makes another world out of
@@ -14,7 +14,7 @@ import type { OptionWishes } from './options.ts';
 import { drawOptions } from './options.ts';
 import { worldOf } from './worlds.ts';
 
-const TABLE = 'docs/testing.md';
+const TABLE = 'docs/internals/planted-bugs.md';
 
 /** Seeds between two signs of life. */
 const SEEDS_PER_WORD = 25;

@@ -1,4 +1,4 @@
-// The planted bugs, their table in docs/testing.md and the places where they are planted belong together.
+// The planted bugs, their table in docs/internals/planted-bugs.md and the places where they are planted belong together.
 // Whether the seeds of the table still show them is for `npm run sim -- --mutants --from-table` to say.
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -15,14 +15,14 @@ const test = suite('planted bugs');
 const FOUND_MIN = 20;
 
 const names = MUTANTS.map(({ name }) => name);
-const table = readTable(readFileSync('docs/testing.md', 'utf8'));
+const table = readTable(readFileSync('docs/internals/planted-bugs.md', 'utf8'));
 
 /** Names in `isOn('…')` in the simulator itself. */
 function plantedHere(): string[] {
   return globSync('test/sim', '.ts').filter((path) => !path.endsWith('.test.ts')).flatMap((path) => [...readFileSync(path, 'utf8').matchAll(/\bisOn\('([^']+)'\)/g)].map((match) => match[1]!));
 }
 
-test('every planted bug has its row in docs/testing.md, and every row its planted bug', () => {
+test('every planted bug has its row in docs/internals/planted-bugs.md, and every row its planted bug', () => {
   assert.equal(table.map(({ name }) => name), names);
   for (const { name, what, nodes } of MUTANTS) {
     const row = table.find((found) => found.name === name)!;

@@ -1,4 +1,4 @@
-// The planted bugs. mutants-run.ts looks for them; docs/testing.md has the table of where each was found.
+// The planted bugs. mutants-run.ts looks for them; docs/internals/planted-bugs.md has the table of where each was found.
 
 import type { FaultKind } from './options.ts';
 

@@ -85,14 +85,14 @@ ${metrics(scrape)}
 ## Error codes
 
 *Retriable*: the request may be sent again. *Outcome unknown*: it may have had its effect. *Fatal*: the connection ends. *Redirect*: another node
-may answer. § is of [protocol.md](protocol.md); [client.md](client.md) says what to do about each, and [http.md](http.md#errors) has the statuses of HTTP.
+may answer. § is of [protocol.md](protocol.md); [writing-a-client.md](guides/writing-a-client.md) says what to do about each, and [http.md](guides/http.md#errors) has the statuses of HTTP.
 
 ${head('code', 'name', 'class', 'when')}
 ${errors()}
 
 ## Files
 
-[storage-format.md](storage-format.md) has their bytes, and [security.md](security.md) the files that you give: certificates, tokens, policy.
+[storage-format.md](storage-format.md) has their bytes, and [security.md](operating/security.md) the files that you give: certificates, tokens, policy.
 
 \`\`\`text
 ${FILES}\`\`\`
