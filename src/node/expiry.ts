@@ -11,40 +11,30 @@ import { ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { Directory } from './directory.ts';
-import type { LogOpener, LogSlot } from './opener.ts';
+import type { Duty } from './leader-work.ts';
+import type { LogSlot } from './opener.ts';
 
-/** Closed logs that are opened at one tick to end them. */
-const OPENS_MAX = 8;
 /** How long it may take until a leader hears of a use at a follower. */
 const HEARSAY_MS = 2_000;
 
-export class Expiry {
+export class Expiry implements Duty {
   readonly #context: NodeContext;
   readonly #directory: Directory;
-  readonly #opener: LogOpener;
   /** `activity` of open replicas at the last tick. */
   readonly #seen = new WeakMap<LogReplica, number>();
   readonly #ending = new Set<string>();
 
-  constructor(context: NodeContext, directory: Directory, opener: LogOpener) {
+  constructor(context: NodeContext, directory: Directory) {
     this.#context = context;
     this.#directory = directory;
-    this.#opener = opener;
   }
 
-  /** Call it about every second. */
-  tick(slots: Iterable<LogSlot>): void {
-    let opens = 0;
-    for (const slot of slots) {
-      if (slot.replica !== null) this.#judge(slot, slot.replica);
-      else if (opens < OPENS_MAX && slot.sleep === null && slot.changing === null && slot.failure === '' && this.#isClosedAndOver(slot)) {
-        opens++;
-        void this.#opener.open(slot);
-      }
-    }
+  /** All is decided in `watch`, since followers must tell the leader of a use. */
+  start(): null {
+    return null;
   }
 
-  #judge(slot: LogSlot, replica: LogReplica): void {
+  watch(replica: LogReplica, slot: LogSlot): void {
     const properties = propertiesOf(replica);
     if (properties === null || (properties.ttlSeconds === NONE && properties.expiresAtMs === NONE)) return;
     const { ages, clock } = this.#context;
@@ -59,7 +49,7 @@ export class Expiry {
   }
 
   /** One that was not open since the start must be opened to learn how it ends; `Ages` knows that it does. */
-  #isClosedAndOver({ uid, figures, properties }: LogSlot): boolean {
+  needsOpen({ uid, figures, properties }: LogSlot): boolean {
     if (figures === null) return this.#context.ages.usedAt(uid) !== undefined;
     return properties !== null && this.#isOver(uid, properties);
   }

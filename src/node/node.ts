@@ -36,6 +36,7 @@ import { LocalDirectory } from './directory.ts';
 import type { Directory } from './directory.ts';
 import { Expiry } from './expiry.ts';
 import { PeerInbox } from './inbox.ts';
+import { LeaderWork } from './leader-work.ts';
 import { MeteredDisk } from './metered-disk.ts';
 import type { LogSlot } from './opener.ts';
 import { Replicas } from './replicas.ts';
@@ -136,11 +137,11 @@ export class Node {
   readonly directory: Directory;
   /** Null for a node that takes no peers. */
   readonly cluster: Cluster | null;
+  readonly leaderWork: LeaderWork;
   readonly counters: Counters;
   readonly context: NodeContext;
   readonly #owner: ReplicaOwner;
   readonly #scrub: Scrub;
-  readonly #expiry: Expiry;
   readonly #inbox: PeerInbox;
   readonly #timeFile: TimeFile;
   #spaceAtMs = -Infinity;
@@ -171,7 +172,8 @@ export class Node {
     this.directory = directory;
     this.#owner = directory;
     this.#scrub = new Scrub(context, config.scrubBytes);
-    this.#expiry = new Expiry(context, this.directory, this.replicas.opener);
+    this.leaderWork = new LeaderWork(() => this.replicas.slots(), this.replicas.opener);
+    this.leaderWork.add(new Expiry(context, this.directory));
     const { clock, ages, disk, logEvent } = context;
     this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store() }), logEvent);
     this.#inbox = new PeerInbox(this.replicas, context.raft.watch);
@@ -219,7 +221,10 @@ export class Node {
       logEvent: ports.logEvent,
       // Logs are opened only once the node is made.
       machineOf: (descriptor) => node.cluster?.machineOf(descriptor) ?? null,
-      ledAnew: () => node.onLed(),
+      ledAnew: () => {
+        node.leaderWork.sweepSoon();
+        node.onLed();
+      },
     };
     clock.onLateStep = (sinceMs, stepMs) => context.ages.shift(sinceMs, stepMs);
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, true);
@@ -302,6 +307,7 @@ export class Node {
     if (isForAll) this.#awake = null;
     if (isForAll) this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
     this.cluster?.tick(nowMs);
+    this.leaderWork.tick(nowMs);
     this.replicas.opener.wake();
     const isDue = nowMs - this.#spaceAtMs >= SPACE_EVERY_MS;
     if (isDue || space.stale) this.#beginTending(nowMs, isDue);
@@ -313,7 +319,6 @@ export class Node {
     this.context.handles.shrink();
     this.replicas.opener.tick(nowMs);
     this.replicas.trash.tick();
-    this.#expiry.tick(this.replicas.slots());
     this.#scrub.tick(this.replicas.slots());
   }
 
@@ -376,6 +381,7 @@ export class Node {
   async stop(withinMs = Infinity): Promise<void> {
     const snapshotsUntilMs = this.context.clock.monotonicMs() + withinMs / 2;
     this.#stopped = true;
+    this.leaderWork.stop();
     this.cluster?.stop();
     await this.cluster?.standing.stop();
     await this.#tending;
@@ -415,6 +421,7 @@ function tickSlot(slot: LogSlot, nowMs: number): void {
   if (upkeep === null) return;
   const { replica } = upkeep;
   replica.pending.expire(nowMs, replica);
+  replica.modules.tick(nowMs);
   replica.log.tick(nowMs);
   replica.group.tick(nowMs, replica.readers.count > 0);
   upkeep.tick(nowMs);

@@ -35,9 +35,12 @@ function bytesKeptForOthers({ log, logStart, group: { neededFromIndex } }: LogRe
 }
 
 /** For a leader: the offset below which records may go because they were read. The end of the log or of a segment; 0 = none. */
-export function passedOffset({ overlay, log, committedEnd }: LogReplica): number {
+export function passedOffset({ state, overlay, log, committedEnd }: LogReplica): number {
   if (!overlay.stream.rules.dropRead) return 0;
-  const { lowest } = overlay.positions;
+  const committedLowest = state.modules.lowestOffset;
+  // Without a committed reader nothing counts as read.
+  if (state.positions.size === 0 && committedLowest === Infinity) return 0;
+  const lowest = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset);
   if (lowest >= committedEnd) return committedEnd;
   return log.segmentSummaries().findLast(({ nextOffset }) => nextOffset <= lowest)?.nextOffset ?? 0;
 }

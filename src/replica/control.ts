@@ -11,6 +11,7 @@
 //   SEAL           id16 log_uid          (the log was deleted: no record follows)
 //   STREAM         a note of wire/stream.ts: what HTTP sets in a log without a record
 //   BUFFER         u64 budget_bytes  u8 drop_read
+//   MODULES        u8 is_announcement  u16 n  n × { u8 module id  bytes change }   (modules/states.ts)
 //   COMMAND        bytes data            (for the log's own state machine, see commands.ts)
 //
 // The files of a log can become another log, with a log_uid of its own (node/restore.ts). CONFIG and SEAL say something
@@ -19,7 +20,8 @@
 // Invariant: decode(encode(c)) equals c, and a body with a byte too many is refused. The time of a change is the
 // batch's append_time.
 import { assert, unreachable } from '../wire/assert.ts';
-import { Reader, Writer } from '../wire/bytes.ts';
+import { Reader, readList, writeList, Writer } from '../wire/bytes.ts';
+import type { Codec } from '../wire/bytes.ts';
 import { ID_SIZE, LIST_LENGTH_MAX } from '../wire/limits.ts';
 import { bufferRules, streamNote } from '../wire/stream.ts';
 import type { BufferRules, StreamNote } from '../wire/stream.ts';
@@ -37,6 +39,7 @@ export const ControlType = {
   SEAL: 7,
   STREAM: 8,
   BUFFER: 9,
+  MODULES: 10,
   COMMAND: 32,
 } as const;
 export type ControlType = (typeof ControlType)[keyof typeof ControlType];
@@ -52,6 +55,22 @@ export interface PositionUpdate {
   readonly offset: number;
 }
 
+/** A change of a state module, in that module's encoding. */
+export interface ModuleChange {
+  readonly moduleId: number;
+  readonly data: Buffer;
+}
+
+export const moduleChanges: Codec<readonly ModuleChange[]> = {
+  write(w, changes) {
+    writeList(w, changes, (_, { moduleId, data }) => {
+      w.u8(moduleId);
+      w.bytes(data);
+    });
+  },
+  read: (r) => readList(r, 'changes', () => ({ moduleId: r.u8('module'), data: Buffer.from(r.bytes('change')) })),
+};
+
 export type Control =
   | { readonly type: typeof ControlType.IGNORED }
   | { readonly type: typeof ControlType.NOOP }
@@ -63,6 +82,11 @@ export type Control =
   | { readonly type: typeof ControlType.SEAL; readonly logUid: Buffer }
   | { readonly type: typeof ControlType.STREAM; readonly note: StreamNote }
   | { readonly type: typeof ControlType.BUFFER; readonly rules: BufferRules }
+  | {
+      readonly type: typeof ControlType.MODULES;
+      readonly isAnnouncement: boolean;
+      readonly changes: readonly ModuleChange[];
+    }
   | { readonly type: typeof ControlType.COMMAND; readonly data: Buffer };
 
 /** The body of a control batch; `buildControlBatch` of wire/batch.ts puts the header before it. */
@@ -98,6 +122,10 @@ export function encodeControl(control: Control): Buffer {
       break;
     case ControlType.BUFFER:
       bufferRules.write(w, control.rules);
+      break;
+    case ControlType.MODULES:
+      w.u8(Number(control.isAnnouncement));
+      moduleChanges.write(w, control.changes);
       break;
     case ControlType.SEAL:
       w.id16(control.logUid);
@@ -154,6 +182,8 @@ function readFields(r: Reader, type: number): Control | null {
       return { type, note: streamNote.read(r) };
     case ControlType.BUFFER:
       return { type, rules: bufferRules.read(r) };
+    case ControlType.MODULES:
+      return { type, isAnnouncement: r.u8('is_announcement') !== 0, changes: moduleChanges.read(r) };
     case ControlType.SEAL:
       return { type, logUid: Buffer.from(r.id16('log_uid')) };
     default:

@@ -14,6 +14,7 @@ import { isNoted } from '../wire/stream.ts';
 import type { StreamNote } from '../wire/stream.ts';
 import { ControlType, decodeControl } from './control.ts';
 import type { Control } from './control.ts';
+import type { ModuleStates } from './modules/states.ts';
 import { OverlayPositions } from './positions.ts';
 import { OverlayProducers, TailProducer } from './producers.ts';
 import type { InitEffect } from './producers.ts';
@@ -38,7 +39,16 @@ class NotedBatch {
   }
 }
 
-type Effect = TailProducer | ControlEffect | NotedBatch;
+/** A data batch of the tail that applies announced changes. */
+class LinkedBatch {
+  readonly count: number;
+
+  constructor(count: number) {
+    this.count = count;
+  }
+}
+
+type Effect = TailProducer | ControlEffect | NotedBatch | LinkedBatch;
 
 export class Overlay {
   readonly state: ReplicaState;
@@ -49,6 +59,7 @@ export class Overlay {
   readonly stream: StreamTail;
   /** True between `begin` and `end`. Whether this replica leads, its group knows. */
   #active = false;
+  #modules: ModuleStates | null = null;
   /** The offset that the next record gets. */
   nextOffset = 0;
   /** 0 = none. */
@@ -71,6 +82,12 @@ export class Overlay {
     return this.ring.last;
   }
 
+  /** A copy of the modules' states that is ahead by the tail. It is made before the tail first changes it. */
+  get modules(): ModuleStates {
+    this.#modules ??= this.state.modules.copy();
+    return this.#modules;
+  }
+
   /** Entries that are not applied yet. */
   get tailLength(): number {
     return this.ring.last - this.ring.base;
@@ -83,6 +100,7 @@ export class Overlay {
     this.producers.reset();
     this.positions.reset();
     this.stream.reset();
+    this.#modules = null;
     this.nextOffset = state.nextOffset;
     this.fence = state.fence;
     this.logStart = state.logStart;
@@ -102,6 +120,17 @@ export class Overlay {
     assert(batch.baseOffset(buffer, position) === this.nextOffset, 'a replayed batch begins at the next offset');
     const index = batch.batchIndex(buffer, position);
     this.#note(index, batch.batchTerm(buffer, position), batch.appendTime(buffer, position), buffer, position);
+    this.#replayModules(buffer, position);
+  }
+
+  /** What this leader proposes itself is in `modules` already (modules/writes.ts). */
+  #replayModules(buffer: Buffer, position: number): void {
+    if (batch.isControl(buffer, position)) {
+      const control = controlAt(buffer, position);
+      if (control.type === ControlType.MODULES) this.modules.apply(control.changes, control.isAnnouncement);
+    } else if (batch.producerId(buffer, position) === batch.LINKED_PRODUCER) {
+      this.modules.applyLinked();
+    }
   }
 
   /**
@@ -144,6 +173,7 @@ export class Overlay {
     this.nextOffset += count;
     ring.push(term, appendTime, this.nextOffset);
     if (producerId === 0) return;
+    if (producerId === batch.LINKED_PRODUCER) return ring.setEffect(new LinkedBatch(count));
     if (isNoted(buffer, position)) return this.#noteStream(new NotedBatch(count, readNote(buffer, position)));
     const epoch = batch.producerEpoch(buffer, position);
     const seq = batch.producerSeq(buffer, position);
@@ -157,8 +187,7 @@ export class Overlay {
   }
 
   #noteControl(term: number, appendTime: number, buffer: Buffer, position: number): void {
-    const start = position + BATCH_HEADER_SIZE;
-    const control = decodeControl(buffer, start, start + batch.bodyLen(buffer, position));
+    const control = controlAt(buffer, position);
     this.ring.push(term, appendTime, this.nextOffset);
     let init: InitEffect | null = null;
     if (control.type === ControlType.INIT_PRODUCER) {
@@ -168,6 +197,7 @@ export class Overlay {
       this.fence = control.token;
     } else if (control.type === ControlType.TRIM) {
       this.logStart = Math.max(this.logStart, control.offset);
+      this.modules.trimmed(this.logStart);
     } else if (control.type === ControlType.POSITIONS) {
       this.positions.note(control.updates, this.ring.last);
     } else if (control.type === ControlType.STREAM) {
@@ -198,6 +228,7 @@ export class Overlay {
       this.producers.settle(effect, index);
       return;
     }
+    if (effect instanceof LinkedBatch) return state.applyLinked(index, term, appendTime, effect.count);
     if (effect instanceof NotedBatch) {
       state.applyNoted(index, term, appendTime, effect.count, effect.note);
       return this.stream.settle(effect.note, index);
@@ -210,6 +241,11 @@ export class Overlay {
     }
     if (effect.control.type === ControlType.POSITIONS) this.positions.settle(effect.control.updates, index);
   }
+}
+
+function controlAt(buffer: Buffer, position: number): Control {
+  const start = position + BATCH_HEADER_SIZE;
+  return decodeControl(buffer, start, start + batch.bodyLen(buffer, position));
 }
 
 const CAPACITY_START = 64;

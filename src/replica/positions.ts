@@ -125,11 +125,11 @@ export class OverlayPositions {
     return this.#bytes;
   }
 
-  /** The offset that all positions have reached, whether the updates under way commit or not; 0 without a committed one. */
+  /** The offset that all positions have reached, whether the updates under way commit or not; Infinity without any. */
   get lowest(): number {
     const { positions } = this.#state;
     const offsets = [...positions.values(), ...this.#tail.values()].map(({ offset }) => offset).concat([...this.#staged.values()]);
-    return positions.size === 0 ? 0 : offsets.reduce((lowest, offset) => (offset === NONE ? lowest : Math.min(lowest, offset)));
+    return offsets.reduce((lowest, offset) => (offset === NONE ? lowest : Math.min(lowest, offset)), Infinity);
   }
 
   /** The offset of a position, NONE when there is none of that name. */

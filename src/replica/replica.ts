@@ -26,6 +26,7 @@ import type { Condition, Seal } from './group/condition.ts';
 import type { RaftGroup } from './group/group.ts';
 import type { GroupEvents } from './group/ports.ts';
 import { judgeProduce, Judgment, Verdict } from './judge.ts';
+import { ModuleWrites } from './modules/writes.ts';
 import { Overlay } from './overlay.ts';
 import { PendingRing } from './pending.ts';
 import type { PendingVisitor } from './pending.ts';
@@ -67,6 +68,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   readonly verdict = new Verdict();
   readonly writes: LogWrites;
   readonly commands: LogCommands;
+  readonly modules: ModuleWrites;
   descriptor: LogDescriptor;
   /** Called when the start of the log has moved, so that files may be deleted. */
   onTrimmed: (() => void) | null = null;
@@ -99,6 +101,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.#bytes.reset(state.appliedIndex);
     this.writes = new LogWrites(this);
     this.commands = new LogCommands(this);
+    this.modules = new ModuleWrites(this);
   }
 
   get name(): string {
@@ -162,6 +165,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   get idle(): boolean {
     const isAsked = this.pending.length > 0 || this.writes.stagedCount > 0 || this.readers.count > 0 || this.#pins > 0;
     const { core } = this.group;
+    if (this.modules.isBusy) return false;
     return (core.isAlone || core.followsAsleep) && !isAsked && this.overlay.tailLength === 0;
   }
 
@@ -192,7 +196,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     const start = view.batchStart;
     const end = view.batchEnd;
     const fault = this.faultOf(buffer, start, end);
-    if (fault !== 0) return this.keepPlace(session, id, deadlineMs, fault, this.#faultDetail(fault, buffer, start), null);
+    if (fault !== 0) return this.keepPlace(session, id, deadlineMs, fault, this.faultDetail(fault, buffer, start), null);
     const refusal = this.group.condition.writes;
     if (refusal !== 0) return this.keepPlace(session, id, deadlineMs, refusal, 0, null);
 
@@ -222,7 +226,9 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   /** Gives a judged batch its index. `dataBytes` is 0 for a control batch. */
   append(buffer: Buffer, start: number, end: number, appendTime: number, dataBytes: number): number {
-    const { context, group } = this;
+    const { context, group, modules } = this;
+    if (modules.hasStaged) modules.flush(appendTime);
+    if (modules.onRecords !== null && dataBytes > 0) modules.onRecords();
     const index = group.propose(buffer, start, end, appendTime);
     this.overlay.propose(index, group.term, appendTime, buffer, start);
     this.#bytes.push(dataBytes);
@@ -302,7 +308,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.releaseReady();
   }
 
-  #faultDetail(code: number, buffer: Buffer, start: number): number {
+  faultDetail(code: number, buffer: Buffer, start: number): number {
     if (code === ErrorCode.UNSUPPORTED_COMPRESSION) return this.#limits.compressions;
     if (code !== ErrorCode.BATCH_TOO_LARGE) return 0;
     return batchCount(buffer, start) > BATCH_RECORDS_MAX ? BATCH_RECORDS_MAX : this.#limits.maxBatch;
@@ -311,6 +317,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   /** Sends the answers that need not wait any more. */
   releaseReady(): void {
     this.pending.release(this.commitIndex, this.group.confirmedTicket, this);
+    this.modules.release();
   }
 
   released(ring: PendingRing<Session>, slot: number): void {
@@ -345,6 +352,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   leading(): void {
     assert(this.overlay.lastIndex === this.group.lastIndex, 'a leader has seen its whole tail');
+    this.modules.leading();
   }
 
   apply(buffer: Buffer, start: number, end: number): void {
@@ -408,6 +416,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   steppedDown(): void {
     this.writes.dropStaged();
+    this.modules.dropStaged();
     this.overlay.end();
     this.#bytes.reset(this.state.appliedIndex);
     this.#sampleIndex = 0;
@@ -419,6 +428,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     // Where only reads have failed, the seal may still be committed.
     if (fromIndex !== Infinity) this.writes.sealLost(code);
     this.commands.lost(fromIndex, code);
+    this.modules.lost(fromIndex, code);
     this.releaseReady();
     this.readers.unconfirmed(this.group.confirmedTicket);
   }
@@ -432,6 +442,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.group.end(readCode);
     this.writes.sealLost(writeCode);
     this.pending.failAll(writeCode, this);
+    this.modules.end(writeCode);
     this.readers.end(readCode);
   }
 

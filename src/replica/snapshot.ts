@@ -6,11 +6,13 @@
 //
 // The same state gives the same bytes on every replica: producers in order of use, positions by name, then a digest.
 //
-//   head      0 u32 magic "SLSN"  4 u16 version 1  6 u16 flags (1 has a machine, 2 sealed, 4 has a stream)  8 id16 log_uid
+//   head      0 u32 magic "SLSN"  4 u16 version 1  6 u16 flags (1 has a machine, 2 sealed, 4 has a stream,
+//             8 has modules)  8 id16 log_uid
 //             u64 index  u64 term  u64 append_time  u64 next_offset  u64 log_start  u64 fence
 //             u32 producers_max  u32 positions_max  u32 window
 //             u64 config_index  u8 has_config  bytes config
 //             with flag 4: what HTTP has set, as StreamState.write says
+//             with flag 8: the states of modules, as modules/states.ts says
 //             u32 producers  u32 positions
 //   producer  u64 id  str name  u16 epoch  u64 first_seq  u64 next_seq  u64 used_index
 //             u16 n  n × { u16 epoch  u32 body_crc  u32 count  u64 base_offset  u64 append_time }
@@ -57,10 +59,11 @@ export class SnapshotEncoder {
     this.term = state.appliedTerm;
     this.nextOffset = state.nextOffset;
     this.#image = imageOf(state);
-    this.size = snapshotSize(state, this.#image);
+    const modules = state.modules.encode();
+    this.size = snapshotSize(state, this.#image, modules);
     this.#producers = state.producers.beginCapture(saveProducer);
     this.#positions = state.positions.list();
-    writeHead(this.#w, state);
+    writeHead(this.#w, state, modules);
   }
 
   /** The next bytes, about `sliceSize` of them, in a buffer of their own; null after the last. */
@@ -191,6 +194,7 @@ const VERSION = 1;
 const FLAG_MACHINE = 1;
 const FLAG_SEALED = 2;
 const FLAG_STREAM = 4;
+const FLAG_MODULES = 8;
 
 const DIGEST_SIZE = 32;
 const HEAD_FIXED_SIZE = 4 + 2 + 2 + ID_SIZE + 6 * 8 + 3 * 4 + 8 + 1 + 4 + 4 + 4;
@@ -202,8 +206,12 @@ function imageOf({ machine, image }: ReplicaState): Buffer | null {
   return machine === null ? image : machine.encode();
 }
 
-/** Bytes that a snapshot of `state` has, digest included; exact, and cheap however large the tables. */
-export function snapshotSize(state: ReplicaState, image: Buffer | null = imageOf(state)): number {
+/** Bytes that a snapshot of `state` has, digest included; exact, and cheap however many producers and positions. */
+export function snapshotSize(
+  state: ReplicaState,
+  image: Buffer | null = imageOf(state),
+  modules: Buffer = state.modules.encode(),
+): number {
   const { producers, positions } = state;
   const producerBytes = producers.size * PRODUCER_FIXED_SIZE + producers.nameBytes;
   const windowBytes = producers.batchCount * WINDOW_ENTRY_SIZE;
@@ -211,15 +219,17 @@ export function snapshotSize(state: ReplicaState, image: Buffer | null = imageOf
   const configBytes = state.configuration?.length ?? 0;
   const streamBytes = state.stream.isEmpty ? 0 : state.stream.size;
   const imageBytes = image === null ? 0 : 4 + image.length;
-  return HEAD_FIXED_SIZE + configBytes + streamBytes + producerBytes + windowBytes + positionBytes + imageBytes + DIGEST_SIZE;
+  const headBytes = HEAD_FIXED_SIZE + configBytes + streamBytes + modules.length;
+  return headBytes + producerBytes + windowBytes + positionBytes + imageBytes + DIGEST_SIZE;
 }
 
 /** Writes all that comes before the tables. */
-export function writeHead(w: Writer, state: ReplicaState): void {
+function writeHead(w: Writer, state: ReplicaState, modules: Buffer): void {
   w.u32(MAGIC);
   w.u16(VERSION);
   const hasMachine = state.machine !== null || state.image !== null;
-  w.u16((hasMachine ? FLAG_MACHINE : 0) | (state.isSealed ? FLAG_SEALED : 0) | (state.stream.isEmpty ? 0 : FLAG_STREAM));
+  const sections = (state.stream.isEmpty ? 0 : FLAG_STREAM) | (modules.length === 0 ? 0 : FLAG_MODULES);
+  w.u16((hasMachine ? FLAG_MACHINE : 0) | (state.isSealed ? FLAG_SEALED : 0) | sections);
   w.id16(state.logUid);
   w.u64(state.appliedIndex);
   w.u64(state.appliedTerm);
@@ -234,6 +244,7 @@ export function writeHead(w: Writer, state: ReplicaState): void {
   w.u8(state.configuration === null ? 0 : 1);
   w.bytes(state.configuration ?? Buffer.alloc(0));
   if (!state.stream.isEmpty) state.stream.write(w);
+  w.raw(modules);
   w.u32(state.producers.size);
   w.u32(state.positions.size);
 }
@@ -252,7 +263,8 @@ export function readHead(r: Reader, logUid: Buffer, limits: StateLimits): Head {
   const version = r.u16('version');
   if (version !== VERSION) throw bad(`it has version ${version}, this program reads ${VERSION}`);
   const flags = r.u16('flags');
-  if ((flags & ~(FLAG_MACHINE | FLAG_SEALED | FLAG_STREAM)) !== 0) throw bad('it has flags of a newer version');
+  const known = FLAG_MACHINE | FLAG_SEALED | FLAG_STREAM | FLAG_MODULES;
+  if ((flags & ~known) !== 0) throw bad('it has flags of a newer version');
   if (!r.id16('log_uid').equals(logUid)) throw bad('it belongs to another log');
   const state = new ReplicaState(logUid, limits);
   state.isSealed = (flags & FLAG_SEALED) !== 0;
@@ -271,6 +283,7 @@ export function readHead(r: Reader, logUid: Buffer, limits: StateLimits): Head {
   const config = r.bytes('config');
   state.configuration = hasConfig ? Buffer.from(config) : null;
   if ((flags & FLAG_STREAM) !== 0) state.stream.read(r);
+  if ((flags & FLAG_MODULES) !== 0) state.modules.read(r);
   return { state, producerCount: r.u32('producers'), positionCount: r.u32('positions'), hasMachine: (flags & FLAG_MACHINE) !== 0 };
 }
 

@@ -15,6 +15,7 @@ import { isNoted, noteOf } from '../wire/stream.ts';
 import type { StreamNote } from '../wire/stream.ts';
 import { ControlType, decodeControl, StateError } from './control.ts';
 import type { Control, PositionUpdate } from './control.ts';
+import { ModuleStates } from './modules/states.ts';
 import { PositionTable } from './positions.ts';
 import { ProducerTable } from './producers.ts';
 import type { Producer } from './producers.ts';
@@ -40,6 +41,7 @@ export class ReplicaState {
   readonly producers: ProducerTable;
   readonly positions: PositionTable;
   readonly stream: StreamState;
+  readonly modules = new ModuleStates();
   /** The last applied entry; 0 = none. */
   appliedIndex = 0;
   appliedTerm = 0;
@@ -104,6 +106,8 @@ export class ReplicaState {
     const producerId = batch.producerId(buffer, position);
     if (producerId === 0) {
       this.applyPlain(index, term, appendTime, this.nextOffset + count);
+    } else if (producerId === batch.LINKED_PRODUCER) {
+      this.applyLinked(index, term, appendTime, count);
     } else if (isNoted(buffer, position)) {
       this.applyNoted(index, term, appendTime, count, readNote(buffer, position));
     } else {
@@ -163,6 +167,13 @@ export class ReplicaState {
     this.nextOffset += count;
   }
 
+  /** Applies the data batch at `index` together with the changes that the entry before it has announced. */
+  applyLinked(index: number, term: number, appendTime: number, count: number): void {
+    this.#checkNext(index, term, appendTime);
+    this.modules.applyLinked();
+    this.applyPlain(index, term, appendTime, this.nextOffset + count);
+  }
+
   /** Applies the control entry at `index`. @throws StateError BAD_ENTRY */
   applyControl(index: number, term: number, appendTime: number, control: Control): void {
     this.#checkNext(index, term, appendTime);
@@ -195,6 +206,9 @@ export class ReplicaState {
         break;
       case ControlType.BUFFER:
         this.stream.rules = control.rules;
+        break;
+      case ControlType.MODULES:
+        this.modules.apply(control.changes, control.isAnnouncement);
         break;
       case ControlType.COMMAND:
         this.#command(index, control.data, appendTime);
@@ -251,6 +265,7 @@ export class ReplicaState {
   #trim(index: number, offset: number): void {
     if (offset > this.nextOffset) throw this.#bad(index, `trim to ${offset} beyond ${this.nextOffset}`);
     this.logStart = Math.max(this.logStart, offset);
+    this.modules.trimmed(this.logStart);
   }
 
   #updatePositions(index: number, updates: readonly PositionUpdate[], appendTime: number): void {

@@ -6,6 +6,7 @@
 // is proposed while `condition.writes` is not 0, and every staged update is proposed or answered with an error.
 import type { ReplicaId } from '../raft/types.ts';
 import { LogState } from '../segment/log-options.ts';
+import { LINKED_PRODUCER } from '../wire/batch.ts';
 import { readU64 } from '../wire/bytes.ts';
 import type { Writer } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -304,7 +305,7 @@ function drawProducerId(randomBytes: (size: number) => Buffer): number {
     bytes[0] = 0;
     bytes[1]! &= 0x1f;
     const id = readU64(bytes, 0);
-    if (id !== 0 && id !== NONE) return id;
+    if (id !== 0 && id < LINKED_PRODUCER) return id;
   }
 }
 
@@ -422,7 +423,7 @@ function sendError(replica: LogReplica, session: Session, id: number, op: Op, co
 }
 
 /** Message and TLVs of a write's error. */
-function writeErrorOptions(replica: LogReplica, code: number, detail: number, field: string | null): ErrorOptions {
+export function writeErrorOptions(replica: LogReplica, code: number, detail: number, field: string | null): ErrorOptions {
   switch (code) {
     case ErrorCode.LOG_CHANGED:
       return { logUid: replica.uid, message: 'a log with another log_uid has this name now' };

@@ -12,6 +12,8 @@ import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo, PositionInfo } from '../wire/messages.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
+import { appendOriginRequest, appendOriginResponse } from '../wire/origin.ts';
+import type { AppendOriginResponse } from '../wire/origin.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Answer } from '../wire/session/exchange.ts';
 import type {
@@ -21,6 +23,7 @@ import type {
   Logs,
   LogState,
   NewSettings,
+  OriginAppend,
   ReadLimits,
   ReadResult,
   ReadStart,
@@ -137,6 +140,11 @@ export class Caller extends Exchange implements Logs {
     const answer = await sent;
     // Another node answers with bytes, a replica here through `streamAck`.
     return 'payload' in answer ? stream.appendStreamResponse.read(answer.payload) : answer;
+  }
+
+  async appendOrigin({ log, logUid }: LogRef, append: OriginAppend): Promise<AppendOriginResponse> {
+    const { payload } = await this.#send(Op.APPEND_ORIGIN, appendOriginRequest, { ...append, log, logUid });
+    return appendOriginResponse.read(payload);
   }
 
   streamAck(id: number, answer: AppendStreamResponse): void {

@@ -31,7 +31,10 @@ import type { NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
 
 /** Requests that only the leader answers. */
-const LEADERS_OPS: ReadonlySet<Op> = new Set([Op.PRODUCE, Op.INIT_PRODUCER, Op.FENCE, Op.PUT_POSITION, Op.TRIM, Op.TRANSFER_LEADER, Op.APPEND_STREAM, Op.ALTER_BUFFER]);
+const LEADERS_OPS: ReadonlySet<Op> = new Set([
+  Op.PRODUCE, Op.INIT_PRODUCER, Op.FENCE, Op.PUT_POSITION, Op.TRIM, Op.TRANSFER_LEADER, Op.APPEND_STREAM,
+  Op.ALTER_BUFFER, Op.APPEND_ORIGIN,
+]);
 /** Requests that say where a log ends. */
 const FIGURES_OPS: ReadonlySet<Op> = new Set([Op.DESCRIBE_LOG, Op.DESCRIBE_STREAM, Op.FIND_OFFSET]);
 /** Another node answers TIMEOUT by itself; this much later nothing is expected any more. */

@@ -18,6 +18,19 @@ export const OPEN_POLICY: Policy = {
   allows: (identity, action) => action !== 'admin' || identity.admin,
 };
 
+/** Under this identity the server reads what it forwards, and writes dead letters. */
+export const SERVER_IDENTITY: Identity = { name: '$server', mechanism: 'local', admin: true, isServer: true };
+
+/** The same policy, except that the server itself may do everything. */
+export function withServer(policy: Policy): Policy {
+  return {
+    get version(): number {
+      return policy.version;
+    },
+    allows: (identity, action, log) => identity.isServer === true || policy.allows(identity, action, log),
+  };
+}
+
 /** The policy that a file gives, which may change. */
 export class FilePolicy implements Policy {
   version = 0;

@@ -9,6 +9,8 @@ import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
 import type { Node } from '../node/node.ts';
 import type { LogOpener, LogSlot } from '../node/opener.ts';
+import { ORIGINS } from '../replica/modules/origins.ts';
+import type { LogReplica } from '../replica/replica.ts';
 import { Reader } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
@@ -26,7 +28,8 @@ import { Forwarder } from './forward.ts';
 import { Guests } from './guests.ts';
 import { optionsOfRefusal } from './lane.ts';
 import type { Entry } from './lane.ts';
-import { OPEN_POLICY } from './policy.ts';
+import { ORIGIN_HANDLERS } from './origins.ts';
+import { OPEN_POLICY, withServer } from './policy.ts';
 import type { Action, Policy } from './policy.ts';
 import type { Excess, Quotas } from './quotas.ts';
 import { READS } from './reads.ts';
@@ -39,7 +42,7 @@ import { WRITES } from './writes.ts';
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS };
+const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS };
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;
@@ -73,6 +76,7 @@ export class NodeService implements Service, LogService {
   /** Requests for other nodes, and from them. */
   readonly forwarder = new Forwarder(this);
   readonly guests = new Guests(this);
+  readonly #handlers = { ...HANDLERS };
   readonly #view = new ProduceView();
   readonly #standing: Standing | null;
   /** The request being handled. */
@@ -82,13 +86,18 @@ export class NodeService implements Service, LogService {
   constructor(node: Node, { cluster, policy = OPEN_POLICY, judged = () => undefined, quotas = null, waitsMax = WAITS_DEFAULT }: ServiceOptions) {
     const { context, directory, replicas: { opener } } = node;
     const deadlines = new DeadlineQueue(node.startedMs);
-    this.parts = { context, directory, opener, deadlines, policy, judged, quotas, cluster, waitsMax };
+    this.parts = { context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax };
     this.#standing = node.cluster?.standing ?? null;
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);
       deadlines.tick(nowMs);
     };
+  }
+
+  /** For the ops of a room that lies above this one. */
+  addHandlers(handlers: Handlers): void {
+    Object.assign(this.#handlers, handlers);
   }
 
   /** The typed service for one identity. */
@@ -233,7 +242,9 @@ export class NodeService implements Service, LogService {
   /** Why a request must wait; null = it need not. The clients of other nodes are judged there. */
   #judge(client: Client, op: Op, size: number): Excess | null {
     const { quotas } = this.parts;
-    return quotas === null || client.session.isForwarded || client.session instanceof Errand ? null : quotas.judge(client, op, size, this.clockMs);
+    const { session } = client;
+    if (quotas === null || session.isForwarded || session instanceof Errand) return null;
+    return session.identity.isServer === true ? null : quotas.judge(client, op, size, this.clockMs);
   }
 
   #useOf(client: Client, place: Place, mayProduce: boolean): LogUse {
@@ -258,7 +269,7 @@ export class NodeService implements Service, LogService {
     if (!this.serves(client, op, id)) return;
     this.#payload = payload;
     this.#payloadStart = payload.position;
-    const handle = HANDLERS[op];
+    const handle = this.#handlers[op];
     if (handle === undefined) client.fail(id, op, ErrorCode.UNKNOWN_OP);
     else handle(this, client, id, payload);
   }
@@ -270,9 +281,17 @@ export class NodeService implements Service, LogService {
   withLog(client: Client, op: Op, id: number, name: string, uid: Buffer | undefined, action: Action, then: WithLog): void {
     const slot = this.findHere(client, op, id, name, uid, action);
     if (slot === null) return;
-    const task = new ServiceTask(client, op, id, this.deadline(), then);
+    const task = new ServiceTask(client, op, id, this.deadline(), (replica, self) => {
+      if (action !== 'consume' || this.#mayConsumeSource(client, op, id, replica)) then(replica, self);
+    });
     if (slot.replica !== null) return task.run(slot.replica);
     this.parts.opener.whenOpen(slot, task);
+  }
+
+  /** Dead letters are records of their source, so reading them takes the right to consume both logs. */
+  #mayConsumeSource(client: Client, op: Op, id: number, { state: { modules } }: LogReplica): boolean {
+    const source = modules.has(ORIGINS) ? modules.of(ORIGINS).source : '';
+    return source === '' || this.allow(client, op, id, source, 'consume');
   }
 
   /** This node's replica of the log that a request names; null when the request was refused, or another node answers it. */

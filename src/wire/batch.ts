@@ -7,7 +7,7 @@ import { assert } from './assert.ts';
 import { getU64, readU16, readU32, readU64, setU64, viewOf, Writer, writeU16, writeU32, writeU64 } from './bytes.ts';
 import { crc32 } from './checksum.ts';
 import { ErrorCode } from './errors.ts';
-import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX } from './limits.ts';
+import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX, U64_MAX } from './limits.ts';
 import { checkNumber, encodeRecord, recordBytes, refused } from './record.ts';
 import type { RecordBytes, RecordInput } from './record.ts';
 
@@ -295,6 +295,19 @@ export function buildBatch(records: readonly RecordInput[], options: BatchOption
   const builder = new BatchBuilder(256);
   for (const record of records) builder.add(record);
   return builder.finish(options);
+}
+
+/** The producer_id of a batch that applies the changes which the entry before it has announced. */
+export const LINKED_PRODUCER = U64_MAX - 1;
+
+/** A copy of a whole batch, marked as linked. */
+export function linkedCopy(batch: Buffer): Buffer {
+  const copy = Buffer.from(batch);
+  writeU16(copy, AT_PRODUCER_EPOCH, 0);
+  writeU64(copy, AT_PRODUCER_ID, LINKED_PRODUCER);
+  writeU64(copy, AT_SEQ, 0);
+  stampHeaderCrc(copy, 0);
+  return copy;
 }
 
 /** A control batch: count 0, the body as given (it begins `u8 type, u8 flags`). */

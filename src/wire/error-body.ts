@@ -20,6 +20,8 @@ const utf8Rest: Field<string> = {
   },
 };
 
+const bytesRest: Field<Buffer> = { write: (w, v) => w.raw(v), read: (r) => Buffer.from(r.rest()) };
+
 function fromStruct<T>(codec: Codec<T>): Field<T> {
   return { write: codec.write, read: (r) => codec.read(r) };
 }
@@ -34,6 +36,7 @@ const ERROR_TLVS: { [K in keyof Required<ErrorDetail>]: Tlv<NonNullable<ErrorDet
   field: tlv(7, false, utf8Rest),
   supported: tlv(8, false, u64),
   nextOffset: tlv(9, false, u64),
+  check: tlv(10, false, bytesRest),
 };
 const SHAPE: ExtShape = Object.entries(ERROR_TLVS).map(([key, entry]) => ({
   key,

@@ -32,6 +32,8 @@ export const ErrorCode = {
   CANCELED: 208,
   POSITION_NOT_FOUND: 209,
   LOG_CHANGED: 210,
+  GROUP_NOT_FOUND: 211,
+  GROUP_EXISTS: 212,
   OFFSET_MISMATCH: 300,
   FENCED: 301,
   PRODUCER_FENCED: 302,
@@ -41,6 +43,7 @@ export const ErrorCode = {
   SEQ_REUSED: 306,
   POSITION_MISMATCH: 307,
   LOG_STOPPED: 308,
+  CURSOR_MISMATCH: 309,
   NOT_LEADER: 400,
   NO_LEADER: 401,
   TIMEOUT: 402,
@@ -101,6 +104,8 @@ export const ERROR_TABLE: ReadonlyMap<number, ErrorKind> = new Map([
   [ErrorCode.CANCELED, kind('CANCELED', 0)],
   [ErrorCode.POSITION_NOT_FOUND, kind('POSITION_NOT_FOUND', 0)],
   [ErrorCode.LOG_CHANGED, kind('LOG_CHANGED', 0)],
+  [ErrorCode.GROUP_NOT_FOUND, kind('GROUP_NOT_FOUND', 0)],
+  [ErrorCode.GROUP_EXISTS, kind('GROUP_EXISTS', 0)],
   [ErrorCode.OFFSET_MISMATCH, kind('OFFSET_MISMATCH', 0)],
   [ErrorCode.FENCED, kind('FENCED', 0)],
   [ErrorCode.PRODUCER_FENCED, kind('PRODUCER_FENCED', U)],
@@ -110,6 +115,7 @@ export const ERROR_TABLE: ReadonlyMap<number, ErrorKind> = new Map([
   [ErrorCode.SEQ_REUSED, kind('SEQ_REUSED', 0)],
   [ErrorCode.POSITION_MISMATCH, kind('POSITION_MISMATCH', 0)],
   [ErrorCode.LOG_STOPPED, kind('LOG_STOPPED', 0)],
+  [ErrorCode.CURSOR_MISMATCH, kind('CURSOR_MISMATCH', 0)],
   [ErrorCode.NOT_LEADER, kind('NOT_LEADER', R | D)],
   [ErrorCode.NO_LEADER, kind('NO_LEADER', R)],
   [ErrorCode.TIMEOUT, kind('TIMEOUT', R | U)],
@@ -149,6 +155,8 @@ export interface ErrorDetail {
   /** Bit mask of what is supported. */
   supported?: number | undefined;
   nextOffset?: number | undefined;
+  /** What was stored with an origin's cursor. */
+  check?: Buffer | undefined;
 }
 
 export interface ErrorOptions extends ErrorDetail {

@@ -35,6 +35,7 @@ const OPS = {
   PRODUCE: [0x20, OpKind.REQUEST],
   INIT_PRODUCER: [0x21, OpKind.REQUEST],
   FENCE: [0x22, OpKind.REQUEST],
+  APPEND_ORIGIN: [0x23, OpKind.REQUEST],
   FETCH: [0x30, OpKind.REQUEST],
   SUBSCRIBE: [0x31, OpKind.REQUEST],
   CREDIT: [0x32, OpKind.ABOUT],
@@ -43,6 +44,15 @@ const OPS = {
   PUT_POSITION: [0x35, OpKind.REQUEST],
   GET_POSITION: [0x36, OpKind.REQUEST],
   LIST_POSITIONS: [0x37, OpKind.REQUEST],
+  CREATE_GROUP: [0x40, OpKind.REQUEST],
+  DELETE_GROUP: [0x41, OpKind.REQUEST],
+  DESCRIBE_GROUPS: [0x42, OpKind.REQUEST],
+  CLAIM: [0x43, OpKind.REQUEST],
+  SETTLE: [0x44, OpKind.REQUEST],
+  EXTEND: [0x45, OpKind.REQUEST],
+  RETRY_DEAD: [0x46, OpKind.REQUEST],
+  /** Private: a node tells a log's leader that the connection of a worker has ended. */
+  WORKER_GONE: [0x4f, OpKind.UNKNOWN],
   /** Private ones of this node's HTTP side (stream.ts); on a connection they are unknown. */
   APPEND_STREAM: [0x70, OpKind.UNKNOWN],
   DESCRIBE_STREAM: [0x71, OpKind.UNKNOWN],

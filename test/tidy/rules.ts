@@ -13,9 +13,12 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'membership/': ['membership/', 'wire/'],
   'peers/': ['peers/', 'replica/group/ports.ts', 'raft/', 'wire/'],
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
-  'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'groups/': ['groups/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
+  'serve/': ['serve/', 'groups/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'forward/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/'],
   'text/': ['text/'],
 };
@@ -25,7 +28,7 @@ export const ROOTS: readonly string[] = ['main.ts', 'sidecar.ts', 'start/', 'acc
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
-  ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
+  ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'upstream/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
 ];
 
 export interface Ban {

@@ -5,6 +5,7 @@
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import type { From } from '../ops.ts';
+import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
 import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
 import type { Identity } from './ports.ts';
 
@@ -59,6 +60,8 @@ export interface Append {
   readonly expectedOffset: number;
 }
 
+export type OriginAppend = Omit<AppendOriginRequest, 'log' | 'logUid'>;
+
 export interface ReadStart {
   readonly from: From;
   /** The offset or time, where `from` takes one. */
@@ -105,6 +108,8 @@ export interface Logs {
 
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
   append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
+  /** Appends and moves an origin's cursor in one step (wire/origin.ts). */
+  appendOrigin(ref: LogRef, append: OriginAppend): Promise<AppendOriginResponse>;
   /** A node that is out of touch with the leader serves the records that it has, and fails at their end. */
   read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult>;
 

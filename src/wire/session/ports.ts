@@ -15,6 +15,8 @@ export interface Identity {
   readonly admin: boolean;
   /** The address that it came from, if that says anything. */
   readonly from?: string;
+  /** The server itself, for its forwards and dead letters. No client can have it. */
+  readonly isServer?: true;
 }
 
 /** Why a client is not served. */

@@ -1,0 +1,123 @@
+// The one place for work that runs on a log's leader: expiry, forwards, the leases of groups. A duty says
+// which logs need it; this file starts its task where this node leads, ticks it, and stops it.
+//
+// Invariant: a task belongs to one term of one open replica. What it keeps in memory ends with that term.
+import type { LogReplica } from '../replica/replica.ts';
+import type { LogOpener, LogSlot } from './opener.ts';
+
+export interface LeaderTask {
+  /** Called about every 50 ms. Writes may be paused meanwhile: see `replica.condition.writes`. */
+  tick(nowMs: number): void;
+  /** Leadership has ended, the log was closed or the node stops. Called once. */
+  stop(): void;
+}
+
+export interface Duty<Task extends LeaderTask = LeaderTask> {
+  /**
+   * Called for a log that takes writes here; null = it needs nothing now, and is asked again within a
+   * second. A task that needs the log to stay open pins it.
+   */
+  start(replica: LogReplica, slot: LogSlot): Task | null;
+  /** Whether a closed log must be opened for this duty. */
+  needsOpen?(slot: LogSlot): boolean;
+  /** Called about once a second for every open log, also where this node only follows. */
+  watch?(replica: LogReplica, slot: LogSlot): void;
+}
+
+interface Running {
+  readonly task: LeaderTask;
+  readonly slot: LogSlot;
+  readonly term: number;
+}
+
+const SWEEP_EVERY_MS = 1_000;
+/** Closed logs that are opened in one sweep. */
+const OPENS_MAX = 8;
+
+export class LeaderWork {
+  readonly #slots: () => readonly LogSlot[];
+  readonly #opener: LogOpener;
+  readonly #running = new Map<Duty, Map<LogReplica, Running>>();
+  #sweptMs = -Infinity;
+  #isStopped = false;
+
+  constructor(slots: () => readonly LogSlot[], opener: LogOpener) {
+    this.#slots = slots;
+    this.#opener = opener;
+  }
+
+  add(duty: Duty): void {
+    this.#running.set(duty, new Map());
+    this.sweepSoon();
+  }
+
+  /** The duty's task for this log, which is started if need be; null where this node does not lead it. */
+  taskOf<Task extends LeaderTask>(duty: Duty<Task>, slot: LogSlot): Task | null {
+    const { replica } = slot;
+    const tasks = this.#running.get(duty);
+    if (replica === null || tasks === undefined || this.#isStopped) return null;
+    const running = tasks.get(replica);
+    if (running !== undefined && isCurrent(replica, running)) return running.task as Task;
+    tasks.delete(replica);
+    running?.task.stop();
+    const task = replica.condition.writes === 0 ? duty.start(replica, slot) : null;
+    if (task !== null) tasks.set(replica, { task, slot, term: replica.group.term });
+    return task;
+  }
+
+  /** Some log has a new leader, or needs a duty: the next tick looks at all of them. */
+  sweepSoon(): void {
+    this.#sweptMs = -Infinity;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs - this.#sweptMs >= SWEEP_EVERY_MS) {
+      this.#sweptMs = nowMs;
+      this.#sweep();
+    }
+    for (const tasks of this.#running.values()) {
+      for (const [replica, running] of tasks) {
+        if (isCurrent(replica, running)) {
+          running.task.tick(nowMs);
+        } else {
+          tasks.delete(replica);
+          running.task.stop();
+        }
+      }
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const tasks of this.#running.values()) {
+      for (const { task } of tasks.values()) task.stop();
+      tasks.clear();
+    }
+  }
+
+  #sweep(): void {
+    const duties = [...this.#running.keys()];
+    let opens = 0;
+    for (const slot of this.#slots()) {
+      const { replica } = slot;
+      if (replica !== null) {
+        for (const duty of duties) {
+          duty.watch?.(replica, slot);
+          this.taskOf(duty, slot);
+        }
+      } else if (opens < OPENS_MAX && canOpen(slot) && duties.some((duty) => duty.needsOpen?.(slot))) {
+        opens++;
+        void this.#opener.open(slot);
+      }
+    }
+  }
+}
+
+function isCurrent(replica: LogReplica, { slot, term }: Running): boolean {
+  return slot.replica === replica && replica.group.office === 'leading' && replica.group.term === term;
+}
+
+/** A follower that was closed in its sleep has a leader elsewhere. */
+function canOpen({ sleep, changing, failure }: LogSlot): boolean {
+  return sleep === null && changing === null && failure === '';
+}

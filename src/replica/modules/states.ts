@@ -1,0 +1,123 @@
+// The states of all modules of one log: how entries change them, and their part of a snapshot.
+//
+//   u8 n  n × { u8 module id  bytes state }   by id, without the empty ones
+//   u16 n  n × { u8 module id  bytes change } announced changes that wait for their batch
+//
+// Changes can take effect together with records: an entry announces them, and the batch after it, which is
+// marked as linked, applies them. A crash between the two leaves an announcement that nothing will apply,
+// because a linked batch always directly follows its own.
+import { Reader, Writer } from '../../wire/bytes.ts';
+import { FieldError } from '../../wire/errors.ts';
+import { NONE } from '../../wire/limits.ts';
+import { moduleChanges, StateError } from '../control.ts';
+import type { ModuleChange } from '../control.ts';
+import type { AnyModule, ModuleState, StateModule } from './module.ts';
+import { ORIGINS } from './origins.ts';
+
+/** In the order of their ids. */
+export const MODULES: readonly AnyModule[] = [ORIGINS];
+
+export class ModuleStates {
+  /** Made at first use. */
+  readonly #states = new Map<AnyModule, ModuleState<unknown>>();
+  #announced: readonly ModuleChange[] = [];
+
+  of<State extends ModuleState<Change>, Change>(module: StateModule<State, Change>): State {
+    let state = this.#states.get(module);
+    if (state === undefined) {
+      state = module.create();
+      this.#states.set(module, state);
+    }
+    return state as State;
+  }
+
+  /** Whether this module has any state. */
+  has(module: AnyModule): boolean {
+    return this.#states.get(module)?.isEmpty === false;
+  }
+
+  get isEmpty(): boolean {
+    return this.#announced.length === 0 && !MODULES.some((module) => this.has(module));
+  }
+
+  /** The lowest offset that any module still needs; Infinity = none. */
+  get lowestOffset(): number {
+    let lowest = Infinity;
+    for (const { lowestOffset = NONE } of this.#states.values()) {
+      if (lowestOffset !== NONE) lowest = Math.min(lowest, lowestOffset);
+    }
+    return lowest;
+  }
+
+  /** Applies the changes of an entry, or keeps them for the linked batch. @throws StateError */
+  apply(changes: readonly ModuleChange[], isAnnouncement: boolean): void {
+    const decoded = changes.map(decode);
+    this.#announced = isAnnouncement ? changes : [];
+    if (isAnnouncement) return;
+    for (const { module, change } of decoded) this.of(module).apply(change);
+  }
+
+  /** The batch that the last entry announced is applied. @throws StateError */
+  applyLinked(): void {
+    if (this.#announced.length === 0) {
+      throw new StateError('BAD_ENTRY', 'a linked batch does not follow an entry that announces it');
+    }
+    this.apply(this.#announced, false);
+  }
+
+  trimmed(logStart: number): void {
+    for (const state of this.#states.values()) state.trimmed?.(logStart);
+  }
+
+  copy(): ModuleStates {
+    const copy = new ModuleStates();
+    if (!this.isEmpty) copy.read(new Reader(this.encode()));
+    return copy;
+  }
+
+  /** Its part of a snapshot; no bytes while it is empty. */
+  encode(): Buffer {
+    if (this.isEmpty) return Buffer.alloc(0);
+    const w = new Writer();
+    const used = MODULES.filter((module) => this.has(module));
+    w.u8(used.length);
+    for (const module of used) {
+      const section = new Writer();
+      this.of(module).write(section);
+      w.u8(module.id);
+      w.bytes(section.view());
+    }
+    moduleChanges.write(w, this.#announced);
+    return w.view();
+  }
+
+  read(r: Reader): void {
+    for (let left = r.u8('modules'); left > 0; left--) {
+      const id = r.u8('module');
+      const module = MODULES.find((known) => known.id === id);
+      if (module === undefined) throw new StateError('BAD_SNAPSHOT', `snapshot: ${unknownModule(id)}`);
+      const section = new Reader(r.bytes('state'));
+      this.of(module).read(section);
+      section.expectEnd();
+    }
+    this.#announced = moduleChanges.read(r);
+  }
+}
+
+function decode({ moduleId, data }: ModuleChange): { module: AnyModule; change: unknown } {
+  const module = MODULES.find(({ id }) => id === moduleId);
+  if (module === undefined) throw new StateError('UNKNOWN_CONTROL', unknownModule(moduleId));
+  try {
+    const r = new Reader(data);
+    const change = module.codec.read(r);
+    r.expectEnd();
+    return { module, change };
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    throw new StateError('BAD_CONTROL', `a change of module ${moduleId} is broken`, { cause: error });
+  }
+}
+
+function unknownModule(id: number): string {
+  return `state of module ${id}: a newer version wrote it`;
+}
