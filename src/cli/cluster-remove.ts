@@ -11,7 +11,7 @@ import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { confirm } from './log.ts';
-import { printJson } from './stdout.ts';
+import { JSON_OPTION, printResult } from './output.ts';
 
 /** The node that was just stopped may have led the cluster. */
 const ELECTION_MS = 5_000;
@@ -26,6 +26,7 @@ export const clusterRemoveCommand: Command = {
     'dry-run': { type: 'boolean', help: 'only say what would be left; exits 1 if a log needs the node' },
     force: { type: 'boolean', help: 'although a log then has no whole replica, no majority, or one replica' },
     yes: { type: 'boolean', help: 'with --force: no question if it may be alive' },
+    ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
   details: `Says first which whole replicas would be left. Its replicas are made anew on other nodes.
@@ -54,7 +55,7 @@ Without --force it is refused while the node is alive, or where a log cannot do 
       }
       await client.removeNode(node, { force });
     });
-    printJson({ node, removed: true });
+    printResult(values, { node, removed: true }, `Removed ${node} from the cluster.`);
     return Exit.ok;
   },
 };
@@ -67,7 +68,9 @@ async function dryRun(values: OptionValues, node: string): Promise<ExitCode> {
   const left = remaindersOf(status, node);
   tell(node, left);
   const dangers = left.map(({ danger }) => danger).filter((danger) => danger !== '');
-  printJson({ node, removed: false, isSafe: dangers.length === 0, logs: left });
+  const isSafe = dangers.length === 0;
+  const verdict = `${node} ${isSafe ? 'can' : 'cannot'} be removed safely. Nothing was changed.`;
+  printResult(values, { node, removed: false, isSafe, logs: left }, verdict);
   if (dangers.length > 0) throw new CliError(`${node} is needed: ${abridged(dangers)}`);
   return Exit.ok;
 }

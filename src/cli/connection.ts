@@ -1,6 +1,6 @@
 // How every client command finds and reaches its server: the same flags, environment names and one-line
 // errors everywhere. Also the parsing of options, with errors that name the option.
-import { addressOf, isLocal, parseAddresses } from '../client/address.ts';
+import { addressOf, isLocal, parseAddress } from '../client/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
@@ -8,16 +8,22 @@ import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import type { Status } from '../http/status.ts';
+import { isBareCode, sentenceFor } from '../wire/error-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage } from './page.ts';
+import { serverAddress } from './server-address.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
 const DEFAULT_ADDRESS = '127.0.0.1:8400';
 
 /** Options of every command that talks to a server. */
 export const CONNECTION_OPTIONS: OptionSpecs = {
-  to: { heading: 'which server', type: 'string', hint: 'ADDR', help: `the server: HOST:PORT, [IPV6]:PORT or unix:PATH; of a cluster several, as A,B,C (default ${DEFAULT_ADDRESS})` },
+  to: {
+    heading: 'which server', type: 'string', hint: 'ADDR',
+    help: 'the server: HOST, HOST:PORT, unix:PATH, or a URL (https:// uses TLS); ' +
+      `several nodes as A,B,C (default ${DEFAULT_ADDRESS})`,
+  },
   tls: { type: 'boolean', help: "use TLS and trust the system's authorities" },
   'tls-dir': { type: 'string', hint: 'DIR', help: 'use TLS with the files of this folder, as `sidelog certs` makes it' },
   'tls-ca': { type: 'string', hint: 'FILE', help: 'use TLS and trust the authorities in this file (PEM)' },
@@ -42,8 +48,10 @@ export type ServerOptions = ConnectOptions & { address: readonly string[] };
 export function connectOptions(values: OptionValues): ServerOptions {
   // SIDELOG_FROM is an older name of SIDELOG_TO.
   const named = setting(values, 'to') ?? (process.env['SIDELOG_FROM'] || undefined);
-  const targets = parsed('--to', named ?? DEFAULT_ADDRESS, parseAddresses);
-  const address = targets.map(addressOf);
+  const texts = (named ?? DEFAULT_ADDRESS).split(',');
+  const servers = texts.map((text) => parsed('--to', text.trim(), serverAddress));
+  const targets = servers.map(({ address }) => parsed('--to', address, parseAddress));
+  const address = [...new Set(targets.map(addressOf))];
   const remote = targets.find((target) => !isLocal(target));
   const options: ServerOptions = { address, name: 'sidelog-cli', token: setting(values, 'token') };
   const cert = setting(values, 'tls-cert');
@@ -51,7 +59,7 @@ export function connectOptions(values: OptionValues): ServerOptions {
   if ((values['tls-cert'] === undefined) !== (values['tls-key'] === undefined) && (cert === undefined || key === undefined)) {
     throw new CliError('--tls-cert and --tls-key go together: give both', Exit.usage);
   }
-  if (wantsTls(values)) {
+  if (servers.some(({ isTls }) => isTls) || wantsTls(values)) {
     const folder = tlsFolder(values);
     const ca = setting(values, 'tls-ca');
     // A certificate in the environment without its key is meant for another program.
@@ -181,17 +189,34 @@ function refusalAt(options: ServerOptions, address: string): Promise<{ reason: s
 export function explain(error: unknown): unknown {
   if (!(error instanceof SidelogError)) return error;
   const unknown = error.outcomeUnknown ? ' (it may have taken effect all the same)' : '';
-  const message = error.message === error.name ? '' : `: ${error.message}`;
-  return new CliError(`${error.name}${message}${details(error)}${unknown}`, Exit.failed, { cause: error });
+  const message = withoutDetails(error);
+  const line = `${error.name}: ${message}${details(error, message)}${unknown}`;
+  return new CliError(line, Exit.failed, { cause: error });
+}
+
+/** A default message lists the details in brackets. Here they get words of their own. */
+function withoutDetails({ code, message }: SidelogError): string {
+  const sentence = sentenceFor(code);
+  const [, own = message, aboutLog = ''] = /^(.*)( \(log \S+\))$/s.exec(message) ?? [];
+  return isBareCode(code, own) || own.startsWith(`${sentence} (`) ? sentence + aboutLog : message;
+}
+
+function describeRange(code: string, range: { logStart: number; committedEnd: number }): string {
+  const { logStart, committedEnd } = range;
+  const offsets = `offsets ${logStart} to ${committedEnd - 1}`;
+  if (code === ErrorCode.DATA_LOSS) return `${offsets}; go on with --from ${committedEnd}`;
+  if (logStart < committedEnd) return `the log has the ${offsets}`;
+  return `the log is empty, and goes on at ${logStart}`;
 }
 
 /** The details that the server sent with its message. */
-function details({ code, detail, message }: SidelogError): string {
+function details({ code, detail }: SidelogError, message: string): string {
   const { range, nextOffset, fence, field, limit } = detail;
+  const offsetIs = code === ErrorCode.POSITION_MISMATCH ? 'it is at' : 'the next offset is';
   const parts = [
     ...(code === ErrorCode.LOG_NOT_FOUND ? ['see: sidelog log create'] : []),
-    ...(range === undefined ? [] : [code === ErrorCode.DATA_LOSS ? `offsets ${range.logStart} to ${range.committedEnd - 1}; go on with --from ${range.committedEnd}` : `the log has the offsets ${range.logStart} to ${range.committedEnd - 1}`]),
-    ...(nextOffset === undefined ? [] : [`the next offset is ${nextOffset}`]),
+    ...(range === undefined ? [] : [describeRange(code, range)]),
+    ...(nextOffset === undefined ? [] : [`${offsetIs} ${nextOffset}`]),
     ...(fence === undefined ? [] : [`the fence is ${fence}`]),
     ...(field === undefined || message.includes(field) ? [] : [`field ${field}`]),
     ...(limit === undefined || message.includes(String(limit)) ? [] : [`limit ${limit}`]),

@@ -13,9 +13,11 @@ import { consumeInto } from './consume-exec.ts';
 import { Interrupt } from './interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { checkName, parseWhere } from './operands.ts';
+import { counted } from './output.ts';
 import { fetchPage } from './page.ts';
 import { ReaderPosition } from './reader-position.ts';
 import { isStdoutGone, outputTaken, stopWaiting, whenStdoutGone, writeStdout } from './stdout.ts';
+import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
 import { Progress } from './terminal.ts';
 
 /** Output is gathered into writes of about this size, in bytes. */
@@ -45,11 +47,15 @@ export const consumeCommand: Command = {
     count: { type: 'string', hint: 'N', help: 'stop after N records' },
     follow: { type: 'boolean', short: 'f', help: 'go on with records as they come, until interrupted' },
     format: { type: 'string', hint: 'FORMAT', help: 'value (default): the bytes and a newline; json: an object per record' },
+    template: { type: 'string', hint: 'TEXT', help: "a line per record, as in '{offset} {key} {value}'" },
+    json: { type: 'boolean', help: 'the same as --format json' },
     ...CONNECTION_OPTIONS,
   },
   details: `Without --follow it stops at the end that the log had when it began; what was acked before that is
 printed. A record without a value is an empty line; --format json shows the difference. Exits 130 when
-interrupted, and 0 when the reader of stdout leaves.
+interrupted, and 0 when the reader of stdout leaves. On a terminal, control characters are escaped.
+
+${TEMPLATE_HELP}
 
 --position begins a new name at the earliest record. What stdout took is stored every second and at the
 end, so after a crash the last second may come again. One reader per name: a second one ends.
@@ -94,7 +100,6 @@ function planOf({ values, operands }: CommandInput): ConsumePlan {
   const from = parsedOption(values, 'from', parseWhere) ?? parsedOption(values, 'offset', parseWhere);
   const since = parsedOption(values, 'since', (text) => ({ time: parseMoment(text) }));
   const until = parsedOption(values, 'until', parseUntil);
-  const json = choiceOption(values, 'format', ['value', 'json'], 'value') === 'json';
   return {
     log: operands[0]!,
     from: from ?? since ?? 'earliest',
@@ -105,8 +110,28 @@ function planOf({ values, operands }: CommandInput): ConsumePlan {
     untilMs: until?.ms ?? Number.POSITIVE_INFINITY,
     count: numberOption(values, 'count') ?? Number.POSITIVE_INFINITY,
     follow: values['follow'] === true,
-    format: json ? jsonLine : (record) => record.value ?? NO_VALUE,
+    format: formatOf(values, exec === undefined && process.stdout.isTTY === true),
   };
+}
+
+function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['format'] {
+  const given = ['format', 'template', 'json'].filter((name) => values[name] !== undefined);
+  if (given.length > 1) {
+    const flags = given.map((name) => `--${name}`).join(' and ');
+    throw new CliError(`${flags} do not go together: each says how records are printed`, Exit.usage);
+  }
+  // Other programs take a template as --format.
+  const isTemplate = /[{%]/.test(String(values['format']));
+  const template = isTemplate ? values['format'] : values['template'];
+  if (typeof template === 'string') {
+    const line = compileTemplate(template);
+    return isForPerson ? (record) => forTerminal(line(record)) : line;
+  }
+  if (values['json'] === true || choiceOption(values, 'format', ['value', 'json'], 'value') === 'json') {
+    if (!isForPerson) return jsonLine;
+    return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
+  }
+  return isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE;
 }
 
 /** Unix ms from how long ago it was (`5m`), or from a time with or without `time:`. Throws RangeError. */
@@ -150,7 +175,8 @@ async function read(client: Client, plan: ConsumePlan, position: ReaderPosition 
   const first = await firstAnswer(client, plan, position?.start ?? plan.from);
   const start = plan.last === undefined ? first.startOffset : Math.max(first.logStart, first.committedEnd - plan.last);
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
-  if (plan.count === 0 || start >= end) return Exit.ok;
+  if (plan.count === 0) return Exit.ok;
+  if (start >= end) return tellShortfall(plan, first, start, 0);
   const interrupt = new Interrupt();
   const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid });
   const stop = (): void => subscription.close();
@@ -167,7 +193,32 @@ async function read(client: Client, plan: ConsumePlan, position: ReaderPosition 
     void output.flush();
     if (position !== null) await finish(position, interrupt);
   }
+  if (!interrupt.raised && !isStdoutGone()) tellShortfall(plan, first, start, output.records);
   return interrupt.done();
+}
+
+/** Tells a person why there were fewer records than the options ask for. Scripts get no more than records. */
+function tellShortfall(plan: ConsumePlan, log: FetchResult, start: number, printed: number): ExitCode {
+  const reason = process.stderr.isTTY === true ? shortfallOf(plan, log, start, printed) : null;
+  if (reason !== null) process.stderr.write(`sidelog: ${reason}\n`);
+  return Exit.ok;
+}
+
+function shortfallOf(plan: ConsumePlan, log: FetchResult, start: number, printed: number): string | null {
+  const { logStart, committedEnd } = log;
+  const next = start + printed;
+  const isAtEnd = !plan.follow && next >= committedEnd && next < plan.untilOffset;
+  const wantsMore = printed < plan.count && Number.isFinite(Math.min(plan.count, plan.untilOffset));
+  if (isAtEnd && (printed === 0 || wantsMore)) {
+    const found = printed === 0 ? 'no records' : `only ${counted(printed, 'record')}`;
+    const why = logStart === committedEnd ? 'is empty' : `ends at offset ${committedEnd - 1}`;
+    return `${found}: log "${plan.log}" ${why}; --follow waits for more`;
+  }
+  if (printed === 0 && plan.last !== 0) return 'no records: none lies between that start and --until';
+  const reachesBack = typeof plan.from === 'object' && 'time' in plan.from;
+  const wantsOlder = reachesBack || (plan.last ?? 0) > committedEnd - logStart;
+  const isCut = wantsOlder && start === logStart && logStart > 0;
+  return isCut ? `the records before offset ${logStart} are deleted, so this began there` : null;
 }
 
 /** Stores how far stdout took the records, also those before an error. */

@@ -1,5 +1,5 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
-// lines for scripts; on a terminal `list` and `describe` print a table. `alter` and `buffer` ask before they delete anything.
+// lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
 import {
@@ -11,6 +11,7 @@ import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from 
 import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
 import { makeStream, parseContentType, withStreamFacts } from './log-stream.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
+import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
 import { fetchPage } from './page.ts';
 import { sizeOption, warnAbout } from './amounts.ts';
 import { printJson, writeStdout } from './stdout.ts';
@@ -52,7 +53,8 @@ const COMMANDS: readonly LogCommand[] = [
       return async (client) => {
         const { logUid } = await client.logs.create(log, settings);
         if (contentType !== undefined) await makeStream(values, log, contentType);
-        printJson({ log, logUid });
+        printResult(values, { log, logUid }, `Created log "${log}".`);
+        await tellMissingNodes(client, log, settings);
       };
     },
   },
@@ -61,23 +63,26 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'list the logs',
     options: {
       deleted: { type: 'boolean', help: 'list deleted logs that can still be brought back' },
-      json: { type: 'boolean', help: 'a JSON object per log, as in a pipe' },
     },
     prepare: ({ values, operands }) => async (client) => {
       const trash = values['deleted'] === true;
       const logs = await client.logs.list({ prefix: operands[0] ?? '', trash });
       if (wantsJson(values)) logs.forEach(printJson);
-      else void writeStdout(tableOf(logs, trash ? 'DELETED' : 'CREATED'));
+      else if (logs.length > 0) void writeStdout(tableOf(logs, trash ? 'DELETED' : 'CREATED'));
+      else {
+        const which = operands[0] === undefined ? '' : ` whose names begin with "${operands[0]}"`;
+        printResult(values, null, `There are no ${trash ? 'deleted ' : ''}logs${which}.`);
+      }
     },
   },
   {
     name: 'log describe', operands: 'LOG', arity: [1, 1],
     summary: 'show a log and its settings',
-    options: { json: { type: 'boolean', help: 'a JSON object, as in a pipe' } },
+    options: {},
     prepare: ({ values, operands }) => async (client) => {
       const description = await withStreamFacts(values, await client.logs.describe(operands[0]!));
       if (wantsJson(values)) printJson(description);
-      else void writeStdout(formatTable(Object.entries(description).map(([name, value]) => [name, shown(name, value)])));
+      else void writeStdout(fieldTable(description));
     },
   },
   {
@@ -97,7 +102,11 @@ const COMMANDS: readonly LogCommand[] = [
           if (effect !== null) await confirm(values, effect);
         }
         await client.logs.alter(log, changes);
-        printJson(await client.logs.describe(log));
+        const now = await client.logs.describe(log);
+        const changed = Object.entries(changes).filter(([, value]) => value !== undefined);
+        const settings = changed.map(([name, value]) => `  ${LABELS[name] ?? name}: ${shown(name, value)}`);
+        printResult(values, now, `Changed log "${log}":`, ...settings);
+        await tellMissingNodes(client, log, changes);
       };
     },
   },
@@ -116,13 +125,14 @@ const COMMANDS: readonly LogCommand[] = [
     name: 'log delete', operands: 'LOG', arity: [1, 1],
     summary: 'delete a log; it can be brought back for a while', options: {},
     details: 'Prints the log_uid, with which `sidelog log undelete` brings the records back until --trash-after of the server is over.',
-    prepare: ({ operands }) => async (client) => {
+    prepare: ({ values, operands }) => async (client) => {
       const [log] = operands as [string];
       // A list is answered also when no node of the log is left.
       const listed = (await client.logs.list({ prefix: log })).find((one) => one.log === log);
       const { logUid } = listed ?? (await client.logs.describe(log));
       await client.logs.delete(log, { logUid });
-      printJson({ log, logUid, undelete: `sidelog log undelete ${logUid}` });
+      const undelete = `sidelog log undelete ${logUid}`;
+      printResult(values, { log, logUid, undelete }, `Deleted log "${log}". To bring it back: ${undelete}`);
     },
   },
   {
@@ -137,7 +147,7 @@ const COMMANDS: readonly LogCommand[] = [
         const log = (values['as'] as string | undefined) ?? (await client.logs.list({ trash: true })).find((deleted) => deleted.logUid === uid)?.log;
         if (log === undefined) throw new CliError(`no deleted log has the uid ${uid}; see: sidelog log list --deleted`);
         const { logUid } = await client.logs.restore(log, uid);
-        printJson({ log, logUid });
+        printResult(values, { log, logUid }, `Brought back log "${log}", under the new log_uid ${logUid}.`);
       };
     },
   },
@@ -145,13 +155,14 @@ const COMMANDS: readonly LogCommand[] = [
     name: 'log trim', operands: 'LOG OFFSET', arity: [2, 2],
     summary: 'forget the records before an offset; before end, all of them', options: {},
     details: 'The offset is rounded down to the border of a batch. One beyond the end is refused.',
-    prepare({ operands }) {
+    prepare({ values, operands }) {
       const [log, text] = operands as [string, string];
       const place = placeOperand(text);
       return async (client) => {
         const offset = await offsetWithin(client, log, place);
         const logStart = await client.logs.trim(log, offset);
-        printJson({ log, logStart });
+        const begins = logStart > offset ? 'already began' : 'begins';
+        printResult(values, { log, logStart }, `Log "${log}" ${begins} at offset ${logStart}.`);
         if (logStart >= offset) return;
         const kept = `records ${logStart} to ${offset - 1} are kept`;
         process.stderr.write(`sidelog: ${kept}: they are in one batch with record ${offset}\n`);
@@ -162,7 +173,7 @@ const COMMANDS: readonly LogCommand[] = [
 
 export const logCommands: readonly Command[] = COMMANDS.map(({ prepare, ...command }) => ({
   ...command,
-  options: { ...command.options, ...CONNECTION_OPTIONS },
+  options: { ...command.options, ...JSON_OPTION, ...CONNECTION_OPTIONS },
   async run(input): Promise<ExitCode> {
     const act = prepare(input);
     await withClient(input.values, act);
@@ -187,8 +198,26 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
     const now = await ask('buffer', 'GET');
     const read = Math.min(committedEnd, ...positions.map(({ offset }) => offset)) - logStart;
     if (positions.length > 0 && read > 0 && !now.dropRead) await confirm(values, `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, for good`);
-    printJson(change.size === 0 ? now : await ask(change, 'PATCH'));
+    const buffer = change.size === 0 ? now : await ask(change, 'PATCH');
+    printResult(values, buffer, ...describeBuffer(log, buffer));
   };
+}
+
+function describeBuffer(log: string, { bytes, budgetBytes, dropRead }: BufferPage): string[] {
+  const budget = budgetBytes === 0 ? 'and has no budget' : `of its budget of ${formatSize(budgetBytes)}`;
+  const dropped = 'Records are deleted once all positions have passed them; without a position none is.';
+  const reading = dropRead ? dropped : 'Records are kept after they are read.';
+  return [`Log "${log}" takes ${formatSize(bytes)} ${budget}.`, reading];
+}
+
+/** A log gets no more replicas than there are nodes. */
+async function tellMissingNodes(client: Client, log: string, { replication }: LogAlteration): Promise<void> {
+  if (replication === undefined || replication === 1) return;
+  // Without the permission to see the cluster there is nothing to tell.
+  const cluster = await client.describeCluster().catch(() => null);
+  if (cluster === null || cluster.nodes.length >= replication) return;
+  const have = `the cluster has only ${counted(cluster.nodes.length, 'node')}`;
+  process.stderr.write(`sidelog: log "${log}" gets its ${replication} replicas when nodes join: ${have}\n`);
 }
 
 function parseBudget(text: string): number {
@@ -285,8 +314,26 @@ function parseCompressions(text: string): CompressionName[] {
   });
 }
 
-function wantsJson(values: OptionValues): boolean {
-  return values['json'] === true || !process.stdout.isTTY;
+/** For the fields of a description whose names do not speak for themselves. */
+const LABELS: Readonly<Record<string, string>> = {
+  logUid: 'log_uid',
+  logStart: 'first offset',
+  committedEnd: 'next offset',
+  bytes: 'size',
+  intervalMs: 'sync interval',
+  retainBytes: 'retention by size',
+  retainMs: 'retention by age',
+  segmentBytes: 'segment size',
+  contentType: 'content type',
+  ttlSeconds: 'expires when idle for',
+  expiresAtMs: 'expires at',
+  budgetBytes: 'budget',
+  dropRead: 'deletes read records',
+};
+
+function fieldTable(description: LogDescription): string {
+  const rows = Object.entries(description).map(([name, value]) => [LABELS[name] ?? name, shown(name, value)]);
+  return formatTable([['FIELD', 'VALUE'], ...rows]);
 }
 
 function tableOf(logs: readonly LogDescription[], timeColumn: string): string {
@@ -300,6 +347,7 @@ function tableOf(logs: readonly LogDescription[], timeColumn: string): string {
 /** A field of a description for a person: sizes, durations and times with their units. */
 function shown(name: string, value: unknown): string {
   if (value === null || (name === 'budgetBytes' && value === 0)) return 'none';
+  if (typeof value === 'boolean') return value ? 'yes' : 'no';
   if (name === 'ttlSeconds') return exactDuration((value as number) * 1000);
   if (name === 'created' || name === 'expiresAtMs') return new Date(value as number).toISOString();
   if (typeof value === 'number' && /^retain/.test(name) && value === 0) return 'everything';

@@ -5,8 +5,7 @@ import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
 import { didYouMean } from './nearest.ts';
 import { offsetWithin, placeOperand } from './operands.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
+import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output.ts';
 
 export const positionCommands: readonly Command[] = [
   {
@@ -14,14 +13,16 @@ export const positionCommands: readonly Command[] = [
     operands: 'LOG NAME',
     summary: 'print a named position',
     arity: [2, 2],
-    options: CONNECTION_OPTIONS,
+    options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
     run: ({ values, operands }) => withClient(values, async (client) => {
       const offset = await client.positions.get(operands[0]!, operands[1]!);
       if (offset === null) {
         const names = (await client.positions.list(operands[0]!)).map(({ name }) => name);
         throw new CliError(`log "${operands[0]}" has no position "${operands[1]}"${didYouMean(operands[1]!, names)}`);
       }
-      printJson({ log: operands[0], name: operands[1], offset });
+      const [log, name] = operands as [string, string];
+      const sentence = `Position "${name}" of log "${log}" is at offset ${offset}.`;
+      printResult(values, { log, name, offset }, sentence);
       return Exit.ok;
     }),
   },
@@ -32,6 +33,7 @@ export const positionCommands: readonly Command[] = [
     arity: [3, 3],
     options: {
       expected: { type: 'string', hint: 'OFFSET', help: 'only if it stands there now (0 when there is none)' },
+      ...JSON_OPTION,
       ...CONNECTION_OPTIONS,
     },
     run({ values, operands }) {
@@ -40,9 +42,13 @@ export const positionCommands: readonly Command[] = [
       const options = { expected: numberOption(values, 'expected') };
       return withClient(values, async (client) => {
         const offset = place === null ? null : await offsetWithin(client, log, place);
+        const isAsked = offset === null && !wantsJson(values);
+        const isAbsent = isAsked && (await client.positions.get(log, name)) === null;
         if (offset === null) await client.positions.delete(log, name, options);
         else await client.positions.put(log, name, offset, options);
-        printJson({ log, name, offset });
+        const deleted = isAbsent ? 'does not exist, so nothing was deleted' : 'is deleted';
+        const state = offset === null ? deleted : `is now at offset ${offset}`;
+        printResult(values, { log, name, offset }, `Position "${name}" of log "${log}" ${state}.`);
         return Exit.ok;
       });
     },
@@ -59,14 +65,15 @@ export const positionCommands: readonly Command[] = [
       // Asked for last, so that no reader is ahead of the end.
       const { committedEnd } = await client.logs.describe(log);
       const entries = positions.map((entry) => ({ ...entry, lag: Math.max(0, committedEnd - entry.offset) }));
-      if (values['json'] === true || !process.stdout.isTTY) entries.forEach(printJson);
-      else void writeStdout(describe(entries));
+      printRows(values, entries, COLUMNS, `Log "${log}" has no positions.`);
       return Exit.ok;
     }),
   },
 ];
 
-function describe(entries: readonly (PositionEntry & { lag: number })[]): string {
-  const rows = entries.map(({ name, offset, lag, updated }) => [name, String(offset), String(lag), new Date(updated).toISOString()]);
-  return formatTable([['POSITION', 'OFFSET', 'RECORDS BEHIND', 'STORED'], ...rows]);
-}
+const COLUMNS: Columns<PositionEntry & { lag: number }> = {
+  POSITION: ({ name }) => name,
+  OFFSET: ({ offset }) => offset,
+  'RECORDS BEHIND': ({ lag }) => lag,
+  STORED: ({ updated }) => new Date(updated).toISOString(),
+};

@@ -12,9 +12,10 @@ import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, withClient } f
 import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
+import { counted, JSON_OPTION, printResult } from './output.ts';
 import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
-import { checkStdout, outputTaken, printJson } from './stdout.ts';
+import { checkStdout, outputTaken } from './stdout.ts';
 import { Progress } from './terminal.ts';
 
 /** Large batches make long inputs fast, because each waits for the one before it. */
@@ -47,6 +48,7 @@ export const produceCommand: Command = {
     input: { type: 'string', hint: 'FORMAT', help: INPUT_HELP },
     timeout: { type: 'string', hint: 'TIME', help: 'how long a record is tried before it fails (default 30s)' },
     compression: { type: 'string', hint: 'NAME', help: 'none (default), gzip or zstd' },
+    ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
   details: `VALUE is one record, even with newlines in it, and stdin is not read. With --input json, a key
@@ -55,7 +57,7 @@ in the input wins over --key, and headers in the input follow those of --header.
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
 arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
 
-At the end one line on stdout: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}; records counts those
+At the end a pipe gets one line: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}; records counts those
 that were acked: always the first ones of the input. Exits 0 only if that is all of them. Without --producer a lost
 connection ends it, and the next few records may be stored, too; with it they are sent again and never doubled.
 Ctrl-C stops reading, waits a moment for what was sent, and exits 130.
@@ -65,7 +67,7 @@ is given from its first line each time, and the server knows how many lines of i
 is left out, since it may be half-written; it comes when it is whole. Each line is a batch of its own.`,
   run(input) {
     const plan = planOf(input);
-    return withClient(input.values, (client) => produce(client, plan));
+    return withClient(input.values, (client) => produce(client, plan, input.values));
   },
 };
 
@@ -158,7 +160,7 @@ interface Tally {
   lastOffset: number | null;
 }
 
-async function produce(client: Client, plan: ProducePlan): Promise<ExitCode> {
+async function produce(client: Client, plan: ProducePlan, values: OptionValues): Promise<ExitCode> {
   const startedMs = performance.now();
   const tally: Tally = { records: 0, firstOffset: null, lastOffset: null };
   const interrupt = new Interrupt();
@@ -185,7 +187,8 @@ async function produce(client: Client, plan: ProducePlan): Promise<ExitCode> {
   const fault = await Promise.race([appendAll(plan, producer, stop, tally), stop.happened]).catch(fail);
   // The records before a wrong line are sent, so that `records` tells where to continue.
   const isDone = await interrupt.finish(producer.close().catch(fail));
-  printJson({ ...tally, seconds: Number(((performance.now() - startedMs) / 1000).toFixed(3)) });
+  const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
+  printResult(values, { ...tally, seconds }, summaryOf(plan.log, tally));
   const stored = tally.records === 0 ? '' : `; records stored before that: ${tally.records}`;
   if (failure !== null) throw withMore(explain(failure), stored);
   if (fault instanceof CliError) throw fault;
@@ -194,6 +197,14 @@ async function produce(client: Client, plan: ProducePlan): Promise<ExitCode> {
   await outputTaken();
   checkStdout(stored);
   return code;
+}
+
+function summaryOf(log: string, { records, firstOffset, lastOffset }: Tally): string {
+  if (records === 0) return `No records were acknowledged for log "${log}".`;
+  const appended = `Appended ${counted(records, 'record')} to log "${log}"`;
+  if (firstOffset === null) return `${appended}.`;
+  if (firstOffset === lastOffset) return `${appended}, at offset ${firstOffset}.`;
+  return `${appended}, at offsets ${firstOffset} to ${lastOffset}.`;
 }
 
 /** Ends the reading of stdin, even while it waits for input. */

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 5000;
 export const readyCommand: Command = {
   name: 'ready',
   summary: 'exit 0 when the server on this host is ready; for health checks',
-  options: { to: { type: 'string', hint: 'ADDR', help: 'the server: HOST:PORT, [IPV6]:PORT or unix:PATH' } },
+  options: { to: { type: 'string', hint: 'ADDR', help: 'the server: HOST, HOST:PORT, a URL or unix:PATH' } },
   details:
     'Needs no certificate or token. Without --to it asks the server of SIDELOG_DATA_DIR, else at ' +
     'SIDELOG_LISTEN, else at SIDELOG_TO. Exits 1 when the server is not ready or does not answer.',

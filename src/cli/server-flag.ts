@@ -3,7 +3,7 @@
 
 /** `time:1700` and `position:8400` look like HOST:PORT, and so does a time without its prefix. */
 const READ_START = /^(time:|position:|\d{4}-\d\d-\d\d[T ])/;
-const ADDRESS = /^unix:|^\/|:\d+$/;
+const ADDRESS = /^unix:|^\/|^[a-z]+:\/\/|:\d+$/;
 
 export function isServerAddress(text: string): boolean {
   return ADDRESS.test(text) && !READ_START.test(text);

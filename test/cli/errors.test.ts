@@ -56,7 +56,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'trim', 'a', 'b'], '"b" is not an offset; expected a whole number, or end'],
     [['position', 'put', 'a', 'p', 'x'], '"x" is not an offset; expected a whole number, or end'],
     [['consume', 'a', '--from', '1', '--offset', '2'], '--offset is the old name of --from: give one of them'],
-    [['consume', 'a', '--to', 'nowhere'], '--to: address "nowhere" is not accepted; expected HOST:PORT, [IPV6]:PORT, unix:PATH or /PATH'],
+    [['consume', 'a', '--to', 'no:where'], '--to: address "no:where" is not accepted; expected HOST:PORT'],
     [['consume', 'a', '--tls-ca', '/nope'], "--tls-ca /nope: cannot be read: ENOENT: no such file or directory, open '/nope'"],
     [['consume', 'a', '--tls-cert', 'x'], '--tls-cert and --tls-key go together: give both'],
     [['verify', '--data-dir', '/nope'], '--data-dir /nope: there is no such directory'],
@@ -105,7 +105,7 @@ test('of several addresses the first that answers is used; when none does, each 
 test('a log that is not there, or has no such name, is said with what to do', async () => {
   const missing = await sidelog(['produce', 'missing'], 'a\n');
   assert.is(missing.code, 1);
-  assert.is(missing.stderr, 'sidelog: LOG_NOT_FOUND: log not found (log missing); see: sidelog log create\n');
+  assert.is(missing.stderr, 'sidelog: LOG_NOT_FOUND: there is no log of this name (log missing); see: sidelog log create\n');
   assert.match(missing.stdout, '"records":0,"firstOffset":null,"lastOffset":null');
   for (const args of [['produce', 'defualt'], ['log', 'trim', 'Default', 'end']]) {
     const { code, stderr } = await sidelog(args, 'a\n');

@@ -119,7 +119,7 @@ test('reading starts where it is told', async () => {
   assert.is(await from('--from', 'position:worker'), 'd\n');
   const beyond = await sidelog(['consume', 'places', '--from', '99']);
   assert.is(beyond.code, 1);
-  assert.match(beyond.stderr, 'OFFSET_OUT_OF_RANGE: offset out of range (log places); the log has the offsets 0 to 3');
+  assert.match(beyond.stderr, /OFFSET_OUT_OF_RANGE: the log has no such .*; the log has the offsets 0 to 3/);
 });
 
 test('positions are put, got, compared, listed and deleted', async () => {
@@ -146,7 +146,7 @@ test('--expect appends at exactly that offset, over several batches, or not at a
   const late = await sidelog(['produce', 'expected', '--expect', '0'], 'again\n');
   assert.is(late.code, 1);
   assert.match(late.stdout, '"records":0');
-  assert.match(late.stderr, 'OFFSET_MISMATCH: offset mismatch (log expected); the next offset is 3000');
+  assert.match(late.stderr, /OFFSET_MISMATCH: the log does not end .*; the next offset is 3000/);
 });
 
 test('a fenced log takes only who shows the token', async () => {
@@ -225,7 +225,8 @@ test('logs are created, listed, described, altered, trimmed, deleted and brought
   if (skipUnless(hasTerminal, 'needs script(1) for a terminal')) {
     const table = (await onTerminal(['log', 'list', 'life', '--to', server.address])).screen;
     assert.match(table, new RegExp(`^LOG +RECORDS +FROM +SIZE +DURABILITY +CREATED +LOG_UID\\nlife +1 +2 +[\\d.]+ \\w+ +interval +\\S+Z +${logUid}\\n$`));
-    assert.match((await onTerminal(['log', 'describe', 'life', '--to', server.address])).screen, /^log +life\n[^]*\nretainBytes +1\.0 GiB\nretainMs +everything\n/);
+    const { screen } = await onTerminal(['log', 'describe', 'life', '--to', server.address]);
+    assert.match(screen, /\nlog +life\n[^]*\nretention by size +1\.0 GiB\nretention by age +everything\n/);
   }
   const deleted = JSON.parse((await sidelog(['log', 'delete', 'life'])).stdout) as { undelete: string };
   assert.is(deleted.undelete, `sidelog log undelete ${logUid}`);

@@ -5,13 +5,17 @@ import { keepIdentity, readIdentity } from '../../node/identity.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
 import { confirm } from '../log.ts';
-import { printJson } from '../stdout.ts';
+import { JSON_OPTION, printResult } from '../output.ts';
 import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 
 export const abandonCommand: Command = {
   name: 'cluster abandon',
   summary: 'free a stopped node that waits for a founder who is gone for good',
-  options: { 'data-dir': DATA_DIR_OPTION, yes: { type: 'boolean', help: 'do it without a question' } },
+  options: {
+    'data-dir': DATA_DIR_OPTION,
+    yes: { type: 'boolean', help: 'do it without a question' },
+    ...JSON_OPTION,
+  },
   details: 'For a node that was never in a cluster; its log says when this is needed. It deletes nothing.',
   run: ({ values }) => withDataDirectory(values, async (disk) => {
     const identity = await readIdentity(disk);
@@ -22,7 +26,8 @@ export const abandonCommand: Command = {
       await confirm(values, 'should the founder come back with its data directory, there may be two clusters');
       await keepIdentity(disk, { ...identity, founding: { ...founding, promise: null } });
     }
-    printJson({ abandoned });
+    const waits = abandoned ? 'no longer waits for its founder' : 'waits for no founder, so nothing changed';
+    printResult(values, { abandoned }, `This node ${waits}.`);
     return Exit.ok;
   }),
 };

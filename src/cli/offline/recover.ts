@@ -5,7 +5,7 @@ import { environmentName } from '../../start/config.ts';
 import { planRecovery } from '../../node/recover.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
-import { printJson } from '../stdout.ts';
+import { JSON_OPTION, printResult } from '../output.ts';
 import { DATA_DIR_OPTION, newId, withDataDirectory, yieldTurn } from './data-directory.ts';
 
 export const recoverCommand: Command = {
@@ -15,6 +15,7 @@ export const recoverCommand: Command = {
     'data-dir': DATA_DIR_OPTION,
     'accept-loss': { type: 'boolean', help: 'do it; without this it only says what would be kept and lost' },
     'audit-log': { type: 'string', hint: 'FILE', help: 'where to note it (default audit.log in the data directory)' },
+    ...JSON_OPTION,
   },
   details: `Not for nodes that can come back: a majority of them is a cluster again by itself. Run it once, on the node that has the most
 ("sidelog verify" says how far each log goes), then start that node as ever, and the others with empty directories.
@@ -37,7 +38,13 @@ What was acked and had not reached this node is lost. Each log gets a new log_ui
     for (const { name, uid } of earlier) {
       process.stderr.write(`sidelog: log "${name}" was being copied here anew, and the copy from before may have more. Within a week: sidelog log undelete ${uid} --as NAME\n`);
     }
-    printJson({ kept, lost, done: isDone });
+    const are = isDone ? 'are' : 'would be';
+    printResult(
+      values,
+      { kept, lost, done: isDone },
+      `Logs that ${are} kept: ${kept.join(', ') || 'none'}.`,
+      `Logs that ${are} lost, because this node has no replica: ${lost.join(', ') || 'none'}.`,
+    );
     if (isDone) return Exit.ok;
     throw new CliError('nothing was changed. If the other nodes are gone for good, add --accept-loss: what only they have is lost', Exit.failed);
   }),
