@@ -5,11 +5,11 @@ import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
 import { clusterRemoveCommand } from './cluster-remove.ts';
 import { clusterStatusCommand } from './cluster-status.ts';
+import { clusterUpgradeCommand } from './cluster-upgrade.ts';
 import { fetchCluster } from './cluster-page.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
-import { confirm } from './log.ts';
 import { abandonCommand } from './offline/abandon.ts';
 import { fetchPage } from './page.ts';
 import { printJson, writeStdout } from './stdout.ts';
@@ -93,26 +93,9 @@ When the cluster itself has no majority, see sidelog recover.`,
   },
 };
 
-const upgradeCommand: Command = {
-  name: 'cluster upgrade',
-  summary: 'let a cluster use what is new in the build that all its nodes run',
-  options: { yes: { type: 'boolean', help: 'do it without a question' }, ...CONNECTION_OPTIONS },
-  details: 'Until then nodes write only what the build before understands. Refused while any node, also a dead one, has an older build.',
-  async run({ values }) {
-    const { activeVersion, newestVersion } = await fetchCluster(connectOptions(values));
-    const upgraded = newestVersion > activeVersion;
-    if (upgraded) {
-      await confirm(values, `there is no way back: from version ${newestVersion} on, the cluster refuses older builds`);
-      await withClient(values, (client) => client.upgradeCluster(newestVersion));
-    }
-    printJson({ activeVersion: upgraded ? newestVersion : activeVersion, upgraded });
-    return Exit.ok;
-  },
-};
-
 export const clusterCommands: readonly Command[] = [
   clusterStatusCommand,
-  upgradeCommand,
+  clusterUpgradeCommand,
   recoverCommand,
   abandonCommand,
   transferCommand,

@@ -6,6 +6,8 @@ import { alteredSettings, isFault } from '../replica/settings.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
+import { LocalVersion } from './active-version.ts';
+import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';
 import type { NodeContext } from './context.ts';
 import type { LogSlot } from './opener.ts';
@@ -28,6 +30,8 @@ export interface Place {
 export interface Directory {
   /** What is known of the other nodes; null on a node that has none. */
   readonly cluster: ClusterFacts | null;
+  /** Which kinds of entries the logs may be given. */
+  readonly activeVersion: ActiveVersion;
   /** How many logs there are; negative = this node does not know its cluster yet. */
   readonly size: number;
   /** Changes whenever `find` may return something else, so that callers know when to ask again. */
@@ -67,6 +71,7 @@ function placeOf(here: LogSlot): LocalPlace {
 export class LocalDirectory implements Directory, ReplicaOwner {
   readonly cluster = null;
   readonly knowsNames = false;
+  readonly activeVersion: LocalVersion;
   version = 0;
   readonly #context: NodeContext;
   readonly #replicas: Replicas;
@@ -79,6 +84,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     this.#context = context;
     this.#replicas = replicas;
     this.#logsMax = logsMax;
+    this.activeVersion = new LocalVersion(context);
   }
 
   get size(): number {
@@ -106,6 +112,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   // What the replicas tell
+
+  prepare(): Promise<void> {
+    return this.activeVersion.begin();
+  }
 
   holder(name: string): string {
     return this.#places.get(name)?.log.uid ?? '';

@@ -7,12 +7,15 @@
 import { isShortage, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { crc32 } from '../wire/checksum.ts';
+import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
 import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
 import { BALLAST_PATH } from './space.ts';
 
 const PATH = 'node.json';
 const FORMAT_VERSION = 1;
+/** Of a file that has `activeVersion`. Builds that would pass over that field refuse this format. */
+const FORMAT_WITH_VERSION = 2;
 const FILE_SIZE_MAX = 64 * 1024;
 
 /**
@@ -44,6 +47,8 @@ export interface NodeIdentity {
    * number than the original, but it never has the ids of the original's later starts.
    */
   readonly starts: readonly string[];
+  /** The active version of what the logs here may hold; missing = 1. */
+  readonly activeVersion?: number | undefined;
   /** What it promised while it was in no cluster. */
   readonly founding?: FoundingRecord;
   /** When it founded its cluster, by the clocks of most founding nodes, in Unix milliseconds. */
@@ -143,8 +148,30 @@ export async function readIdentity(disk: Disk): Promise<NodeIdentity> {
 }
 
 /** Notes that the first log exists, so that a later start does not make it again after it was deleted. */
-export function settleIdentity(disk: Disk, identity: NodeIdentity): Promise<NodeIdentity> {
-  return save(disk, { ...identity, fresh: false });
+export async function settleIdentity(disk: Disk, identity: NodeIdentity): Promise<NodeIdentity> {
+  // The node has stored its version since the start.
+  const { activeVersion } = await readIdentity(disk);
+  return save(disk, { ...identity, ...versionField(activeVersion ?? 1), fresh: false });
+}
+
+/** Null for a disk without `node.json`. Rejects with IdentityError or DiskError. */
+export async function findIdentity(disk: Disk): Promise<NodeIdentity | null> {
+  return (await disk.exists(PATH)) ? readIdentity(disk) : null;
+}
+
+export function versionOf({ activeVersion = 1 }: NodeIdentity): number {
+  return activeVersion;
+}
+
+/** Version 1 is not written, so that the builds which know no other can read the file. */
+export function versionField(version: number): Pick<NodeIdentity, 'activeVersion'> {
+  return version > 1 ? { activeVersion: version } : {};
+}
+
+/** Raises the stored version, and never lowers it. Rejects with IdentityError or DiskError. */
+export async function storeVersion(disk: Disk, activeVersion: number): Promise<void> {
+  const identity = await readIdentity(disk);
+  if (versionOf(identity) < activeVersion) await save(disk, { ...identity, activeVersion });
 }
 
 /** Stores further fields. Rejects with DiskError. */
@@ -153,7 +180,8 @@ export function keepIdentity(disk: Disk, identity: NodeIdentity): Promise<NodeId
 }
 
 async function save(disk: Disk, identity: NodeIdentity): Promise<NodeIdentity> {
-  await replaceFile(disk, PATH, Buffer.from(`${withChecksum({ format: FORMAT_VERSION, ...identity }, 2)}\n`));
+  const format = versionOf(identity) > 1 ? FORMAT_WITH_VERSION : FORMAT_VERSION;
+  await replaceFile(disk, PATH, Buffer.from(`${withChecksum({ format, ...identity }, 2)}\n`));
   return identity;
 }
 
@@ -182,7 +210,8 @@ function fieldsOf(text: string): Record<string, unknown> | null {
   const { crc32: stored, ...fields } = value as Record<string, unknown>;
   // A file of another format may have another kind of checksum. `parse` refuses it by its format.
   const { format } = fields;
-  const isUnchecked = Object.keys(fields).join() === FIELDS_WITHOUT_CHECKSUM || (Number.isInteger(format) && format !== FORMAT_VERSION);
+  const isForeign = Number.isInteger(format) && !isKnownFormat(format);
+  const isUnchecked = isForeign || Object.keys(fields).join() === FIELDS_WITHOUT_CHECKSUM;
   return (stored === undefined ? isUnchecked : stored === checksumOf(fields)) ? fields : null;
 }
 
@@ -190,8 +219,15 @@ function parse(text: string): NodeIdentity {
   const fields = fieldsOf(text);
   if (fields === null) throw damaged();
   const { format, ...identity } = fields;
-  if (format !== FORMAT_VERSION) {
-    throw new IdentityError(`${PATH} has format ${String(format)}; this version reads ${FORMAT_VERSION}: use a newer sidelog`);
+  if (!isKnownFormat(format)) {
+    const known = `this version reads up to ${FORMAT_WITH_VERSION}`;
+    throw new IdentityError(`${PATH} has format ${String(format)}; ${known}: use a newer sidelog`);
+  }
+  const { activeVersion = 1 } = identity;
+  if (typeof activeVersion !== 'number' || activeVersion < 1) throw damaged();
+  if (activeVersion > ACTIVE_VERSION_MAX) {
+    const known = `this build understands up to ${ACTIVE_VERSION_MAX}`;
+    throw new IdentityError(`${PATH} has active version ${activeVersion}; ${known}: use a newer sidelog`);
   }
   // The first versions stored no ids of starts.
   const { nodeId, clusterId, startCount, fresh, starts = [] } = identity;
@@ -199,6 +235,10 @@ function parse(text: string): NodeIdentity {
   const isWhole = isId(nodeId) && isId(clusterId) && Number.isSafeInteger(startCount) && typeof fresh === 'boolean';
   if (!isWhole || !Array.isArray(starts) || !starts.every(isId)) throw damaged();
   return { ...identity, starts } as unknown as NodeIdentity;
+}
+
+function isKnownFormat(format: unknown): boolean {
+  return format === FORMAT_VERSION || format === FORMAT_WITH_VERSION;
 }
 
 function damaged(): IdentityError {

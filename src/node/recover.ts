@@ -4,7 +4,7 @@
 // Invariants: no record of this node is removed. Each log gets another log_uid and the node another cluster, so clients
 // hear LOG_CHANGED instead of reading another history under the old one, and replicas elsewhere never count again. After a
 // crash the node does not start before this was repeated.
-import { Catalog } from '../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX, Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
@@ -12,7 +12,7 @@ import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ownUid } from './cluster/cluster.ts';
 import { LogFiles, LOGS, TRASH } from './files.ts';
-import { IdentityError, keepIdentity, readIdentity } from './identity.ts';
+import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { stateAt } from './offline.ts';
 import { FIRST_REPLICA } from './replicas.ts';
@@ -49,6 +49,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const hasCatalog = await disk.exists(`${LOGS}/${catalogUid}`);
   if (!hasCatalog && identity.isRecovering !== true) throw new IdentityError('this node is in no cluster, so nothing is lost with other nodes; for damage there is "sidelog verify --accept-loss"');
   const catalog = hasCatalog ? await readCatalog(files, disk, catalogUid, yieldTurn) : new Catalog();
+  const version = versionField(Math.max(versionOf(identity), catalog.activeVersion));
   const found = (await files.look()).filter(({ uid }) => uid !== catalogUid);
   const isOver = (uid: string): boolean => ['deleted', 'gone'].includes(catalog.logs.get(uid)?.phase ?? '');
   const here = new Set(found.flatMap(({ uid, descriptor }) => [uid, typeof descriptor === 'string' ? '' : descriptor.formerUid]));
@@ -60,7 +61,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
     kept: found.flatMap(({ uid, descriptor }) => (isOver(uid) ? [] : typeof descriptor === 'string' ? uid : descriptor.name)).sort(),
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {
-      await keepIdentity(disk, { ...identity, isRecovering: true });
+      await keepIdentity(disk, { ...identity, ...version, isRecovering: true });
       for (const { uid, folder, descriptor } of found) {
         // The next start leaves an unreadable one out, and says why. Others may be ready since a first attempt.
         if (typeof descriptor === 'string' || folder !== `${LOGS}/${uid}`) continue;
@@ -72,13 +73,19 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       await keepStanding(disk, null);
       const { isRecovering: _over, joined: _joined, joinedIndex: _index, ...kept } = identity;
       const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
-      await keepIdentity(disk, { ...kept, ...foundedAlone(newId), formerNodeIds, recoveredAfterStart: identity.startCount });
+      const recovered = { ...kept, ...version, ...foundedAlone(newId), formerNodeIds };
+      await keepIdentity(disk, { ...recovered, recoveredAfterStart: identity.startCount });
     },
   };
 }
 
 /** Makes a new node of a new cluster out of a folder that has only the logs of a backup. Rejects with DiskError. */
-export async function becomeRestored(disk: Disk, ofCluster: boolean, newId: () => string): Promise<void> {
+export async function becomeRestored(
+  disk: Disk,
+  ofCluster: boolean,
+  newId: () => string,
+  activeVersion = ACTIVE_VERSION_MAX,
+): Promise<void> {
   const files = new LogFiles(disk);
   for (const { uid, descriptor } of await files.look()) {
     if (typeof descriptor !== 'string') await takeOver(files, uid, descriptor, newId);
@@ -86,7 +93,8 @@ export async function becomeRestored(disk: Disk, ofCluster: boolean, newId: () =
   if (ofCluster) await keepStanding(disk, { state: 'restored' });
   // Last, because no server starts without it.
   const { founding, ...ids } = foundedAlone(newId);
-  await keepIdentity(disk, { ...ids, ...(ofCluster ? { founding } : {}), startCount: 0, fresh: false, starts: [] });
+  const origin = { ...ids, ...(ofCluster ? { founding } : {}), ...versionField(activeVersion) };
+  await keepIdentity(disk, { ...origin, startCount: 0, fresh: false, starts: [] });
 }
 
 /** Makes the folder of `uid` the only replica of a log with a new log_uid; the next start finishes that. Rejects with DiskError. */

@@ -34,6 +34,8 @@ type Folder =
 export interface ReplicaOwner {
   /** It knows all names without looking at the folders. */
   readonly knowsNames: boolean;
+  /** Called once, before any log is opened. Rejects with DiskError. */
+  prepare(): Promise<void>;
   /** log_uid of the log that has this name here; '' = none. */
   holder(name: string): string;
   began(slot: LogSlot): void;
@@ -119,6 +121,7 @@ export class Replicas {
   /** Finds the replicas on disk, and finishes what a crash interrupted. Rejects with DiskError. */
   async start(owner: ReplicaOwner): Promise<void> {
     this.#owner = owner;
+    await owner.prepare();
     await this.#files.prepare();
     const { logs, restoring } = await this.#files.findLogs();
     const trash = await this.#files.findTrash();

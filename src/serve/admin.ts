@@ -208,9 +208,7 @@ function transferLeader(service: NodeService, client: Client, id: number, payloa
 function upgradeCluster(service: NodeService, client: Client, id: number, payload: Reader): void {
   const { version } = upgradeClusterRequest.read(payload);
   if (!service.allow(client, Op.UPGRADE_CLUSTER, id, '', 'admin')) return;
-  const { cluster } = service.parts.directory;
-  if (cluster === null) return client.fail(id, Op.UPGRADE_CLUSTER, ErrorCode.UNKNOWN_OP, { message: 'this node is in no cluster' });
-  work(service, client, Op.UPGRADE_CLUSTER, id, () => cluster.upgrade(version));
+  work(service, client, Op.UPGRADE_CLUSTER, id, () => service.parts.directory.activeVersion.raise(version));
 }
 
 function abandonLog(service: NodeService, client: Client, id: number, payload: Reader): void {

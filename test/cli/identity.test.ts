@@ -125,7 +125,7 @@ test('what is no identity is damaged, and what a newer version wrote says so', a
   for (const text of ['', 'null', '[]', '7', '"x"', '{', '{}', '{"format":"1"}', '{"format":1}', '\0\0\0\0']) {
     assert.match(await refusal(await stored(text)), /^node\.json is damaged: put it back/, text);
   }
-  assert.match(await refusal(await stored('{"format":99,"more":true}')), 'has format 99; this version reads 1: use a newer sidelog');
+  assert.match(await refusal(await stored('{"format":99,"more":true}')), 'has format 99; this version reads up to 2: use a newer sidelog');
 });
 
 test('a file of before the checksum is taken, and gets one', async () => {

@@ -32,29 +32,29 @@ test('an older build follows a newer leader until the upgrade, and is refused by
     await node.start();
     await until(async () => (await statusAt(first)).nodes.some(({ node: name, version }) => name === node.name && version === 'next'), WAIT_MS);
   };
-  assert.is((await upgrade()).stdout, '{"activeVersion":1,"upgraded":false}\n');
+  assert.is((await upgrade()).stdout, '{"activeVersion":2,"upgraded":false}\n');
   await renew(first);
   await renew(second);
-  assert.is((await statusAt(first)).activeVersion, 1);
+  assert.is((await statusAt(first)).activeVersion, 2);
   await until(async () => (await run(['cluster', 'transfer', 'default', 'n1', '--to', first.address])).stdout.includes('"n1"'), WAIT_MS);
   assert.is((await run(['produce', 'default', '--to', first.address], { input: 'a\n' })).code, 0);
   await until(async () => (await third.ask((client) => client.fetch('default', { from: 'earliest' }))).records.length === 1, WAIT_MS);
-  await until(async () => /n3 runs \S+, which is too old for version 2/.test((await upgrade('--yes')).stderr), WAIT_MS);
+  await until(async () => /n3 runs \S+, which is too old for version 3/.test((await upgrade('--yes')).stderr), WAIT_MS);
   assert.not.match(third.log, '"level":"error"');
 
   await renew(third);
   await third.end();
   assert.not((await fetch(`http://${first.address}/v1/stream/$upgrade`, { method: 'POST' })).ok);
   assert.match((await upgrade()).stderr, /no way back.*--yes/);
-  await until(async () => (await upgrade('--yes')).stdout.includes('"activeVersion":2'), WAIT_MS);
-  await until(async () => (await statusAt(second)).activeVersion === 2, WAIT_MS);
+  await until(async () => (await upgrade('--yes')).stdout.includes('"activeVersion":3'), WAIT_MS);
+  await until(async () => (await statusAt(second)).activeVersion === 3, WAIT_MS);
 
   // One has missed the upgrade, and hears it from the others. The other one knows.
   third.options = second.options = {};
   await third.start();
   await until(() => /"peer":"n3".*a build from before/.test(first.log) && third.log.includes('a build from before'), WAIT_MS);
   await second.end();
-  await second.says(/n2 runs \S+, which is too old for version 2 of the cluster: start it with a newer sidelog|a build from before/);
+  await second.says(/(too old for|has active) version 3.* a newer sidelog|a build from before/);
 });
 
 test('a node whose two fellow founders are gone for good is freed, and founds a cluster with others', async () => {

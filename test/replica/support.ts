@@ -266,7 +266,7 @@ export class TestClient implements SessionHost {
   async hello(): Promise<void> {
     this.session.receive(Buffer.from('fa534c4743010100', 'hex'), this.world.clock.monotonicMs());
     const value = {
-      minor: 0, maxFrame: 4 * 1024 * 1024, idleMs: 0xffff_ffff, features: 0, clusterId: Buffer.alloc(16), client: 'test/1',
+      minor: 1, maxFrame: 4 * 1024 * 1024, idleMs: 0xffff_ffff, features: 3, clusterId: Buffer.alloc(16), client: 'test/1',
     };
     this.send(Op.HELLO, encode(helloRequest, value));
     await this.world.settle();

@@ -141,12 +141,17 @@ helloSuite('takes requests sent together with preface and HELLO, in order', () =
   assert.equal(connection.frames().map((answer) => answer.id), [1, 2, 3, 4]);
 });
 
-helloSuite('answers with the lower minor and no features, whatever the client offers', () => {
-  const connection = connect();
-  connection.send(Buffer.concat([PREFACE, hello({ minor: 9_999, features: 2 ** 48 + 2 ** 50 + 7 })]));
-  const answer = readHello(connection.frames()[0]!);
-  assert.is(answer.minor, 0);
-  assert.is(answer.features, 0);
+helloSuite('answers with the features that both sides know, and the minor that they need', () => {
+  const agreed = (minor, features) => {
+    const connection = connect();
+    connection.send(Buffer.concat([PREFACE, hello({ minor, features })]));
+    const answer = readHello(connection.frames()[0]!);
+    return [answer.minor, answer.features];
+  };
+  assert.equal(agreed(9_999, 2 ** 48 + 2 ** 50 + 7), [1, 3]);
+  assert.equal(agreed(1, 2), [1, 2]);
+  assert.equal(agreed(1, 2 ** 48 + 4), [0, 0]);
+  assert.equal(agreed(0, 3), [0, 0]);
 });
 
 helloSuite('ignores GREASE and other unknown TLVs, and refuses critical ones fatally', () => {

@@ -10,8 +10,10 @@ import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
+import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
 import type { FoundLog } from '../../node/files.ts';
+import { IdentityError, readIdentity, versionOf } from '../../node/identity.ts';
 import { becomeRestored } from '../../node/recover.ts';
 import { RestoreError } from '../../node/restore.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
@@ -27,6 +29,8 @@ import type { LogCopy } from './log-copy.ts';
 const MANIFEST = 'backup.json';
 const MANIFEST_SIZE_MAX = 64 * 1024 * 1024;
 const FORMAT = 1;
+/** Of a manifest that has `activeVersion`. Builds that would pass over that field refuse this format. */
+const FORMAT_WITH_VERSION = 2;
 /** A copy that fails may only have met a trim, so it is made again. */
 const ATTEMPTS = 6;
 const PAUSE_MS = 70;
@@ -38,6 +42,8 @@ interface Manifest {
   /** When it began: what the node had by then is in it. */
   readonly time: string;
   readonly ofCluster: boolean;
+  /** Missing = 1. */
+  readonly activeVersion?: number | undefined;
   readonly logs: { readonly log: string; readonly logUid: string; readonly logStart: number; readonly nextOffset: number; readonly lastIndex: number }[];
   /** What is missing or damaged, a line each. */
   readonly faults: string[];
@@ -83,16 +89,31 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
     }
     // For a directory that loses only this file.
     if (await source.exists('node.json')) await replaceFile(target, 'node.json.copy', readFileSync(join(source.root, 'node.json')));
-    await replaceFile(target, MANIFEST, Buffer.from(`${JSON.stringify(manifest)}\n`));
-    return manifest;
+    const finished = withVersion(manifest, Math.max(catalog?.activeVersion ?? 1, await storedVersion(source)));
+    await replaceFile(target, MANIFEST, Buffer.from(`${JSON.stringify(finished)}\n`));
+    return finished;
   });
   printJson(made);
   if (made.faults.length > 0) throw new CliError(`the backup is not whole: ${made.faults[0]}; keep the one before, and try again or on another node`);
   return Exit.ok;
 }
 
+/** Read after the logs, since it may rise meanwhile. If it cannot be read, only the newest one is safe. */
+async function storedVersion(source: Disk): Promise<number> {
+  try {
+    return versionOf(await readIdentity(source));
+  } catch (error) {
+    if (error instanceof IdentityError) return ACTIVE_VERSION_MAX;
+    throw error;
+  }
+}
+
+function withVersion(manifest: Manifest, activeVersion: number): Manifest {
+  return activeVersion > 1 ? { ...manifest, format: FORMAT_WITH_VERSION, activeVersion } : manifest;
+}
+
 async function restore({ values, operands: [folder] }: CommandInput): Promise<ExitCode> {
-  const { time, ofCluster, logs, faults } = readManifest(folder!);
+  const { time, ofCluster, activeVersion = 1, logs, faults } = readManifest(folder!);
   const source = new NodeDisk(folder!, 'mirror');
   const restored: string[] = [];
   await fillNew(dataDirOf(values), source, async (target) => {
@@ -104,7 +125,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       if (copy) restored.push(log);
     }
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    await becomeRestored(target, ofCluster, newId);
+    await becomeRestored(target, ofCluster, newId, activeVersion);
   });
   printJson({ restored, time, faults });
   return Exit.ok;
@@ -113,7 +134,10 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
 function readManifest(folder: string): Manifest {
   try {
     const manifest = JSON.parse(readInputFileSync(join(folder, MANIFEST), MANIFEST_SIZE_MAX).toString()) as Manifest;
-    if (manifest.format === FORMAT && Array.isArray(manifest.faults) && manifest.logs.every(({ logUid }) => logUid)) return manifest;
+    const { format, activeVersion = 1 } = manifest;
+    const isKnownVersion = Number.isInteger(activeVersion) && activeVersion <= ACTIVE_VERSION_MAX;
+    const isKnown = (format === FORMAT || format === FORMAT_WITH_VERSION) && isKnownVersion;
+    if (isKnown && Array.isArray(manifest.faults) && manifest.logs.every(({ logUid }) => logUid)) return manifest;
     throw new Error(`${MANIFEST} is of another version`);
   } catch (error) {
     throw new CliError(`${folder} is no finished backup (${messageOf(error)}): give a folder that "sidelog backup" has made`, Exit.usage);

@@ -175,7 +175,11 @@ export class Cluster {
     const { context, self } = this.#options;
     const deadlineMs = context.clock.monotonicMs() + BEGIN_MS;
     const propose = (command: Command): Promise<unknown> => this.own.ask({ ask: 'command', command }, deadlineMs);
-    await propose({ kind: 'found', clusterId: context.raft.clusterId, logUid, node: self() });
+    const { activeVersion } = this.directory;
+    // Every build takes the first version of a cluster from here. The node's entry is corrected afterwards.
+    const node = { ...self(), activeVersionMax: activeVersion.founding };
+    await propose({ kind: 'found', clusterId: context.raft.clusterId, logUid, node });
+    await activeVersion.founded();
     const logs = this.#ownLogs();
     for (let i = 0; ; i += ADOPTED_MAX) {
       const isLast = i + ADOPTED_MAX >= logs.length;
@@ -244,6 +248,7 @@ export class Cluster {
     this.directory.noteDoubt(this.#options.peers.doubt);
     this.standing.tick(nowMs);
     this.own.tick();
+    this.directory.activeVersion.tick(nowMs);
     // Alone, it would take its former peers for dead, and move or delete replicas.
     if (this.standing.isRetired) return;
     this.#leader.tick(nowMs);
@@ -270,6 +275,7 @@ export class Cluster {
 
   stop(): void {
     this.#keeper.stop();
+    this.directory.activeVersion.stop();
   }
 
   /**
@@ -357,7 +363,9 @@ export class Cluster {
       if (member === undefined) return asJson({ kind: 'refused', reason: 'the cluster gave it no place' } satisfies JoinAnswer);
       const nodes = [...this.own.catalog.nodes.values(), self()].map(({ nodeId, name, address }) => ({ nodeId, name, address }));
       const index = this.own.catalog.nodes.get(nodeId)?.generation;
-      return asJson({ kind: 'joined', clusterId, replicaId: member.replicaId, nodes, index } satisfies JoinAnswer);
+      const { replicaId } = member;
+      const { activeVersion } = this.own.catalog;
+      return asJson({ kind: 'joined', clusterId, replicaId, nodes, index, activeVersion } satisfies JoinAnswer);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return asJson({ kind: 'refused', reason: error.message } satisfies JoinAnswer);

@@ -19,6 +19,7 @@ import type { LogSlot } from '../opener.ts';
 import type { ReplicaOwner, Replicas } from '../replicas.ts';
 import type { ClusterFacts } from './facts.ts';
 import type { OwnCatalog } from './own-catalog.ts';
+import { ClusterVersion } from './version.ts';
 
 /** A change of the directory may take a founding that is begun anew. */
 const CHANGE_MS = 25_000;
@@ -33,6 +34,7 @@ const JUST_HEARD = 'this node has only now heard of the log';
 export class ClusterDirectory implements Directory, ReplicaOwner {
   readonly cluster: ClusterFacts;
   readonly knowsNames = true;
+  readonly activeVersion: ClusterVersion;
   readonly #context: NodeContext;
   readonly #replicas: Replicas;
   readonly #own: OwnCatalog;
@@ -49,6 +51,11 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
     this.#replicas = replicas;
     this.#own = own;
     this.#trashKeepMs = trashKeepMs;
+    this.activeVersion = new ClusterVersion(context, own);
+  }
+
+  prepare(): Promise<void> {
+    return this.activeVersion.begin();
   }
 
   get version(): number {

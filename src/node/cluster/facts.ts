@@ -18,7 +18,6 @@ import type { ClusterPeers } from './ports.ts';
 import type { ClusterStatus } from './report.ts';
 
 const TRANSFER_MS = 5_000;
-const UPGRADE_MS = 5_000;
 const TELL_MS = 3_000;
 const REMOVE_MS = 25_000;
 /** The stop of a node is followed by elections, which a removal waits for before it is refused. */
@@ -208,11 +207,6 @@ export class ClusterFacts {
       if (nowMs >= lastMs) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message });
       await this.#own.until(() => clock.monotonicMs() >= nowMs + SETTLE_STEP_MS, Infinity);
     }
-  }
-
-  /** Raises the version of the cluster. Rejects with ProtocolError, which names a node that is too old. */
-  async upgrade(activeVersion: number): Promise<void> {
-    await this.#own.ask({ ask: 'command', command: { kind: 'upgrade', activeVersion } }, this.#context.clock.monotonicMs() + UPGRADE_MS);
   }
 }
 

@@ -9,7 +9,7 @@ import type { Disk } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { agreedAheadMs } from '../clock.ts';
-import { keepIdentity } from '../identity.ts';
+import { keepIdentity, versionField } from '../identity.ts';
 import type { NodeIdentity } from '../identity.ts';
 import { ownUid } from './cluster.ts';
 import type { JoinAnswer, JoinQuestion } from './ports.ts';
@@ -28,6 +28,12 @@ const SAY_OBSTACLE_MS = 2_000;
 /** True when the node joined or founded a cluster before. Rejects with DiskError. */
 export async function isMember(disk: Disk, { joined, founding, clusterId }: NodeIdentity): Promise<boolean> {
   return joined !== undefined || founding?.own?.state === 'founded' || disk.exists(`logs/${ownUid(clusterId)}`);
+}
+
+/** What a node adds to its answers; older builds say less. */
+interface Traits {
+  readonly wallMs?: number;
+  readonly activeVersionMax?: number;
 }
 
 export interface JoiningOptions {
@@ -64,6 +70,8 @@ export class Joining {
   readonly #failures = new Map<string, string>();
   /** How far the wall clocks of other nodes are ahead of this one, in milliseconds. */
   readonly #clocks = new Map<Id, number>();
+  /** The highest active version that the build of each node understands which has promised itself. */
+  readonly #versions = new Map<Id, number>();
   /** Why the cluster does not let this node in; '' = it was not asked, or gave no answer. */
   #refusal = '';
   #lastObstacle = '';
@@ -88,7 +96,7 @@ export class Joining {
       // A node with logs keeps the cluster id that its clients know.
       if (step.kind === 'found') return this.#keep(this.#options.hasLogs ? {} : { clusterId: step.clusterId });
       if (step.kind === 'store') {
-        await this.#keep({ founding: step.record, ...this.#foundingTime() });
+        await this.#keep({ founding: step.record, ...this.#foundingTime(), ...this.#foundingVersion() });
         continue;
       }
       if (step.kind === 'join') {
@@ -110,6 +118,16 @@ export class Joining {
     return { foundedMs: this.#options.wallMs() + (aheadMs ?? 0) };
   }
 
+  /** A founder with logs keeps its version. An empty one takes the newest that all founding nodes understand. */
+  #foundingVersion(): Pick<NodeIdentity, 'activeVersion'> {
+    const { own } = this.#founding.record;
+    const { hasLogs, self } = this.#options;
+    if (own?.state !== 'founded' || hasLogs) return {};
+    const others = own.proposal.nodes.filter((nodeId) => nodeId !== this.#identity.nodeId);
+    const versions = others.map((nodeId) => this.#versions.get(nodeId) ?? 1);
+    return { activeVersion: undefined, ...versionField(Math.min(self().activeVersionMax, ...versions)) };
+  }
+
   /** Resolves when the changes are on disk. Writes run one after another, each with all changes so far. */
   async #keep(changes: Partial<NodeIdentity>): Promise<NodeIdentity> {
     this.#identity = { ...this.#identity, ...changes };
@@ -119,7 +137,8 @@ export class Joining {
   }
 
   async #look(address: string, question: FoundingQuestion): Promise<void> {
-    const answer = (await this.#ask(address, question, LOOK_MS)) as (FoundingAnswer & { wallMs?: number }) | null;
+    const answer = (await this.#ask(address, question, LOOK_MS)) as (FoundingAnswer & Traits) | null;
+    if (answer?.kind === 'promised') this.#versions.set(answer.nodeId, answer.activeVersionMax ?? 1);
     if (answer?.kind === 'promised' && answer.wallMs !== undefined) this.#clocks.set(answer.nodeId, answer.wallMs - this.#options.wallMs());
     if (answer !== null) this.#founding.heard(address, answer, this.#options.monotonicMs());
   }
@@ -142,9 +161,11 @@ export class Joining {
       return null;
     }
     const { clusterId, replicaId, nodes, index } = answer;
+    const { activeVersion } = versionField(answer.activeVersion ?? 1);
     logEvent('info', 'joined a cluster', { clusterId, through: address });
-    // The logs of a member come from the catalog, `default` too.
-    return this.#keep({ clusterId, joined: { replicaId, nodes }, joinedIndex: index, fresh: false });
+    // The logs of a member come from the catalog, `default` too, and so does its version.
+    const joined = { replicaId, nodes };
+    return this.#keep({ clusterId, joined, joinedIndex: index, fresh: false, activeVersion });
   }
 
   async #ask(address: string, question: JoinQuestion, timeoutMs: number): Promise<unknown> {
@@ -174,7 +195,9 @@ export class Joining {
     const before = this.#founding.record;
     const answer = this.#founding.answer(asked.kind === 'call' ? { kind: 'look' } : asked, this.#options.monotonicMs());
     if (this.#founding.record !== before) await this.#keep({ founding: this.#founding.record });
-    return Buffer.from(JSON.stringify({ ...answer, wallMs: this.#options.wallMs() }));
+    const { wallMs, self } = this.#options;
+    const traits: Traits = { wallMs: wallMs(), activeVersionMax: self().activeVersionMax };
+    return Buffer.from(JSON.stringify({ ...answer, ...traits }));
   }
 
   /** What other nodes have, and only a person can get out of the way; '' = nothing. */

@@ -86,6 +86,8 @@ export type JoinAnswer =
     readonly nodes: readonly PeerNode[];
     /** Of a catalog entry that lists the new node; older builds do not say it. */
     readonly index?: number | undefined;
+    /** Of the cluster; older builds do not say it. */
+    readonly activeVersion?: number;
   }
   /** It may ask again: the reason may pass. */
   | { readonly kind: 'refused'; readonly reason: string };

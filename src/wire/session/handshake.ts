@@ -4,11 +4,12 @@
 import { readU32 } from '../bytes.ts';
 import type { Reader } from '../bytes.ts';
 import { CLASS_FATAL, errorClass, ErrorCode, FieldError, ProtocolError } from '../errors.ts';
+import { activeFeatures, FEATURES_MINOR } from '../features.ts';
 import { greaseAtRandom } from '../layout.ts';
 import { FRAME_OVERHEAD_SIZE, FRAME_SIZE_MAX, IDLE_MS_MAX, IDLE_MS_MIN, IDLE_NEVER, PREFACE_SIZE } from '../limits.ts';
 import { authRequest, authResponse, helloRequest, helloResponse, ping } from '../messages.ts';
 import type { HelloResponse, PrefaceRequest } from '../messages.ts';
-import { MAJOR_VERSION, MINOR_VERSION, Op, PLANE_CLIENT, PLANE_GOSSIP, PLANE_RAFT_BULK, PLANE_RAFT_CONTROL, PREFACE_MAGIC } from '../ops.ts';
+import { MAJOR_VERSION, Op, PLANE_CLIENT, PLANE_GOSSIP, PLANE_RAFT_BULK, PLANE_RAFT_CONTROL, PREFACE_MAGIC } from '../ops.ts';
 import { writeError, writeOk } from './answers.ts';
 import type { OutputQueue } from './output.ts';
 import type { Identity, SessionConfig } from './ports.ts';
@@ -91,6 +92,8 @@ export interface Agreement {
   /** Milliseconds, or IDLE_NEVER. */
   readonly idleMs: number;
   readonly minor: number;
+  /** The feature bits that both sides know. */
+  readonly features: number;
 }
 
 /**
@@ -107,20 +110,22 @@ export function agree(payload: Reader, config: SessionConfig): Agreement {
   if (!isAnyCluster && !request.clusterId.equals(config.clusterId)) {
     throw new ProtocolError(ErrorCode.WRONG_CLUSTER, { message: 'this node belongs to another cluster' });
   }
+  const features = activeFeatures(request.minor, request.features);
   return {
     peerMaxFrame: Math.min(request.maxFrame, FRAME_SIZE_MAX),
     idleMs: grantIdle(request.idleMs, config),
-    minor: Math.min(request.minor, MINOR_VERSION),
+    // Without a feature of a later minor, the connection speaks 1.0.
+    minor: features === 0 ? 0 : FEATURES_MINOR,
+    features,
   };
 }
 
-/** This version knows no feature bits, so none becomes active, whatever the client offers. */
 function helloAnswer(agreement: Agreement, config: SessionConfig): HelloResponse {
   return {
     minor: agreement.minor,
     maxFrame: config.maxFrame,
     idleMs: agreement.idleMs,
-    features: 0,
+    features: agreement.features,
     clusterId: config.clusterId,
     node: config.nodeName,
     maxBatch: config.maxBatch,

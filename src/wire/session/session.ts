@@ -12,6 +12,7 @@ import { Reader } from '../bytes.ts';
 import { goAway } from '../error-body.ts';
 import { ErrorCode, ProtocolError } from '../errors.ts';
 import { FrameReader } from '../frame.ts';
+import { featureOf } from '../features.ts';
 import { cancelRequest, creditRequest, encodePrefaceResponse } from '../messages.ts';
 import { FLAG_RESPONSE, MAJOR_VERSION, Op, opKind, OpKind, PLANE_CLIENT } from '../ops.ts';
 import { writeError } from './answers.ts';
@@ -27,6 +28,8 @@ const REQUESTS_PER_TURN = 256;
 const payload = new Reader();
 
 export class Session extends SessionLife implements ConnectedSession {
+  /** The feature bits that HELLO has made active. */
+  #features = 0;
   /** AUTH attempts refused so far. */
   authFailures = 0;
   /** Holds what has come of a frame that is not whole yet. */
@@ -111,7 +114,11 @@ export class Session extends SessionLife implements ConnectedSession {
   }
 
   #isRequest(frame: FrameReader): boolean {
-    return (frame.flags & FLAG_RESPONSE) === 0 && opKind(frame.op) === OpKind.REQUEST;
+    return (frame.flags & FLAG_RESPONSE) === 0 && this.#kindOf(frame.op) === OpKind.REQUEST;
+  }
+
+  #kindOf(op: number): OpKind {
+    return (featureOf(op) & ~this.#features) === 0 ? opKind(op) : OpKind.UNKNOWN;
   }
 
   #dispatch(frame: FrameReader): void {
@@ -123,7 +130,7 @@ export class Session extends SessionLife implements ConnectedSession {
     }
     payload.reset(frame.buffer, frame.start, frame.end);
     if (this.state < State.READY) return this.#onHandshake(op, id);
-    switch (opKind(op)) {
+    switch (this.#kindOf(op)) {
       case OpKind.REQUEST:
         return this.#onRequest(op as Op, id);
       case OpKind.SESSION:
@@ -151,6 +158,7 @@ export class Session extends SessionLife implements ConnectedSession {
     this.queued();
     if (agreement === null) return this.close();
     this.peerMaxFrame = agreement.peerMaxFrame;
+    this.#features = agreement.features;
     this.idle.start(agreement.idleMs);
     if (this.config.authRequired) this.enter(State.AUTH, AUTH_DEADLINE_MS, this.nowMs);
     else this.#becomeReady();

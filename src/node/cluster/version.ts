@@ -1,0 +1,119 @@
+// The active version of a node in a cluster. The catalog decides it. Each node also notes it in `node.json`,
+// where an older build finds it before it touches any log.
+import { ACTIVE_VERSION_MAX } from '../../catalog/catalog.ts';
+import { DiskError } from '../../index/disk.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { notUpgraded, sayRaised } from '../active-version.ts';
+import type { ActiveVersion, VersionNeed } from '../active-version.ts';
+import type { NodeContext } from '../context.ts';
+import { findIdentity, IdentityError, storeVersion, versionOf } from '../identity.ts';
+import type { OwnCatalog } from './own-catalog.ts';
+
+/** How long a request waits for the catalog's leader. */
+const CONFIRM_MS = 5_000;
+const UPGRADE_MS = 5_000;
+/** Between two attempts to note the version. */
+const NOTE_EVERY_MS = 1_000;
+
+export class ClusterVersion implements ActiveVersion {
+  readonly #context: NodeContext;
+  readonly #own: OwnCatalog;
+  /** The version that this node would found its cluster with. */
+  #founding = ACTIVE_VERSION_MAX;
+  #isCofounder = false;
+  /** What `node.json` says; Infinity where there is no such file. */
+  #noted = Infinity;
+  #noting: Promise<void> | null = null;
+  #nextNoteMs = -Infinity;
+
+  constructor(context: NodeContext, own: OwnCatalog) {
+    this.#context = context;
+    this.#own = own;
+  }
+
+  get current(): number {
+    return this.#own.catalog.activeVersion;
+  }
+
+  get founding(): number {
+    return this.#founding;
+  }
+
+  /** Rejects with DiskError. */
+  async begin(): Promise<void> {
+    const identity = await findIdentity(this.#context.disk);
+    if (identity === null) return;
+    this.#noted = versionOf(identity);
+    const founded = identity.founding?.own?.state === 'founded' ? identity.founding.own.proposal : null;
+    this.#isCofounder = founded !== null && founded.nodes.length > 1;
+    // A founding by agreement has stored the version that all its nodes understand (joining.ts).
+    if (!identity.fresh || founded !== null) this.#founding = this.#noted;
+  }
+
+  async require(need: VersionNeed): Promise<void> {
+    if (this.current >= need.version) return;
+    await this.#own.refresh(this.#context.clock.monotonicMs() + CONFIRM_MS);
+    if (this.current >= need.version) return;
+    if (need.mayRaise && this.#isAlone) await this.raise(need.version).catch(unlessTooOld);
+    if (this.current < need.version) throw notUpgraded(need, this.current, this.#steps(need.version));
+  }
+
+  /** The other nodes of a founding may be old, and still on their way in. */
+  get #isAlone(): boolean {
+    return this.#own.catalog.nodes.size === 1 && !this.#isCofounder;
+  }
+
+  #steps(version: number): string {
+    const nodes = [...this.#own.catalog.nodes.values()].filter(({ standing }) => standing !== 'removed');
+    const old = nodes.filter(({ activeVersionMax }) => activeVersionMax < version).map(({ name }) => name);
+    if (old.length === 0) return 'an administrator has to run "sidelog cluster upgrade" once';
+    return `install this release on ${old.join(', ')}, then run "sidelog cluster upgrade"`;
+  }
+
+  async raise(activeVersion: number): Promise<void> {
+    const command = { kind: 'upgrade', activeVersion } as const;
+    await this.#own.ask({ ask: 'command', command }, this.#context.clock.monotonicMs() + UPGRADE_MS);
+    this.#nextNoteMs = -Infinity;
+    this.tick(this.#context.clock.monotonicMs());
+    await this.#noting;
+  }
+
+  tick(nowMs: number): void {
+    if (this.current <= this.#noted || this.#noting !== null || nowMs < this.#nextNoteMs) return;
+    this.#nextNoteMs = nowMs + NOTE_EVERY_MS;
+    this.#noting = this.#note(this.current).finally(() => {
+      this.#noting = null;
+    });
+  }
+
+  /** If it fails, the next attempt follows. Meanwhile the catalog and the other nodes refuse an older build. */
+  async #note(version: number): Promise<void> {
+    const { disk } = this.#context;
+    try {
+      // The first start is about to write the file itself.
+      if ((await findIdentity(disk))?.fresh !== false) return;
+      await storeVersion(disk, version);
+    } catch (error) {
+      if (error instanceof DiskError || error instanceof IdentityError) return;
+      throw error;
+    }
+    this.#noted = version;
+    sayRaised(this.#context, version, 'the cluster has it');
+  }
+
+  /** Notes the version of a cluster that was just founded here. Rejects with DiskError. */
+  async founded(): Promise<void> {
+    if (this.current <= this.#noted) return;
+    await storeVersion(this.#context.disk, this.current);
+    this.#noted = this.current;
+  }
+
+  stop(): void {
+    this.#noted = Infinity;
+  }
+}
+
+/** An older node has joined meanwhile. */
+function unlessTooOld(error: unknown): void {
+  if (!(error instanceof ProtocolError) || error.status !== ErrorCode.INVALID_ARGUMENT) throw error;
+}
