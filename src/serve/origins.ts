@@ -3,6 +3,7 @@
 //
 // Invariant: the cursor is compared before anything else that depends on the log's state, so a sender that
 // retries always learns whether its first try was stored.
+import { MODULES_VERSION } from '../node/active-version.ts';
 import { admitsRecords } from '../replica/budget.ts';
 import { RoomFor } from '../replica/context.ts';
 import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
@@ -17,17 +18,26 @@ import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.t
 import type { Identity } from '../wire/session/ports.ts';
 import type { Client } from './client.ts';
 import type { Handlers, NodeService } from './service.ts';
+import { lacksVersion, repeatWithVersion } from './version.ts';
 
 export const ORIGIN_HANDLERS: Handlers = { [Op.APPEND_ORIGIN]: handleAppend };
 
 /** Room on disk for the entry that moves a cursor. */
 const MOVE_SIZE = 1024;
 const NO_CHECK = Buffer.alloc(0);
+const NEED = { version: MODULES_VERSION, what: 'an append with an origin', mayRaise: false };
 
 function handleAppend(service: NodeService, client: Client, id: number, payload: Reader): void {
   const op = Op.APPEND_ORIGIN;
+  const start = payload.position;
   const given = appendOriginRequest.read(payload);
   checkRequest(given, client.session.identity);
+  // Before it is passed on, because the leader may run a build that cannot say what is missing.
+  if (lacksVersion(service, NEED.version)) {
+    if (!service.allow(client, op, id, given.log, 'produce')) return;
+    repeatWithVersion(service, client, op, id, NEED, payload.buffer.subarray(start, payload.end));
+    return;
+  }
   // The payload is valid only during this call, and the log may have to be opened first.
   const request = { ...given, check: ownCopy(given.check), batch: Buffer.from(given.batch) };
   service.withLog(client, op, id, request.log, request.logUid, 'produce', (replica, { deadlineMs }) => {

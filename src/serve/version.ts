@@ -1,5 +1,6 @@
 // Holds back a request whose entries need an active version (node/active-version.ts) until that is there.
 import type { VersionNeed } from '../node/active-version.ts';
+import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import type { Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
@@ -36,4 +37,20 @@ export function withVersion(
       task.refuse(error);
     },
   );
+}
+
+/**
+ * The same for a handler that goes on to find its log, and may pass the request on to another node: the whole
+ * request is handled anew once the version is there. `payload` is all of it, and is copied.
+ */
+export function repeatWithVersion(
+  service: NodeService,
+  client: Client,
+  op: Op,
+  id: number,
+  need: VersionNeed,
+  payload: Buffer,
+): void {
+  const copy = new Reader(Buffer.from(payload));
+  withVersion(service, client, op, id, need, () => service.request(client.session, op, id, copy));
 }

@@ -21,7 +21,7 @@ import { NodeDisk } from '../../segment/node-disk.ts';
 import { readInputFileSync } from '../../start/input-file.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
-import { printJson } from '../stdout.ts';
+import { counted, JSON_OPTION, printResult } from '../output.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
 import { copyLog } from './log-copy.ts';
 import type { LogCopy } from './log-copy.ts';
@@ -53,14 +53,18 @@ export const backupCommands: readonly Command[] = [
   {
     name: 'backup', operands: 'FOLDER', arity: [1, 1], run: backup,
     summary: 'copy the logs of a data directory into a new folder, also while its server runs',
-    options: { 'data-dir': DATA_DIR_OPTION },
+    options: { 'data-dir': DATA_DIR_OPTION, ...JSON_OPTION },
     details: `Each log is copied as of one moment, with its positions, producers and settings, and every checksum of the copy is checked.
 Exits 1 when a log is damaged, or lies only on other nodes; all else is in the backup then.`,
   },
   {
     name: 'restore', operands: 'FOLDER', arity: [1, 1], run: restore,
     summary: 'make a new data directory of a backup',
-    options: { 'data-dir': DATA_DIR_OPTION, 'accept-loss': { type: 'boolean', help: 'although something is missing or damaged in the backup' } },
+    options: {
+      'data-dir': DATA_DIR_OPTION,
+      'accept-loss': { type: 'boolean', help: 'although something is missing or damaged in the backup' },
+      ...JSON_OPTION,
+    },
     details: `The directory must be new or empty. It becomes a node of its own, which others may join. Each log gets a new log_uid, by which
 clients notice. A node whose cluster lives needs no backup: start it with an empty directory.`,
   },
@@ -93,7 +97,9 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
     await replaceFile(target, MANIFEST, Buffer.from(`${JSON.stringify(finished)}\n`));
     return finished;
   });
-  printJson(made);
+  const records = made.logs.reduce((sum, { logStart, nextOffset }) => sum + nextOffset - logStart, 0);
+  const copied = `${counted(made.logs.length, 'log')} with ${counted(records, 'record')}`;
+  printResult(values, made, `Copied ${copied} to ${folder}.`, ...made.faults.map(missing));
   if (made.faults.length > 0) throw new CliError(`the backup is not whole: ${made.faults[0]}; keep the one before, and try again or on another node`);
   return Exit.ok;
 }
@@ -127,8 +133,13 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
     await becomeRestored(target, ofCluster, newId, activeVersion);
   });
-  printJson({ restored, time, faults });
+  const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
+  printResult(values, { restored, time, faults }, done, ...faults.map(missing));
   return Exit.ok;
+}
+
+function missing(fault: string): string {
+  return `Not complete: ${fault}.`;
 }
 
 function readManifest(folder: string): Manifest {
