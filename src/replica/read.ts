@@ -210,8 +210,11 @@ export async function readStoredData(log: SegmentedLog, index: number, bytesMax:
       continue;
     }
     try {
+      const bytesBefore = run.bytes;
       const stored = await log.read(run.nextIndex, bytesMax - run.bytes, limitIndex);
       if (!run.add(stored.buffers, stored.lastIndex + 1, bytesMax)) break;
+      // Another read would fetch and check a batch that has no room, unless control batches have left some.
+      if (stored.isFull === true && run.bytes - bytesBefore === stored.bytes) break;
     } catch (error) {
       // Damaged control batches are no loss to a reader.
       if (error instanceof DamageError && holdsNoRecord(error) && error.lastIndex >= run.nextIndex) {

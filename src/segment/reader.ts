@@ -23,6 +23,8 @@ export interface StoredRange {
   readonly bytes: number;
   /** Index of the last batch in `buffers`; the asked one − 1 when there is none. */
   readonly lastIndex: number;
+  /** The next batch is known not to fit the asked size. */
+  readonly isFull?: boolean;
 }
 
 /** The entry was trimmed while the read waited. */
@@ -110,7 +112,9 @@ export class Reader {
     const count = await segment.file!.read(buffer, 0, size, start);
     // After a truncation other bytes may be there, which are not damage.
     if (this.#tail.cutCount !== cutCount) return null;
-    return this.#verified(segment, offsets, index, buffer, count);
+    const range = await this.#verified(segment, offsets, index, buffer, count);
+    const isFull = range?.bytes === size && segment.firstIndex + low < limitIndex;
+    return isFull ? { ...range, isFull } : range;
   }
 
   /** The batches of `buffer` up to the first damaged one. */

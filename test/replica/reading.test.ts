@@ -148,6 +148,16 @@ test('reads from disk what has left memory, control batches in between', async (
   void world;
 });
 
+test('a read from disk that fills max_bytes reads no batch that it then leaves out', async () => {
+  const { world, client } = await ready({ cacheBytes: 0 });
+  for (let i = 0; i < 8; i++) await client.produce('default', sized(100_000));
+  let reads = 0;
+  world.disk.onOperation = ({ call, path }) => void (reads += Number(call === 'read' && path.endsWith('.seg')));
+  const found = (await client.fetch('default', { value: 0, maxBytes: 250_000 })).value;
+  assert.is(found.batches.length, 200_000);
+  assert.is(reads, 1);
+});
+
 test('after makes an offset a session token: answered once it is reached, else BEHIND', async () => {
   const { world, client } = await ready();
   const behind = await client.fetch('default', { after: 2 });
