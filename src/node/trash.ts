@@ -9,6 +9,7 @@ import type { LogDescriptor } from '../replica/settings.ts';
 import { RaftStateJournal } from '../segment/journal.ts';
 import type { NodeContext } from './context.ts';
 import { LogFiles } from './files.ts';
+import { keepMsOf } from './scratch-logs.ts';
 
 interface Buried {
   readonly descriptor: LogDescriptor;
@@ -109,8 +110,14 @@ export class Trash {
 
   /** Removes the oldest log that was kept long enough. */
   tick(): void {
+    this.#removeOldest((entry) => this.#ageMs(entry) >= this.#keepMsOf(entry));
+  }
+
+  #keepMsOf({ name, trashKeepMs = 0 }: LogDescriptor): number {
+    // In a cluster the catalog decides.
+    if (this.#keepMs === Infinity) return Infinity;
     // A shorter setting does not shorten the time that held at the deletion.
-    this.#removeOldest((entry) => this.#ageMs(entry) >= Math.max(entry.trashKeepMs ?? 0, this.#keepMs));
+    return keepMsOf(name, Math.max(trashKeepMs, this.#keepMs));
   }
 
   /**

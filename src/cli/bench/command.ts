@@ -1,0 +1,140 @@
+// `sidelog bench`: what this disk and this server or cluster can do, in a few seconds.
+import { resolve } from 'node:path';
+import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
+import type { Status } from '../../http/status.ts';
+import { formatSize } from '../../text/units.ts';
+import { durationOption, sizeOption } from '../amounts.ts';
+import {
+  CliError,
+  type Command,
+  type CommandInput,
+  Exit,
+  type ExitCode,
+  type OptionValues,
+} from '../command.ts';
+import { CONNECTION_OPTIONS, connectOptions, setting, withClient } from '../connection.ts';
+import { Interrupt } from '../interrupt.ts';
+import { JSON_OPTION, printResult, wantsJson } from '../output.ts';
+import { fetchPage } from '../page.ts';
+import { type DiskFigures, measureDisk } from './disk.ts';
+import type { Limits } from './meter.ts';
+import { describeDisk, describeServer } from './report.ts';
+import { ServerBench, type ServerFigures } from './server.ts';
+
+const RECORD_SIZE_DEFAULT = 100;
+const STEP_MS_DEFAULT = 1_000;
+const STEP_MS_MAX = 60_000;
+/** Bytes that a step may write for each second that it was given. */
+const STEP_SIZE_PER_SECOND = 64 * 1024 * 1024;
+/** A step writes at most this share of the server's free space, and needs at least so many bytes. */
+const FREE_SHARE = 0.02;
+const STEP_SIZE_MIN = 1024 * 1024;
+
+export const benchCommand: Command = {
+  name: 'bench',
+  summary: 'measure in a few seconds what this disk and this server or cluster can do',
+  options: {
+    size: { type: 'string', hint: 'SIZE', help: `of each record (default ${RECORD_SIZE_DEFAULT}B)` },
+    duration: { type: 'string', hint: 'DURATION', help: 'of each step, at most 1m (default 1s)' },
+    dir: {
+      type: 'string',
+      hint: 'DIR',
+      help: 'a folder on the disk to measure (default: SIDELOG_DATA_DIR, else the current folder)',
+    },
+    'disk-only': { type: 'boolean', help: 'measure only the disk; no server is needed' },
+    ...JSON_OPTION,
+    ...CONNECTION_OPTIONS,
+  },
+  details: [
+    'It appends as fast as it can, so other clients of the server are slower meanwhile. It uses a log of',
+    'its own, sidelog-bench-..., and deletes it at the end, also after Ctrl-C. That takes the admin,',
+    'produce and consume permissions for such names. The disk is that of the host where this command runs.',
+  ].join('\n'),
+  run,
+};
+
+async function run({ values }: CommandInput): Promise<ExitCode> {
+  const recordBytes = sizeOption(values, 'size') ?? RECORD_SIZE_DEFAULT;
+  const durationMs = durationOption(values, 'duration') ?? STEP_MS_DEFAULT;
+  if (durationMs < 1 || durationMs > STEP_MS_MAX) {
+    throw new CliError('--duration: expected 1ms to 1m', Exit.usage);
+  }
+  const interrupt = new Interrupt();
+  // Its terminal was closed.
+  process.on('SIGHUP', () => interrupt.raise());
+  const bytesMax = STEP_SIZE_PER_SECOND * Math.max(1, durationMs / 1000);
+  const limits: Limits = { durationMs, bytesMax, isStopped: () => interrupt.raised };
+  const tell = (lines: readonly string[]): void => {
+    if (!wantsJson(values) && !interrupt.raised) printResult(values, null, ...lines);
+  };
+  const measure = async (client: Client | null) => {
+    const serverLimits = client === null ? limits : await withinFreeSpace(values, limits);
+    const bench = client === null ? null : new ServerBench(client, recordBytes, serverLimits);
+    const disk = await diskFigures(values, limits);
+    if (disk !== null) tell(describeDisk(disk));
+    const server = bench === null || interrupt.raised ? null : await serverFigures(bench, interrupt);
+    if (server !== null) tell(describeServer(server));
+    return { disk, server };
+  };
+  const figures = await (values['disk-only'] === true ? measure(null) : withServer(values, measure));
+  if (wantsJson(values) && !interrupt.raised) printResult(values, figures);
+  return interrupt.done();
+}
+
+async function withServer<T>(values: OptionValues, use: (client: Client) => Promise<T>): Promise<T> {
+  try {
+    return await withClient(values, use);
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    const isRefused = error.cause instanceof SidelogError && error.cause.code === ErrorCode.FORBIDDEN;
+    if (!isRefused && error.exitCode !== Exit.unreachable) throw error;
+    const advice = isRefused
+      ? 'the bench needs admin, produce and consume on logs named sidelog-bench-*'
+      : 'to measure the disk alone: sidelog bench --disk-only';
+    throw new CliError(`${error.message}; ${advice}`, error.exitCode);
+  }
+}
+
+/** A full disk would refuse other clients' records and empty the trash. Rejects with CliError. */
+async function withinFreeSpace(values: OptionValues, limits: Limits): Promise<Limits> {
+  const status = await fetchPage<Status>(connectOptions(values), '/status', 'stopped').catch(() => null);
+  // Not every client may see the status.
+  if (status === null) return limits;
+  const freeBytes = Math.max(0, status.freeBytes - status.reserveBytes);
+  if (freeBytes * FREE_SHARE < STEP_SIZE_MIN) {
+    const needed = formatSize(STEP_SIZE_MIN / FREE_SHARE);
+    throw new CliError(`the server has room for ${formatSize(freeBytes)}; the bench wants ${needed} free`);
+  }
+  return { ...limits, bytesMax: Math.min(limits.bytesMax, freeBytes * FREE_SHARE) };
+}
+
+/** Null when a folder that nobody has named cannot be written, as in a container. */
+async function diskFigures(values: OptionValues, limits: Limits): Promise<DiskFigures | null> {
+  const dir = resolve(typeof values['dir'] === 'string' ? values['dir'] : (setting({}, 'data-dir') ?? '.'));
+  try {
+    return await measureDisk(dir, limits);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === undefined) throw error;
+    const reason = message.replace(/^\w+: /, '').split(',')[0];
+    const failure = `cannot measure the disk of ${dir}: ${reason}; name a writable folder with --dir`;
+    if (values['dir'] !== undefined || values['disk-only'] === true) throw new CliError(failure);
+    process.stderr.write(`sidelog: warning: ${failure}\n`);
+    return null;
+  }
+}
+
+/** Null after a signal. The deletion then begins at once, since the command has less than a second left. */
+async function serverFigures(bench: ServerBench, interrupt: Interrupt): Promise<ServerFigures | null> {
+  const stopped = new Promise<null>((stop) => interrupt.whenRaised(() => stop(null)));
+  try {
+    return await Promise.race([bench.measure(), stopped]);
+  } finally {
+    const isDeleted = await interrupt.finish(bench.cleanUp()).catch(() => false);
+    if (!isDeleted) {
+      process.stderr.write(
+        `sidelog: the log may still be there; delete it: sidelog log delete ${bench.log}\n`,
+      );
+    }
+  }
+}
