@@ -1,0 +1,34 @@
+// What the engine needs to know about one forward. Addresses, certificates and secrets stay with its upstream
+// (upstream.ts), so the engine has nothing secret that it could show.
+
+export interface ForwardSettings {
+  /** Unique in a node, and valid as a log's name. Part of the origin and of the idempotency key. */
+  readonly name: string;
+  /** The log that is forwarded. Several forwards may share one. */
+  readonly log: string;
+  /** The target as status shows it: without user, password or query. */
+  readonly target: string;
+  /** Where refused records and lost ranges are written. It belongs to this forward alone. */
+  readonly deadLetterLog: string;
+  /** The budget of the log, if the forward has to create it. */
+  readonly budgetBytes: number;
+  /** HTTP only: how many records one request may carry. 1 = no joining. */
+  readonly joinRecords: number;
+  /** HTTP only: the bytes of values in a joined request. A larger record goes alone. */
+  readonly joinBytes: number;
+  /** HTTP only: requests under way at once. More than 1 gives up the order. */
+  readonly parallel: number;
+}
+
+export const FORWARD_DEFAULTS = {
+  budgetBytes: 2 ** 30,
+  joinRecords: 1,
+  joinBytes: 2 ** 20,
+  parallel: 1,
+} as const;
+
+export const FORWARD_PARALLEL_MAX = 64;
+
+export function defaultDeadLetterLog(forward: string): string {
+  return `${forward}.dead`;
+}
