@@ -60,6 +60,8 @@ export interface ForwardStatus {
 
 export interface ForwardWait {
   readonly timeoutMs: number;
+  /** The `until` of an earlier result, to go on with that wait. */
+  readonly until?: number | undefined;
   /** Asked now and then; true ends the wait early, as the timeout does. */
   readonly isAbandoned?: (() => boolean) | undefined;
 }

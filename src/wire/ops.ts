@@ -61,6 +61,11 @@ const OPS = {
   /** Private: `sidelog cluster upgrade`. */
   UPGRADE_CLUSTER: [0x74, OpKind.REQUEST],
   ABANDON_LOG: [0x75, OpKind.REQUEST],
+  /** Private: a node asks a log's leader about its forwards (forward/messages.ts). */
+  DESCRIBE_FORWARDS: [0x76, OpKind.UNKNOWN],
+  CHANGE_FORWARD: [0x77, OpKind.UNKNOWN],
+  /** Private: the `sidelog forward` commands. */
+  FORWARD_CONTROL: [0x7d, OpKind.REQUEST],
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */
   GREASE: [0x7f, OpKind.UNKNOWN],
 } as const;

@@ -1,0 +1,205 @@
+// The state module of forwards: one row for each forward of the log, with its position. The rules are in
+// src/forward/; a change carries their result.
+//
+//   change   u8 kind, then  1 PUT: row   2 ADVANCE: str name, u64 position   3 FORGET: str name
+//                           4 RESTORED: id16 log_uid, u64 end
+//   row      str name  id16 series  u64 revision, position, confirmed, sent, dead, lost, discarded, letters
+//            str origin  list { str origin  u64 end }  u8 is_dying [ u64 next  str reason, status, answer ]
+//   section  list of rows, by name
+import { unreachable } from '../../wire/assert.ts';
+import { readList, writeList } from '../../wire/bytes.ts';
+import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
+import { FieldError } from '../../wire/errors.ts';
+import { id16, list, str, struct, u64 } from '../../wire/layout.ts';
+import type { Field } from '../../wire/layout.ts';
+import { NONE } from '../../wire/limits.ts';
+import { StateError } from '../control.ts';
+import type { ModuleState, StateModule } from './module.ts';
+
+/** No client can name a position with a colon. */
+export const FORWARD_POSITION_PREFIX = 'forward:';
+
+/** Restores in a row after which the oldest origin is no longer asked for. */
+const FORMER_ORIGINS_MAX = 16;
+
+/** The origin that a forward had before the log was restored, recovered or undeleted. */
+export interface FormerOrigin {
+  readonly origin: string;
+  /** The log's end at that moment. Records from here on never had this origin. */
+  readonly end: number;
+}
+
+/** The records from the position to `next` are given up. The position waits for their dead letter. */
+export interface DyingRange {
+  readonly next: number;
+  /** `lost`: the records are gone, and one stub stands for all of them. Otherwise it is one record. */
+  readonly reason: string;
+  /** The upstream's status; '' = none. */
+  readonly status: string;
+  readonly answer: string;
+}
+
+export interface ForwardRow {
+  readonly name: string;
+  /** In hex. Tells its dead letters from those of a forgotten forward of the same name. */
+  readonly series: string;
+  /** Rises with each change. */
+  readonly revision: number;
+  /** The next offset to send. */
+  readonly position: number;
+  /** The end of the last delivery. All from here to the position was given up. */
+  readonly confirmed: number;
+  readonly sent: number;
+  readonly dead: number;
+  readonly lost: number;
+  readonly discarded: number;
+  /** The number of the next dead letter. */
+  readonly letters: number;
+  /** Its name at an upstream sidelog. It begins with the log_uid. */
+  readonly origin: string;
+  /** Newest first. */
+  readonly formerOrigins: readonly FormerOrigin[];
+  readonly dying: DyingRange | null;
+}
+
+export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4 } as const;
+type Kinds = typeof ForwardChangeKind;
+
+export type ForwardChange =
+  | { readonly kind: Kinds['PUT']; readonly row: ForwardRow }
+  | { readonly kind: Kinds['ADVANCE']; readonly name: string; readonly position: number }
+  | { readonly kind: Kinds['FORGET']; readonly name: string }
+  | { readonly kind: Kinds['RESTORED']; readonly logUid: string; readonly end: number };
+
+export function originOf(logUid: string, forward: string): string {
+  return `${logUid}/${forward}`;
+}
+
+const hexId: Field<string> = {
+  write: (w, hex) => id16.write(w, Buffer.from(hex, 'hex')),
+  read: (r, field, sofar) => id16.read(r, field, sofar).toString('hex'),
+};
+
+const dyingRange = struct({ next: u64, reason: str, status: str, answer: str });
+
+const dyingOrNull: Field<DyingRange | null> = {
+  write(w, dying) {
+    w.u8(Number(dying !== null));
+    if (dying !== null) dyingRange.write(w, dying);
+  },
+  read: (r, field) => (r.u8(field) === 0 ? null : dyingRange.read(r)),
+};
+
+const rowCodec: Codec<ForwardRow> = struct({
+  name: str,
+  series: hexId,
+  revision: u64,
+  position: u64,
+  confirmed: u64,
+  sent: u64,
+  dead: u64,
+  lost: u64,
+  discarded: u64,
+  letters: u64,
+  origin: str,
+  formerOrigins: list(struct({ origin: str, end: u64 })) as Field<readonly FormerOrigin[]>,
+  dying: dyingOrNull,
+});
+
+const advance = struct({ name: str, position: u64 });
+const restored = struct({ logUid: hexId, end: u64 });
+
+const changeCodec: Codec<ForwardChange> = {
+  write(w: Writer, change: ForwardChange): void {
+    w.u8(change.kind);
+    if (change.kind === ForwardChangeKind.PUT) rowCodec.write(w, change.row);
+    else if (change.kind === ForwardChangeKind.ADVANCE) advance.write(w, change);
+    else if (change.kind === ForwardChangeKind.FORGET) w.str(change.name);
+    else restored.write(w, change);
+  },
+  read(r: Reader): ForwardChange {
+    const kind = r.u8('kind');
+    if (kind === ForwardChangeKind.PUT) return { kind, row: rowCodec.read(r) };
+    if (kind === ForwardChangeKind.ADVANCE) return { kind, ...advance.read(r) };
+    if (kind === ForwardChangeKind.FORGET) return { kind, name: r.str('name') };
+    if (kind === ForwardChangeKind.RESTORED) return { kind, ...restored.read(r) };
+    throw new FieldError('kind');
+  },
+};
+
+/** A row is never changed, only replaced. */
+export class ForwardTable implements ModuleState<ForwardChange> {
+  readonly #rows = new Map<string, ForwardRow>();
+
+  get isEmpty(): boolean {
+    return this.#rows.size === 0;
+  }
+
+  get lowestOffset(): number {
+    return this.isEmpty ? NONE : Math.min(...Array.from(this.#rows.values(), ({ position }) => position));
+  }
+
+  get(name: string): ForwardRow | undefined {
+    return this.#rows.get(name);
+  }
+
+  /** By name. */
+  list(): ForwardRow[] {
+    return [...this.#rows.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  apply(change: ForwardChange): void {
+    switch (change.kind) {
+      case ForwardChangeKind.PUT:
+        this.#rows.set(change.row.name, change.row);
+        break;
+      case ForwardChangeKind.ADVANCE:
+        this.#advance(change.name, change.position);
+        break;
+      case ForwardChangeKind.FORGET:
+        this.#rows.delete(change.name);
+        break;
+      case ForwardChangeKind.RESTORED:
+        for (const row of this.list()) this.#restore(row, change.logUid, change.end);
+        break;
+      default:
+        unreachable(change);
+    }
+  }
+
+  #advance(name: string, position: number): void {
+    const row = this.#rows.get(name);
+    if (row === undefined || row.dying !== null || position < row.position) {
+      throw new StateError('BAD_ENTRY', `the forward ${name} cannot advance to ${position}`);
+    }
+    const sent = row.sent + position - row.position;
+    this.#rows.set(name, { ...row, revision: row.revision + 1, position, confirmed: position, sent });
+  }
+
+  #restore(row: ForwardRow, logUid: string, end: number): void {
+    if (row.origin.startsWith(logUid)) return;
+    const formerOrigins = [{ origin: row.origin, end }, ...row.formerOrigins].slice(0, FORMER_ORIGINS_MAX);
+    const origin = originOf(logUid, row.name);
+    this.#rows.set(row.name, { ...row, revision: row.revision + 1, origin, formerOrigins });
+  }
+
+  write(w: Writer): void {
+    writeList(w, this.list(), rowCodec.write);
+  }
+
+  read(r: Reader): void {
+    for (const row of readList(r, 'forwards', rowCodec.read)) this.#rows.set(row.name, row);
+  }
+}
+
+export const FORWARDS: StateModule<ForwardTable, ForwardChange> = {
+  id: 3,
+  activeVersion: 2,
+  codec: changeCodec,
+  create: (): ForwardTable => new ForwardTable(),
+  onLead(table, log): ForwardChange | null {
+    const logUid = log.logUid.toString('hex');
+    if (table.list().every(({ origin }) => origin.startsWith(logUid))) return null;
+    return { kind: ForwardChangeKind.RESTORED, logUid, end: log.nextOffset };
+  },
+};
