@@ -3,7 +3,7 @@ import { FOCUSES } from './focus.ts';
 import type { Focus } from './focus.ts';
 import { SEEDS_MAX } from './mutants-table.ts';
 import type { OptionWishes } from './options.ts';
-import { FAULT_KINDS } from './options.ts';
+import { FAULT_KINDS, WORLD_KINDS } from './options.ts';
 import type { FaultKind } from './options.ts';
 
 export const HELP = `Simulated worlds of whole nodes: one seed, one world (docs/internals/simulator.md).
@@ -21,6 +21,8 @@ which worlds
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
+  --groups           workers share a log, under faults
+  --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
 what is told
   --trace            the readable trace (long)
   --shrink           look for a shorter world with fewer faults that fails the same way
@@ -62,7 +64,7 @@ export interface Arguments extends OptionWishes {
 }
 
 const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus']);
-const ALONE = new Set(['links', 'operator', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
+const ALONE = new Set([...WORLD_KINDS, 'links', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
 export function parseArguments(words: readonly string[], planted: readonly string[]): Arguments {
@@ -90,7 +92,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     seconds: seconds === undefined ? undefined : positive('seconds', seconds),
     without,
     links: values.has('links'),
-    operator: values.has('operator'),
+    kind: WORLD_KINDS.find((kind) => values.has(kind)),
     trace: values.has('trace'),
     shrink: values.has('shrink'),
     quiet: values.has('quiet'),
@@ -105,7 +107,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
 function focusOf(values: Map<string, string>): Focus | undefined {
   const name = values.get('focus');
   if (name === undefined) return undefined;
-  const excluded = ['nodes', 'seconds', 'without', 'kept', 'operator', 'shrink', 'mutants'];
+  const excluded = ['nodes', 'seconds', 'without', 'kept', ...WORLD_KINDS, 'shrink', 'mutants'];
   const other = excluded.find((option) => values.has(option));
   if (other !== undefined) throw new UsageError(`--focus does not go with --${other}`);
   const focus = FOCUSES.find((one) => one.name === name);

@@ -67,7 +67,7 @@ async function runSeeds(wishes: Arguments): Promise<number> {
   };
   for (const { seed, nodeCount } of worldsOf(wishes, began)) await run(seed, { ...wishes, nodeCount });
 
-  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.operator && !wishes.focus;
+  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.kind && !wishes.focus;
   const largest = wishes.allSizes ? 3 : wishes.nodeCount;
   const missingMarks = (): string[] => (mustCover ? totals.missing(largest) : []);
   for (const focus of FOCUSES) {
@@ -98,7 +98,7 @@ async function runOne(seed: number, wishes: Arguments, watchdog: Watchdog): Prom
   const { focus } = wishes;
   const drawn = drawOptions(seed, { ...wishes, nodeCount: focus?.nodeCount ?? wishes.nodeCount });
   const options = focus === undefined ? drawn : withFocus(drawn, focus);
-  if (!wishes.quiet && !wishes.operator) console.log(describeOptions(options));
+  if (!wishes.quiet && !wishes.kind) console.log(describeOptions(options));
   const began = process.cpuUsage();
   const lines = wishes.trace ? (line: string) => console.log(line) : null;
   const world = focus === undefined ? worldOf(seed, wishes, lines) : new World(options, lines);
@@ -124,9 +124,9 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
 }
 
 function replayCommand(seed: number, wishes: Arguments): string {
-  const { nodeCount, seconds, without, links, mutant, operator, focus } = wishes;
+  const { nodeCount, seconds, without, links, mutant, kind, focus } = wishes;
   const size = focus === undefined ? `--nodes ${nodeCount}` : `--focus ${focus.name}`;
-  const parts = [`npm run sim -- --seed ${seed} ${operator ? '--operator' : size} --trace`];
+  const parts = [`npm run sim -- --seed ${seed} ${kind ? `--${kind}` : size} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');

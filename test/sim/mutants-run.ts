@@ -60,8 +60,8 @@ class Search {
   }
 
   /** The first of `seeds` that shows the bug and nothing else, with the rule that it broke. */
-  async find({ name, nodes, needs = [], standstill, operator }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
-    const wishes = { ...this.#wishes, nodeCount: nodes, operator: operator === true };
+  async find({ name, nodes, needs = [], standstill, kind }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
+    const wishes = { ...this.#wishes, nodeCount: nodes, kind };
     for (const [i, seed] of seeds.entries()) {
       if (i > 0 && i % SEEDS_PER_WORD === 0) console.error(`  ${name}: ${i} seeds`);
       const { faults } = drawOptions(seed, wishes);
@@ -74,7 +74,7 @@ class Search {
   }
 
   async #passesWithout(seed: number, wishes: OptionWishes): Promise<boolean> {
-    const key = `--seed ${seed} ${wishes.operator === true ? '--operator' : `--nodes ${wishes.nodeCount}`}`;
+    const key = `--seed ${seed} ${wishes.kind ? `--${wishes.kind}` : `--nodes ${wishes.nodeCount}`}`;
     const known = this.#passes.get(key);
     if (known !== undefined) return known;
     const violation = await this.#run(seed, wishes, '');

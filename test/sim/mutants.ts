@@ -1,6 +1,6 @@
 // The planted bugs. mutants-run.ts looks for them; docs/internals/planted-bugs.md has the table of where each was found.
 
-import type { FaultKind } from './options.ts';
+import type { FaultKind, WorldKind } from './options.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
 export function isOn(name: string): boolean {
@@ -16,8 +16,8 @@ export interface Mutant {
   readonly needs?: readonly FaultKind[];
   /** It shows by a world that stands still; of any other that proves nothing. */
   readonly standstill?: true;
-  /** It is looked for in the worlds with an operator. */
-  readonly operator?: true;
+  /** It is looked for in the worlds of this kind. */
+  readonly kind?: WorldKind;
 }
 
 /** Each is in test/planted/bugs.ts, or `isOn(its name)` in what stands in for the cluster here. */
@@ -72,5 +72,5 @@ export const MUTANTS: readonly Mutant[] = [
 ];
 
 function byOperator(name: string, what: string, standstill?: true): Mutant {
-  return { name, what, nodes: 3, operator: true, ...(standstill && { standstill }) };
+  return { name, what, nodes: 3, kind: 'operator', ...(standstill && { standstill }) };
 }

@@ -91,14 +91,17 @@ export interface SimOptions {
   readonly joinsLate: number;
 }
 
+export const WORLD_KINDS = ['operator', 'groups', 'forwards'] as const;
+export type WorldKind = (typeof WORLD_KINDS)[number];
+
 export interface OptionWishes {
   readonly nodeCount: number;
   readonly seconds?: number | undefined;
   /** Kinds that do not happen, whatever the seed says. */
   readonly without?: readonly FaultKind[];
   readonly links?: boolean;
-  /** A world of operator/world.ts instead; it takes no other wish. */
-  readonly operator?: boolean;
+  /** A world of another kind instead (worlds.ts); it takes no other wish. */
+  readonly kind?: WorldKind | undefined;
 }
 
 /** Draws all options; every draw happens in every world, so that a wish changes nothing else. */

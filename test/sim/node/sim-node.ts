@@ -130,6 +130,11 @@ export class SimNode {
     return this.#world?.isSingle?.(this) === true ? null : this.#world;
   }
 
+  /** Null while clients cannot be served. */
+  get service(): NodeService | null {
+    return this.node === null ? null : this.#service;
+  }
+
   /** Whether clients can connect. */
   get listening(): boolean {
     return this.node !== null && !this.stopping;

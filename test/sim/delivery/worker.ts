@@ -1,0 +1,117 @@
+// A worker with every habit: it finishes, fails, gives back, gives up, extends, overruns its lease and dies.
+import * as groups from '../../../src/wire/groups.ts';
+import { Outcome, Settle } from '../../../src/wire/groups.ts';
+import { NONE } from '../../../src/wire/limits.ts';
+import { Op } from '../../../src/wire/ops.ts';
+import type { Prng } from '../../support/prng.ts';
+import { demand } from '../core/failure.ts';
+import { App } from './app.ts';
+import { type Claim, type ClaimHistory, describe } from './claims.ts';
+import type { Feeder } from './feeder.ts';
+import type { Installation, Stage } from './stage.ts';
+
+/** Of a lease, what is certain although clocks drift. */
+const CERTAIN_SHARE = 0.99;
+
+export interface Team {
+  readonly log: string;
+  readonly group: string;
+  readonly leaseMs: number;
+  readonly feeder: Feeder;
+  readonly history: ClaimHistory;
+  /** Workers lose their bad habits, so that the backlog drains. */
+  isCalm: boolean;
+  isOver: boolean;
+}
+
+export class Worker {
+  readonly #stage: Stage;
+  readonly #team: Team;
+  readonly #app: App;
+  readonly #prng: Prng;
+
+  constructor(stage: Stage, { nodes }: Installation, name: string, team: Team) {
+    this.#stage = stage;
+    this.#team = team;
+    this.#app = new App(stage, name, nodes);
+    this.#prng = stage.prng.fork();
+  }
+
+  async run(): Promise<void> {
+    while (!this.#team.isOver) {
+      const claims = await this.#claim();
+      const dies = !this.#team.isCalm && claims.some(({ offset }) => offset % 97 === 13);
+      if (dies) this.#app.link.drop();
+      else await Promise.all(claims.map((claim) => this.#work(claim)));
+    }
+  }
+
+  async #claim(): Promise<Claim[]> {
+    const { log, group, feeder, history, leaseMs } = this.#team;
+    const prng = this.#prng;
+    const limits = { maxRecords: prng.pick([1, 3, 20]), maxBytes: 0, waitMs: prng.pick([50, 1000, 3000]) };
+    const request = { log, group, ...limits, leaseMs: 0 };
+    const sentMs = this.#stage.nowMs;
+    const outcome = await this.#app.call(Op.CLAIM, groups.claimRequest, request, groups.claimResponse);
+    if (!outcome.ok) await this.#app.recover(Op.CLAIM, outcome);
+    return (outcome.ok ? outcome.value.records : []).map(({ token, offset, attempt, record }) => {
+      const times = { receivedMs: this.#stage.nowMs, validUntilMs: sentMs + leaseMs * CERTAIN_SHARE };
+      const facts = { worker: this.#app.name, token, number: groups.fenceOf(token), offset, attempt };
+      const claim = { ...facts, ...times, sent: null, isAcked: false };
+      this.#stage.say(describe(claim));
+      this.#stage.counters.recordsRead++;
+      feeder.check(offset, groups.contentOf(record)!, describe(claim));
+      history.received(claim);
+      return claim;
+    });
+  }
+
+  async #work(claim: Claim): Promise<void> {
+    const { leaseMs, isCalm } = this.#team;
+    const prng = this.#prng;
+    if (isCalm) return this.#settle(claim, Settle.DONE);
+    await this.#stage.sleep(prng.next(20));
+    if (prng.chance(0.02)) await this.#stage.sleep(prng.next(leaseMs * 3));
+    for (let left = prng.chance(0.04) ? prng.between(1, 4) : 0; left > 0; left--) {
+      await this.#stage.sleep(leaseMs * 0.45);
+      await this.#extend(claim);
+    }
+    if (claim.offset % 41 === 7) return this.#settle(claim, Settle.AGAIN);
+    const mishap = prng.pick([Settle.AGAIN, Settle.AGAIN, Settle.RELEASE, Settle.RELEASE, Settle.DEAD]);
+    return this.#settle(claim, prng.chance(0.15) ? mishap : Settle.DONE);
+  }
+
+  async #extend(claim: Claim): Promise<void> {
+    const { log, group, leaseMs, history } = this.#team;
+    const request = { log, group, tokens: [claim.token] };
+    const sentMs = this.#stage.nowMs;
+    const outcome = await this.#app.call(Op.EXTEND, groups.extendRequest, request, groups.outcomesResponse);
+    if (!outcome.ok) return this.#app.recover(Op.EXTEND, outcome);
+    const [result] = outcome.value.outcomes;
+    this.#stage.say(`${describe(claim)} is extended: ${result}`);
+    this.#checkRefusal(claim, result!);
+    if (result !== Outcome.OK) return;
+    claim.validUntilMs = sentMs + leaseMs * CERTAIN_SHARE;
+    history.judge(claim);
+  }
+
+  async #settle(claim: Claim, action: Settle): Promise<void> {
+    const { log, group, history } = this.#team;
+    const settlements = [{ token: claim.token, action, delayMs: NONE, error: 'it failed' }];
+    // From now on the record may go to another worker.
+    claim.sent = action;
+    const request = { log, group, settlements };
+    const { outcomes } = await this.#app.get(Op.SETTLE, groups.settleRequest, request, groups.outcomesResponse);
+    this.#stage.say(`${describe(claim)} is settled with ${action}: ${outcomes[0]}`);
+    this.#checkRefusal(claim, outcomes[0]!);
+    claim.isAcked = outcomes[0] === Outcome.OK;
+    history.judge(claim);
+  }
+
+  #checkRefusal(claim: Claim, result: Outcome): void {
+    demand(result !== Outcome.UNKNOWN_TOKEN, 'one claim', () => `the group has forgotten ${describe(claim)}`);
+    const mayBeOver = claim.sent !== null || claim.validUntilMs <= this.#stage.nowMs;
+    const isExcused = result === Outcome.OK || mayBeOver || claim.offset < this.#team.feeder.trimmedBelow;
+    demand(isExcused, 'one claim', () => `${describe(claim)} has ended early: ${result}`);
+  }
+}
