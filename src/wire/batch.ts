@@ -306,7 +306,7 @@ export function linkedCopy(batch: Buffer): Buffer {
   writeU16(copy, AT_PRODUCER_EPOCH, 0);
   writeU64(copy, AT_PRODUCER_ID, LINKED_PRODUCER);
   writeU64(copy, AT_SEQ, 0);
-  stampHeaderCrc(copy, 0);
+  stampBodyCrc(copy, 0);
   return copy;
 }
 

@@ -35,7 +35,12 @@ export class App {
   }
 
   /** One try, once there is a connection. */
-  async call<Q, A>(op: Op, request: Layout<Q>, value: Q, answer: { read(r: Reader): A }): Promise<Outcome<A>> {
+  async call<Q, A>(
+    op: Op,
+    request: Layout<Q>,
+    value: Q,
+    answer: { read(r: Reader): A },
+  ): Promise<Outcome<A>> {
     const { link } = this;
     while (!link.ready) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     let isOpen = true;
@@ -91,11 +96,19 @@ export class App {
   /** All records that the log has; none if there is no such log. */
   async readAll(log: string): Promise<LogRecord[]> {
     const records: LogRecord[] = [];
-    const limits = { flags: FETCH_LINEARIZABLE, positionName: '', minBytes: 0, maxBytes: 1 << 19, maxWaitMs: 0 };
+    const limits = {
+      flags: FETCH_LINEARIZABLE,
+      positionName: '',
+      minBytes: 0,
+      maxBytes: 1 << 19,
+      maxWaitMs: 0,
+    };
     for (let from: From = From.EARLIEST, value = 0; ; from = From.OFFSET) {
       const request = { log, from, value, ...limits };
       const { fetchRequest, fetchResponse } = messages;
-      const found = await this.insist(Op.FETCH, fetchRequest, request, fetchResponse, [ErrorCode.LOG_NOT_FOUND]);
+      const found = await this.insist(Op.FETCH, fetchRequest, request, fetchResponse, [
+        ErrorCode.LOG_NOT_FOUND,
+      ]);
       if (!found.ok) return records;
       const { batches, startOffset, committedEnd } = found.value;
       const walk = walkBatches(batches, 0, batches.length, startOffset);

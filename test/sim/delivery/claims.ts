@@ -62,7 +62,11 @@ export class ClaimHistory {
   #judgePair(earlier: Claim, later: Claim): void {
     const both = () => `${describe(later)} follows ${describe(earlier)}`;
     const isVoid = earlier.sent !== null || earlier.offset < this.#feeder.trimmedBelow;
-    demand(isVoid || earlier.validUntilMs <= later.receivedMs, 'one claim', () => `${both()}, which is valid`);
+    demand(
+      isVoid || earlier.validUntilMs <= later.receivedMs,
+      'one claim',
+      () => `${both()}, which is valid`,
+    );
     demand(earlier.offset <= later.offset, 'one claim', () => `${both()} of the same key`);
     if (earlier.offset !== later.offset) return;
     demand(!(earlier.isAcked && earlier.sent === Settle.DONE), 'done', () => `${both()}, which was done`);
@@ -84,7 +88,11 @@ export class ClaimHistory {
       if (done.length > 0) maybeDone++;
       else unaccounted++;
       const isExcused = done.length > 0 || offset < feeder.trimmedBelow;
-      demand(isExcused, 'accounted', () => `record ${offset} has left, and is neither done, dead nor trimmed`);
+      demand(
+        isExcused,
+        'accounted',
+        () => `record ${offset} has left, and is neither done, dead nor trimmed`,
+      );
     }
     const counts = () => `done ${info.done}, dead ${info.dead}, lost ${info.lost}`;
     const wanted = `${feeder.acked} records, ${dead.size} letters, ${unaccounted} unworked`;

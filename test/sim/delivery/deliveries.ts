@@ -33,7 +33,11 @@ export class Deliveries {
     const { name, position, behind, state } = status;
     this.checkText(JSON.stringify(status));
     const reached = this.reached(name);
-    demand(position <= reached, 'position', () => `${name} is at ${position}, and ${reached} is not upstream`);
+    demand(
+      position <= reached,
+      'position',
+      () => `${name} is at ${position}, and ${reached} is not upstream`,
+    );
     if (state === 'unknown' || state === 'starting') return;
     demand(behind >= acked - reached, 'lag', () => `${name} is ${behind} behind, at ${reached} of ${acked}`);
   }
@@ -95,7 +99,11 @@ export class Deliveries {
         this.#feeder.check(first, letter, 'a dead letter');
         demand(this.#endpoint.refused.has(first), 'position', () => `nobody has refused record ${first}`);
       } else {
-        demand(end <= this.#feeder.trimmedBelow, 'position', () => `${first} to ${end - 1} were deleted unsent`);
+        demand(
+          end <= this.#feeder.trimmedBelow,
+          'position',
+          () => `${first} to ${end - 1} were deleted unsent`,
+        );
       }
       for (let offset = first; offset < end; offset++) {
         demand(!told.has(offset), 'dead letters', () => `two dead letters tell of record ${offset}`);

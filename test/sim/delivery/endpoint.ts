@@ -43,7 +43,11 @@ export class Endpoint {
 
   upstreamFor(process: SimProcess, joins: boolean): NodeHttpUpstream {
     const endpoint = this;
-    const credentials = { headers: { authorization: `Bearer ${SECRET}` }, signingKeys: [], secrets: [SECRET] };
+    const credentials = {
+      headers: { authorization: `Bearer ${SECRET}` },
+      signingKeys: [],
+      secrets: [SECRET],
+    };
     const target = { url: new URL('http://endpoint.invalid/in'), timeoutMs: 0, contentType: 'text/plain' };
     class SimUpstream extends NodeHttpUpstream {
       protected override exchange(outgoing: Outgoing): Promise<RawAnswer> {

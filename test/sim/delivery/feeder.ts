@@ -80,7 +80,12 @@ export class Feeder {
     }));
     const move = { origin: 'feeder', expected: first || NONE, next, check: Buffer.from(`${next}`) };
     const request = { log: this.#log, ...move, batch: buildBatch(records) };
-    const outcome = await this.#app.call(Op.APPEND_ORIGIN, appendOriginRequest, request, appendOriginResponse);
+    const outcome = await this.#app.call(
+      Op.APPEND_ORIGIN,
+      appendOriginRequest,
+      request,
+      appendOriginResponse,
+    );
     if (outcome.ok) {
       const { baseOffset } = outcome.value;
       demand(baseOffset === first, 'cursor', () => `record ${first} got the offset ${baseOffset}`);

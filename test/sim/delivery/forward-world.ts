@@ -73,7 +73,10 @@ export class ForwardWorld {
   async setUp(): Promise<void> {
     const { stage, edge } = this;
     for (const site of [edge, this.#hub]) site.start();
-    await stage.finish(new App(stage, 'hub admin', this.#hub.nodes).create(HUB_LOG), () => 'the hub has no log');
+    await stage.finish(
+      new App(stage, 'hub admin', this.#hub.nodes).create(HUB_LOG),
+      () => 'the hub has no log',
+    );
     const positions = this.#insist((forwards) => forwards.ensurePositions(LOG).then(() => true));
     await stage.finish(positions, () => 'the forwards have no positions');
   }
@@ -92,7 +95,11 @@ export class ForwardWorld {
     const records = await read(this.#hub, HUB_LOG);
     stage.counters.recordsRead = records.length + this.endpoint.stored.size;
     this.#deliveries.finishHub(toHub, records, await read(edge, toHub.deadLetterLog));
-    this.#deliveries.finishEndpoint(toHook, await read(edge, toHook.deadLetterLog), this.#hook.parallel === 1);
+    this.#deliveries.finishEndpoint(
+      toHook,
+      await read(edge, toHook.deadLetterLog),
+      this.#hook.parallel === 1,
+    );
   }
 
   #startForwards(node: SimNode): void {

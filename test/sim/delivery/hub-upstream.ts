@@ -54,7 +54,13 @@ export class HubUpstream implements SidelogUpstream {
   }
 
   async #ask(origin: string) {
-    const outcome = await this.#send({ origin, expected: NONE, next: NONE, check: NO_BYTES, batch: NO_BYTES });
+    const outcome = await this.#send({
+      origin,
+      expected: NONE,
+      next: NONE,
+      check: NO_BYTES,
+      batch: NO_BYTES,
+    });
     if (!outcome.ok) throw outcome.error;
     return outcome.value;
   }

@@ -112,7 +112,18 @@ export class Installation {
     );
     const weak = nodeCount === 1 ? [] : [prng.pick(nodes)];
     const { cluster } = this;
-    const world = { options, scheduler, network, trace, counters, history, nodes, weak, cluster, clientNames };
+    const world = {
+      options,
+      scheduler,
+      network,
+      trace,
+      counters,
+      history,
+      nodes,
+      weak,
+      cluster,
+      clientNames,
+    };
     this.#nemesis = new Nemesis(world, prng.fork());
   }
 
@@ -151,7 +162,14 @@ export class Installation {
       unusedMs: 0,
       cacheBytes,
     };
-    const machine = { pace, mapBackend, diskBytes: Number.MAX_SAFE_INTEGER, turnMaxUs, idleMs: 60_000, config };
+    const machine = {
+      pace,
+      mapBackend,
+      diskBytes: Number.MAX_SAFE_INTEGER,
+      turnMaxUs,
+      idleMs: 60_000,
+      config,
+    };
     const events = {
       up: (started: SimNode) => this.onUp(started),
       down: (gone: SimNode) => this.#nemesis.wentDown(gone),
@@ -161,7 +179,15 @@ export class Installation {
       operation: (...told: Parameters<Nemesis['operation']>) => this.#nemesis.operation(...told),
     };
     const peers = { network, nodes, messages: null, sent: () => {}, expectOf: () => nodeCount };
-    const node = new SimNode(name, scheduler, trace, prng.fork(), machine, events, nodeCount > 1 ? peers : null);
+    const node = new SimNode(
+      name,
+      scheduler,
+      trace,
+      prng.fork(),
+      machine,
+      events,
+      nodeCount > 1 ? peers : null,
+    );
     node.clock.driftPpm = options.driftPpm;
     return node;
   }

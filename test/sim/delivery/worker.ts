@@ -101,7 +101,12 @@ export class Worker {
     // From now on the record may go to another worker.
     claim.sent = action;
     const request = { log, group, settlements };
-    const { outcomes } = await this.#app.get(Op.SETTLE, groups.settleRequest, request, groups.outcomesResponse);
+    const { outcomes } = await this.#app.get(
+      Op.SETTLE,
+      groups.settleRequest,
+      request,
+      groups.outcomesResponse,
+    );
     this.#stage.say(`${describe(claim)} is settled with ${action}: ${outcomes[0]}`);
     this.#checkRefusal(claim, outcomes[0]!);
     claim.isAcked = outcomes[0] === Outcome.OK;

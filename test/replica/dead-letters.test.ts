@@ -1,0 +1,78 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { walkBatches } from '../../src/client/batches.ts';
+import { DeadLetterWriter } from '../../src/serve/dead-letters.ts';
+import { SERVER_IDENTITY } from '../../src/serve/policy.ts';
+import { splitDeadHeaders } from '../../src/wire/dead-letter.ts';
+import { World } from './support.ts';
+
+const test = suite('replica/dead letters');
+const BATCH_BYTES = 65_536;
+
+function writerOf(world, source = 'default') {
+  const logs = world.service.open(SERVER_IDENTITY);
+  return new DeadLetterWriter(logs, 'dead', { log: source, kind: 'group', name: 'mail' }, BATCH_BYTES);
+}
+
+/** Record 13 is too large for a letter. */
+function dying(first, offsets, more = {}) {
+  const load = async (at) => {
+    const value = offsets[at] === 13 ? Buffer.alloc(BATCH_BYTES) : `job ${offsets[at]}`;
+    return {
+      offset: offsets[at],
+      record: { value, headers: [['dead-offset', 'own']] },
+      details: { reason: 'no' },
+    };
+  };
+  return { series: 'one', first, offsets, load, confirm: async () => {}, ...more };
+}
+
+async function settled(world, work) {
+  const outcome = work.catch((error) => error);
+  await world.settle();
+  return outcome;
+}
+
+async function letters(world) {
+  const { batches } = (await (await world.connect()).fetch('dead')).value;
+  return walkBatches(batches, 0, batches.length, 0)
+    .spans.flatMap((span) => span.records())
+    .map(({ headers }) => splitDeadHeaders(headers).facts)
+    .map(({ offset, record }) => `${offset} ${record}`);
+}
+
+test('letters that were written before a crash are found, with their stubs, and not written again', async () => {
+  const world = await World.start();
+  assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 13]))), { count: 2, lost: 1 });
+  assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 13, 5]))), { count: 2, lost: 1 });
+  assert.equal(await settled(world, writerOf(world).write(dying(2, [5]))), { count: 1, lost: 0 });
+  assert.equal(await letters(world), ['20 whole', '13 lost', '5 whole']);
+});
+
+test('a cursor of an earlier group, or of a history that was lost, makes no letter pass for written', async () => {
+  const world = await World.start();
+  await settled(world, writerOf(world).write(dying(0, [1])));
+  await settled(world, writerOf(world).write(dying(0, [1], { series: 'two' })));
+  await settled(world, writerOf(world).write(dying(0, [2], { series: 'two' })));
+  assert.equal(await letters(world), ['1 whole', '1 whole', '2 whole']);
+});
+
+test('a deposed leader writes nothing', async () => {
+  const world = await World.start();
+  await settled(world, writerOf(world).write(dying(0, [1, 2, 3])));
+  const confirm = () => Promise.reject(new Error('deposed'));
+  assert.is((await settled(world, writerOf(world).write(dying(0, [1], { confirm })))).message, 'deposed');
+  assert.equal(await letters(world), ['1 whole', '2 whole', '3 whole']);
+});
+
+test('a dead-letter log has one source, and reading it takes the permission to consume both', async () => {
+  const allows = ({ name }, _action, log) => name === 'tester' || log === 'dead';
+  const world = await World.start({ policy: { version: 0, allows } });
+  await settled(world, writerOf(world).prepare());
+  assert.match((await settled(world, writerOf(world, 'other').prepare())).message, /dead letters of default/);
+  const refusal = await (await world.connect({ name: 'curious' })).fetch('dead');
+  assert.is(refusal.code, 'FORBIDDEN');
+  assert.is((await (await world.connect()).fetch('dead')).code, 'OK');
+});
+
+test.run();
