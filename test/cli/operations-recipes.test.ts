@@ -1,18 +1,18 @@
-// The recipes of docs/operating/recipes.md, as they stand there, one after the other on three nodes. After each, every record is
+// The recipes of docs/operating/, as they stand there, one after the other on three nodes. After each, every record is
 // there and the log takes the next one.
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
+import { blocksOf } from '../support/manual.ts';
 import { BUILT, cleanEnvironment, exitOf, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cli/operations recipes');
 const TIMEOUT_MS = 220_000;
 
 test('upgrade, replace, move, make room, back up, restore and recover lose nothing', async () => {
-  const section = readFileSync('docs/operating/recipes.md', 'utf8');
-  const blocks = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block!);
+  const pages = ['upgrading', 'replacing-a-node', 'disks', 'backup', 'recovery'];
+  const blocks = pages.flatMap((page) => blocksOf(`docs/operating/${page}.md`, 'sh'));
   // A chain of && that fails does not end the shell by itself.
   const checked = blocks.map((block) => `${block}test $? = 0\n`);
   const [restart, upgrade, replace, rename, move, room, backup, restore, look, recover, ...more] = checked;

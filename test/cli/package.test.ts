@@ -67,15 +67,14 @@ test('a CommonJS module requires the same names', () => {
   assert.is(node(folder, 'app.cjs').stdout.trim(), [...NAMES].sort().join());
 });
 
-test('the program of the README runs against a real server', async () => {
-  const code = /```js\n([\s\S]*?)```/.exec(readFileSync('README.md', 'utf8'))![1]!;
+test('the first program of the TypeScript guide runs against a real server', async () => {
+  const code = /```js\n([\s\S]*?)```/.exec(readFileSync('docs/guides/typescript.md', 'utf8'))![1]!;
   const server = await serve();
   const folder = application();
   const program = code
     .replace("from 'sidelog'", `from ${JSON.stringify(BUILT)}`)
-    .replace('127.0.0.1:8400', server.address)
-    .replace(/console\.log\(record[^\n]*/, '$& break;');
-  writeFileSync(join(folder, 'app.mjs'), `${program}\nawait client.close();\n`);
+    .replace('127.0.0.1:8400', server.address);
+  writeFileSync(join(folder, 'app.mjs'), program);
   const { code: exit, stdout, stderr } = node(folder, 'app.mjs');
   assert.is(exit, 0, stderr);
   assert.is(stdout, '0 paid\n');

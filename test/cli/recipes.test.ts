@@ -1,4 +1,4 @@
-// The recipes of the README as they stand there: an outbox, a consumer, and a file that is shipped through its rotations, all at
+// The exactly-once recipes as they stand in the guide: an outbox, a consumer, and a file that is shipped through its rotations, all at
 // once, while they and the server are killed at random moments. Nothing may be lost, doubled or out of order.
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -21,18 +21,11 @@ const PAUSE_MS_MAX = 250;
 const DONE_TIMEOUT_MS = 40_000;
 const hasSqlite = builtinModules.some((name) => name.endsWith('sqlite'));
 
-/** The blocks of code in the README's chapter about this, in their order. */
-const recipes = [...chapter('Once, whatever is killed').matchAll(/```(?:js|sh)\n([\s\S]*?)```/g)].map((match) => match[1]!);
+const guide = readFileSync('docs/guides/exactly-once.md', 'utf8');
+const recipes = [...guide.matchAll(/```(?:js|sh)\n([\s\S]*?)```/g)].map((match) => match[1]!);
 
-/** What the README says is enough for a file that is never rotated. */
-const forOneFile = /`(tail -n \+1 -F [^`]*)`/.exec(chapter('Once, whatever is killed'))![1]!;
-
-function chapter(heading: string): string {
-  const text = readFileSync('README.md', 'utf8');
-  const start = text.indexOf(`## ${heading}\n`);
-  assert.ok(start >= 0, heading);
-  return text.slice(start, text.indexOf('\n## ', start));
-}
+/** What the guide says is enough for a file that is never rotated. */
+const forOneFile = /`(tail -n \+1 -F [^`]*)`/.exec(guide)![1]!;
 
 /** A program that is started again whenever it ends. */
 class Kept {
@@ -146,7 +139,7 @@ test('produce --resume stores each line of an input once, however often it begin
   await server.end();
 });
 
-test('the README has three recipes', () => assert.is(recipes.length, 3));
+test('the guide has three recipes', () => assert.is(recipes.length, 3));
 
 test('kill -9 of apps and server loses, doubles and reorders nothing', async () => {
   const hasShell = process.platform === 'linux' && ['bash', 'tail', 'stat'].every(hasProgram);
