@@ -77,6 +77,7 @@ export const SLOW = [
   'test/http/cluster',
   'test/http/deadlines',
   'test/http/small-heap',
+  'test/manual/guides',
   'test/page/page',
   'test/raft-driver/catch-up',
   'test/raft-driver/catch-up-flow',

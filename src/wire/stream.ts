@@ -157,7 +157,7 @@ export type AppendStreamRequest = Values<typeof appendStreamRequest>;
 export const appendStreamResponse = answer({ outcome: u8, closed: u8, nextOffset: u64, epoch: u64OrNone, seq: u64OrNone, logUid: id16 });
 export type AppendStreamResponse = Values<typeof appendStreamResponse>;
 
-/** What makes a log a buffer (docs/operating/disks.md). As bytes: u64 budget_bytes, u8 drop_read. */
+/** What makes a log a buffer (docs/guides/buffers.md). As bytes: u64 budget_bytes, u8 drop_read. */
 export interface BufferRules {
   /** Records are refused while the log's segments take this much; 0 = no limit. */
   readonly budgetBytes: number;
