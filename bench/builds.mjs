@@ -3,11 +3,11 @@
 // the first build. It reads /proc, so it needs Linux.
 //
 //   node bench/builds.mjs [--rounds N] [--case start,P1,P2,P3] OLD/sidelog.cjs dist/sidelog.cjs
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { median, PRODUCE, Processes } from './processes.mjs';
+import { cpuMicroseconds, median, PRODUCE, Processes, residentMiB } from './processes.mjs';
 
 /** A fixed amount of work, so that processor time can be compared even on a busy machine. */
 const REQUESTS = { P1: 2000, P2: 100_000, P3: 300_000 };
@@ -68,18 +68,6 @@ async function measureProduce(name) {
 function start(build, data) {
   const options = ['--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'warn'];
   return processes.serve([build, 'serve', ...options]);
-}
-
-/** Of all threads. The first field of schedstat is in nanoseconds. */
-function cpuMicroseconds({ child }) {
-  const tasks = `/proc/${child.pid}/task`;
-  const nanoseconds = (task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, 'utf8'), 10);
-  return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1000;
-}
-
-function residentMiB({ child }) {
-  const status = readFileSync(`/proc/${child.pid}/status`, 'utf8');
-  return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)[1]) / 1024;
 }
 
 function report(name, samples) {

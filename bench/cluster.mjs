@@ -3,128 +3,46 @@
 // leader costs the writer of a record every 2 ms, when the leader is killed and when each node is restarted in turn;
 // whether short stalls cause elections, how fast a wiped node comes back, and what idle logs cost.
 //
-//   npm run bench:cluster -- [--quick] [--case P1,P2,…,failover,restart,…] [--node PATH] [--dir DIR] [--nats PATH]
+//   npm run bench:cluster -- [--quick] [--case P1,P2,…,failover,restart,…] [--node PATH] [--dir DIR]
 //
-// With the path of a nats-server, three of those take their turns too, with default settings: without fsync.
-import { execFileSync } from 'node:child_process';
+// With --against OTHER/dist/sidelog.cjs, a cluster of that build takes turns in `failover` and `restart`.
 import { randomBytes } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { createServer } from 'node:net';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readOptions } from '../test/support/run-options.mjs';
+import { Cluster } from './nodes.mjs';
 import { here, median, PRODUCE, Processes, product } from './processes.mjs';
 
 const CASES = [...Object.keys(PRODUCE), 'C1', 'E1', 'failover', 'restart', 'stalls', 'wiped', 'idle'];
 const values = readOptions({
   name: 'bench:cluster',
-  usage: `usage: npm run bench:cluster -- [--quick] [--case ${CASES.join(',')}] [--node PATH] [--dir DIR] [--nats PATH]`,
+  usage: `usage: npm run bench:cluster -- [--quick] [--rounds N] [--case ${CASES.join(',')}]
+       [--node PATH] [--dir DIR] [--against BUILD]`,
   options: {
     quick: { type: 'boolean', default: false },
     case: { type: 'string', default: CASES.join(',') },
     node: { type: 'string', default: process.execPath },
     dir: { type: 'string', default: tmpdir() },
-    nats: { type: 'string' },
+    rounds: { type: 'string', default: '5' },
+    against: { type: 'string' },
   },
-  isValid: (given) => given.case.split(',').every((name) => CASES.includes(name)),
+  isValid: (given) => given.rounds >= 1 && given.case.split(',').every((name) => CASES.includes(name)),
 });
 
 const { connect } = createRequire(import.meta.url)(product);
-const rounds = values.quick ? 1 : 5;
+const rounds = values.quick ? 1 : Number(values.rounds);
 const runMs = values.quick ? 1000 : 2000;
 /** Before the rounds that count, for all sides alike: under a new load V8 compiles for some seconds, on the same cores. */
-const warmRounds = values.quick ? 0 : 4;
+const warmRounds = values.quick ? 0 : Math.min(rounds, 4);
 const PACE_MS = 2;
-
-class Cluster {
-  #processes;
-  #nodes = [];
-  #secret;
-  addresses = [];
-
-  static async start(processes) {
-    const cluster = new Cluster();
-    cluster.#processes = processes;
-    cluster.#secret = join(processes.folder('cluster'), 'secret');
-    writeFileSync(cluster.#secret, randomBytes(32).toString('hex'));
-    cluster.addresses = await Promise.all([0, 1, 2].map(freeAddress));
-    await Promise.all([0, 1, 2].map((i) => cluster.begin(i)));
-    await cluster.settled();
-    return cluster;
-  }
-
-  async begin(i) {
-    this.#nodes[i] = await this.#processes.serve([
-      product, 'serve', '--node-name', `n${i}`, '--data-dir', join(this.#processes.folder('cluster'), `n${i}`), '--listen', this.addresses[i],
-      '--log-level', 'error', '--cluster-secret-file', this.#secret, '--join', this.addresses.join(), '--bootstrap-expect', '3',
-    ]);
-  }
-
-  async stop(i) {
-    await this.#processes.stop(this.#nodes[i]);
-  }
-
-  async kill(i) {
-    const { child } = this.#nodes[i];
-    const ended = new Promise((resolve) => child.once('exit', resolve));
-    child.kill('SIGKILL');
-    await ended;
-  }
-
-  async stall(i, ms) {
-    this.#nodes[i].child.kill('SIGSTOP');
-    await delay(ms);
-    this.#nodes[i].child.kill('SIGCONT');
-  }
-
-  async wipe(i) {
-    await this.kill(i);
-    rmSync(join(this.#processes.folder('cluster'), `n${i}`), { recursive: true });
-  }
-
-  port(i) {
-    return this.#nodes[i % 3].port;
-  }
-
-  /** Seconds of a core that each node has used. Linux only. */
-  get cpuSeconds() {
-    return this.#nodes.map(({ child }) => readFileSync(`/proc/${child.pid}/stat`, 'utf8').split(' ').slice(13, 15).reduce((sum, ticks) => sum + ticks / 100, 0));
-  }
-
-  async status() {
-    for (const address of this.addresses) {
-      const answer = await fetch(`http://${address}/cluster`).then((response) => response.json()).catch(() => null);
-      if (answer?.logs !== undefined) return answer;
-    }
-    throw new Error('no node answers');
-  }
-
-  /** Resolves with the leader of a log when all logs have all their copies, none of them behind. */
-  async settled(log = 'default') {
-    for (;;) {
-      const { logs } = await this.status();
-      const isWell = logs.every(({ copies, replicas }) => copies === 3 && replicas.every(({ votes, isAlive, behind }) => votes && isAlive && behind !== null && behind < 1000));
-      const leader = logs.find(({ name }) => name === log)?.leader;
-      if (isWell && leader) return Number(leader[1]);
-      await delay(50);
-    }
-  }
-}
-
-async function freeAddress() {
-  const server = createServer();
-  await new Promise((listening) => server.listen(0, '127.0.0.1', listening));
-  const { port } = server.address();
-  await new Promise((closed) => server.close(closed));
-  return `127.0.0.1:${port}`;
-}
 
 const processes = new Processes(values.node, values.dir);
 console.log(`${cpus()[0].model.trim()}, ${cpus().length} cores, Node ${process.version}, three nodes, fsync on`);
 const wanted = values.case.split(',');
 const cluster = await Cluster.start(processes);
+let other = null;
 const admin = await connect(cluster.addresses);
 for (const name of wanted.filter((one) => one in PRODUCE)) await produceCase(name, PRODUCE[name]);
 const others = { C1: consumeCase, E1: latencyCase, failover: failoverCase, restart: restartCase, stalls: stallsCase, wiped: wipedCase, idle: idleCase };
@@ -135,21 +53,14 @@ async function produceCase(name, shape) {
   const bare = (...args) => processes.serve([join(here, 'bare.mjs'), ...args]);
   const followers = [await bare('follow', processes.folder('f1')), await bare('follow', processes.folder('f2'))];
   const leader = await bare('produce', processes.folder('f0'), ...followers.map(({ port }) => String(port)));
-  const rivals = values.nats === undefined || shape.count > 1 ? [] : await startJetStream(name);
-  const samples = { sidelog: [], bare: [], nats: [] };
+  const samples = { sidelog: [], bare: [] };
   for (let round = -warmRounds; round < rounds; round++) {
     const port = cluster.port(await cluster.settled());
     const load = { ...shape, warmMs: 300, runMs, log: 'default' };
-    if (rivals.length > 0) {
-      samples.nats.push(await processes.client('jetstream.mjs', { ...load, ports: rivals.map((rival) => rival.port) }));
-      // What it has left unsynced must not be in the way of the others.
-      await delay(500);
-      execFileSync('sync');
-    }
     samples.bare.push(await processes.client('load.mjs', { ...load, port: leader.port, hello: false }));
     samples.sidelog.push(await processes.client('load.mjs', { ...load, port, hello: true }));
   }
-  await processes.stop(leader, ...followers, ...rivals);
+  await processes.stop(leader, ...followers);
   await admin.logs.trim('default', (await admin.logs.describe('default')).committedEnd);
   const by = name === 'P1' ? 'p50ms' : 'rps';
   const cold = samples.sidelog.slice(0, 1);
@@ -161,17 +72,6 @@ async function produceCase(name, shape) {
   const show = (side) => `${median(side, 'rps').toLocaleString('en')}/s p50 ${median(side, 'p50ms')} ms`;
   console.log(`${name.padEnd(9)} sidelog ${show(samples.sidelog)} | bare ${show(samples.bare)} | ${ratio(samples.bare)}`);
   console.log(`          in its first round ${show(cold)}`);
-  if (rivals.length > 0) console.log(`          JetStream without fsync ${show(samples.nats)} | ${ratio(samples.nats)}`);
-}
-
-async function startJetStream(name) {
-  const addresses = await Promise.all(Array.from({ length: 6 }, freeAddress));
-  const routes = addresses.slice(3).map((address) => `nats://${address}`);
-  return routes.map((route, i) => {
-    const port = addresses[i].split(':')[1];
-    const flags = ['-js', '-sd', processes.folder(`nats-${name}-${i}`), '-n', `n${i}`, '-a', '127.0.0.1', '-p', port];
-    return { port, ...processes.start(values.nats, [...flags, '--cluster_name', 'bench', '--cluster', route, '--routes', routes.join()]) };
-  });
 }
 
 /** Makes a log of so many batches. Resolves with its leader. */
@@ -254,30 +154,41 @@ async function idleCase() {
   }
 }
 
+/** The cluster of this build, and that of --against, each with the gaps that it has had. */
+async function bothBuilds() {
+  if (values.against !== undefined) other ??= await Cluster.start(processes, { build: values.against });
+  const sides = [{ nodes: cluster, label: '', gaps: [] }];
+  return other === null ? sides : [...sides, { nodes: other, label: ` (${values.against})`, gaps: [] }];
+}
+
 /** Kills the leader while records come in through another node. */
 async function failoverCase() {
-  const gaps = [];
-  for (let i = 0; i < (values.quick ? 2 : 10); i++) {
-    const leader = await cluster.settled();
-    const others = cluster.addresses.filter((_, node) => node !== leader);
-    gaps.push(await longestGap(others, () => cluster.kill(leader)));
-    await cluster.begin(leader);
+  const sides = await bothBuilds();
+  for (let i = 0; i < 2 * rounds; i++) {
+    for (const { nodes, gaps } of sides) {
+      const leader = await nodes.settled();
+      const others = nodes.addresses.filter((_, node) => node !== leader);
+      gaps.push(await longestGap(others, () => nodes.kill(leader)));
+      await nodes.begin(leader);
+    }
   }
-  say('failover', 'the leader is killed', gaps);
+  for (const { label, gaps } of sides) say('failover', `the leader is killed${label}`, gaps);
 }
 
 /** Restarts each node in turn while records come in. */
 async function restartCase() {
-  const gaps = [];
-  for (let i = 0; i < 3; i++) {
-    await cluster.settled();
-    gaps.push(await longestGap(cluster.addresses, async () => {
-      await cluster.stop(i);
-      await cluster.begin(i);
-      await cluster.settled();
-    }));
+  const sides = await bothBuilds();
+  for (let i = 0; i < 3 * Math.ceil(rounds / 2); i++) {
+    for (const { nodes, gaps } of sides) {
+      await nodes.settled();
+      gaps.push(await longestGap(nodes.addresses, async () => {
+        await nodes.stop(i % 3);
+        await nodes.begin(i % 3);
+        await nodes.settled();
+      }));
+    }
   }
-  say('restart', 'each node is restarted in turn', gaps);
+  for (const { label, gaps } of sides) say('restart', `each node is restarted in turn${label}`, gaps);
 }
 
 function say(name, what, gaps) {
@@ -307,7 +218,7 @@ async function longestGap(address, disturb) {
   })();
   await delay(500);
   await disturb();
-  await delay(2000);
+  await delay(1000);
   isOver = true;
   await writing;
   await Promise.all(acks);

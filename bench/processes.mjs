@@ -1,6 +1,7 @@
 // The processes of a benchmark: servers and clients of their own, which end with it, and a folder that goes with it.
 import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 
 export const here = import.meta.dirname ?? new URL('.', import.meta.url).pathname;
@@ -20,12 +21,17 @@ export class Processes {
       rmSync(this.#home, { recursive: true, force: true });
     });
     process.on('SIGINT', () => process.exit(130));
+    process.on('SIGTERM', () => process.exit(143));
   }
 
   folder(name) {
     const path = join(this.#home, name);
     mkdirSync(path, { recursive: true });
     return path;
+  }
+
+  newFolder() {
+    return mkdtempSync(join(this.#home, 'data-'));
   }
 
   /** Runs one client process to its end; resolves with the object it printed last. */
@@ -85,6 +91,27 @@ export class Processes {
     );
     for (const { child } of servers) this.#children.delete(child);
   }
+}
+
+export async function freeAddress() {
+  const server = createServer();
+  await new Promise((listening) => server.listen(0, '127.0.0.1', listening));
+  const { port } = server.address();
+  await new Promise((closed) => server.close(closed));
+  return `127.0.0.1:${port}`;
+}
+
+/** Of all threads. The first field of schedstat is in nanoseconds. Linux only. */
+export function cpuMicroseconds({ child }) {
+  const tasks = `/proc/${child.pid}/task`;
+  const nanoseconds = (task) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, 'utf8'), 10);
+  return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1000;
+}
+
+/** `VmRSS` is the memory of now, `VmHWM` the most since the start. Linux only. */
+export function residentMiB({ child }, key = 'VmRSS') {
+  const status = readFileSync(`/proc/${child.pid}/status`, 'utf8');
+  return Number(new RegExp(`^${key}:\\s+(\\d+) kB`, 'm').exec(status)[1]) / 1024;
 }
 
 export function median(list, key) {

@@ -11,24 +11,26 @@ import { readOptions } from '../test/support/run-options.mjs';
 import { HTTP, httpCase } from './http.mjs';
 import { here, median, PRODUCE, Processes, product } from './processes.mjs';
 
-const USAGE = 'usage: npm run bench -- [--quick] [--json] [--transport plain|tls] [--case P1,P2,…] [--node PATH] [--dir DIR]';
+const USAGE = `usage: npm run bench -- [--quick] [--rounds N] [--json] [--transport plain|tls] [--case P1,P2,…]
+       [--node PATH] [--dir DIR]`;
 const values = readOptions({
   name: 'bench',
   usage: USAGE,
   options: {
     quick: { type: 'boolean', default: false },
+    rounds: { type: 'string', default: '5' },
     json: { type: 'boolean', default: false },
     transport: { type: 'string', default: 'plain' },
     case: { type: 'string' },
     node: { type: 'string', default: process.execPath },
     dir: { type: 'string', default: tmpdir() },
   },
-  isValid: ({ transport }) => ['plain', 'tls'].includes(transport),
+  isValid: ({ transport, rounds }) => rounds >= 1 && ['plain', 'tls'].includes(transport),
 });
 
 const processes = new Processes(values.node, values.dir);
 
-const rounds = values.quick ? 1 : 5;
+const rounds = values.quick ? 1 : Number(values.rounds);
 const runMs = values.quick ? 1000 : 2000;
 const scale = values.quick ? 0.1 : 1;
 const tls = values.transport === 'tls' ? makeCertificate() : null;

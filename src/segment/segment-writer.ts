@@ -222,8 +222,8 @@ async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
 
 // Zeros are written ahead of a segment's end, so that the sync of a small group only has to write data: a sync that
 // makes the file longer also waits for the file system's journal. Measured on ext4, 46 KB groups: 0.23 ms per
-// group instead of 0.40; 200 bytes: 0.22 instead of 0.28 (docs/internals/decisions.md). Recovery ignores them: zeros are no
-// batch, and bytes behind the end are truncated.
+// group instead of 0.40; 200 bytes: 0.22 instead of 0.28. Recovery ignores them: zeros are no batch, and
+// bytes behind the end are truncated.
 //
 // Invariant: only the newest file of a log has zeros behind its end. They are truncated before the next segment gets
 // a name, and when the log is closed.
