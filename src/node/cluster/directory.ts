@@ -17,6 +17,7 @@ import type { NodeContext } from '../context.ts';
 import type { DeletedLog, Directory, Place } from '../directory.ts';
 import type { LogSlot } from '../opener.ts';
 import type { ReplicaOwner, Replicas } from '../replicas.ts';
+import { keepMsOf } from '../scratch-logs.ts';
 import type { ClusterFacts } from './facts.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import { ClusterVersion } from './version.ts';
@@ -231,7 +232,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   async delete({ log: { uid, name } }: Place, force = false): Promise<void> {
-    const deadlineMs = await this.#change(name, { kind: 'deleteLog', uid, force, keepMs: this.#trashKeepMs });
+    const keepMs = keepMsOf(name, this.#trashKeepMs);
+    const deadlineMs = await this.#change(name, { kind: 'deleteLog', uid, force, keepMs });
     await this.#own.until((catalog) => catalog.logs.get(uid)?.phase !== 'deleting', deadlineMs);
   }
 

@@ -23,6 +23,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
 import type { LogSlot } from '../opener.ts';
 import type { Replicas } from '../replicas.ts';
+import { keepMsOf } from '../scratch-logs.ts';
 import { descriptorOf } from './directory.ts';
 import { isLost } from './own-catalog.ts';
 import type { OwnCatalog } from './own-catalog.ts';
@@ -282,7 +283,7 @@ export class Keeper {
         return this.#tell({ kind: 'live', uid });
       case 'seal': {
         const { holders, figures } = await replica.writes.seal();
-        return this.#tell({ kind: 'sealed', uid, sealedBy: holders, figures, keepMs: trashKeepMs });
+        return this.#tell({ kind: 'sealed', uid, sealedBy: holders, figures, keepMs: keepMsOf(name, trashKeepMs) });
       }
       case 'transfer':
         group.transferLeadership(step.replicaId);
