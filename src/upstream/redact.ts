@@ -1,0 +1,61 @@
+// Takes secrets out of an upstream's words before they reach status, the server's log or a dead letter.
+// Servers echo what they were sent: whole, cut short, escaped or encoded.
+
+/** Any run of this many characters of a secret is hidden, so one that was cut or broken up is found too. */
+const RUN_SIZE = 6;
+/** Shorter values, such as the 1 of `X-Tenant: 1`, would only garble the text. */
+const SECRET_SIZE_MIN = 3;
+const HIDDEN = '[hidden]';
+
+export function redact(text: string, secrets: readonly string[]): string {
+  const runs = new Set<string>();
+  const known = secrets.filter((secret) => secret.length >= SECRET_SIZE_MIN);
+  for (const spelling of known.flatMap(spellingsOf)) {
+    for (let at = 0; at === 0 || at + RUN_SIZE <= spelling.length; at++) {
+      runs.add(spelling.slice(at, at + RUN_SIZE).toLowerCase());
+    }
+  }
+  let shown = '';
+  let hiddenUntil = -1;
+  for (let at = 0; at < text.length; at++) {
+    for (let size = RUN_SIZE; size >= SECRET_SIZE_MIN; size--) {
+      if (!runs.has(text.slice(at, at + size).toLowerCase())) continue;
+      if (at > hiddenUntil) shown += HIDDEN;
+      hiddenUntil = Math.max(hiddenUntil, at + size);
+      break;
+    }
+    if (at >= hiddenUntil) shown += text[at];
+  }
+  return shown;
+}
+
+function spellingsOf(secret: string): string[] {
+  const bytes = Buffer.from(secret);
+  const json = JSON.stringify(secret).slice(1, -1);
+  return [
+    secret,
+    json,
+    json.replaceAll('/', '\\/'),
+    encodeURIComponent(bytes.toString()),
+    bytes.toString('latin1'),
+    bytes.toString('hex'),
+    // Inside a longer text, base64 has one of three forms.
+    ...[0, 1, 2].map((skipped) => bytes.subarray(skipped).toString('base64')),
+  ];
+}
+
+/** The parts of a URL that may be secret. Many webhook URLs have their key in the path. */
+export function secretsOfUrl(url: URL): string[] {
+  const segments = url.pathname.split('/').filter((segment) => segment.length >= RUN_SIZE);
+  const values = url.search.split('&').map((pair) => pair.slice(pair.indexOf('=') + 1));
+  const written = [url.username, url.password, ...segments, ...values];
+  return [...written, ...written.map(percentDecoded)];
+}
+
+export function percentDecoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
