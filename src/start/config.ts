@@ -11,15 +11,18 @@ import {
   exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseDurationOrMs, parseSizeOrBytes,
 } from '../text/units.ts';
 import type { Address, Warn } from '../text/units.ts';
+import { forwardsIn, mergedForwards, optionsIn } from './forwards/given.ts';
+import type { GivenForward } from './forwards/given.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from './input-file.ts';
-import { fileEntries, isJson, literalDataDir } from './settings-file.ts';
+import { fileEntries, isJson, literalDataDir, nests } from './settings-file.ts';
 
 /** A wrong setting: `message` is one line for the person who set it. */
 export class SettingError extends Error {
   override name = 'SettingError';
 }
 
-type Kind = 'text' | 'path' | 'flag' | 'size' | 'duration' | 'count' | 'address' | 'choice' | 'list' | 'addresses';
+type Kind =
+  | 'text' | 'path' | 'flag' | 'size' | 'duration' | 'count' | 'address' | 'choice' | 'list' | 'addresses';
 
 interface Setting {
   readonly key: keyof Settings;
@@ -64,6 +67,10 @@ export interface Settings {
   httpOpen: boolean;
   metricsListen: Address | null;
   httpOrigin: string[];
+  /** With the options merged in. They may hold secrets, and forwards/build.ts checks their values. */
+  forward: GivenForward[];
+  /** Always empty: see `forward`. */
+  forwardOption: never[];
   indexBackend: 'auto' | 'mmap' | 'mirror';
   segmentBytes: number;
   maxBatch: number;
@@ -89,8 +96,8 @@ export interface Settings {
 
 const MIB = 1024 * 1024;
 const TEXT_SIZE_MAX = 200;
-const TRUE_WORDS = ['true', '1', 'yes', 'on'];
-const FALSE_WORDS = ['false', '0', 'no', 'off'];
+export const TRUE_WORDS = ['true', '1', 'yes', 'on'];
+export const FALSE_WORDS = ['false', '0', 'no', 'off'];
 /** Durations after which data is deleted: a plain number, meant as hours or days, would do so at once. */
 const NEEDS_UNIT: ReadonlySet<keyof Settings> = new Set(['trashAfter', 'deadServerAfter'] as const);
 const IGNORE: Warn = () => undefined;
@@ -126,6 +133,14 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'httpOpen', kind: 'flag', fallback: false, help: '/metrics, /status and the figures of the page for everybody, also over plaintext' },
   { key: 'metricsListen', kind: 'address', fallback: null, hint: 'HOST:PORT', help: 'a second port with /livez, /readyz and /metrics for everybody, and nothing else' },
   { key: 'httpOrigin', kind: 'list', fallback: [], hint: 'ORIGIN', help: 'whose web pages may use streams over HTTP, such as https://app.example; * = all (repeatable)' },
+  {
+    key: 'forward', kind: 'list', fallback: [], hint: 'NAME=URL',
+    help: 'deliver log NAME to https://HOST/PATH or sidelog://HOST:PORT/LOG (repeatable)',
+  },
+  {
+    key: 'forwardOption', kind: 'list', fallback: [], hint: 'NAME.KEY=VALUE',
+    help: 'a further setting of a forward, such as otel.headersFile=/run/secrets/otel (repeatable)',
+  },
   { key: 'indexBackend', kind: 'choice', fallback: 'auto', choices: ['auto', 'mmap', 'mirror'], help: 'how index files are held in memory' },
   { key: 'segmentBytes', kind: 'size', fallback: '64MiB', min: MIB, max: 1024 * MIB, help: 'segment size of logs that do not set their own' },
   { key: 'maxBatch', kind: 'size', fallback: '1MiB', min: 64 * 1024, max: 32 * MIB, help: 'largest record batch' },
@@ -192,13 +207,15 @@ export function loadSettings(
   const text = path === undefined ? '' : readFile(path);
   const given = givenInFile(text, `--config ${path}`, warn);
   const isDataDirFromFile = flags['data-dir'] === undefined && !environment[environmentName('dataDir')];
+  const inEnvironment: GivenSettings = new Map();
+  const inFlags: GivenSettings = new Map();
   for (const { key } of SETTINGS) {
     const flag = flags[flagName(key)];
     const variable = environment[environmentName(key)];
-    if (flag !== undefined) given.set(key, { raw: flag, source: `--${flagName(key)}` });
-    else if (variable) given.set(key, { raw: variable, source: environmentName(key) });
+    if (variable) inEnvironment.set(key, { raw: variable, source: environmentName(key) });
+    if (flag !== undefined) inFlags.set(key, { raw: flag, source: `--${flagName(key)}` });
   }
-  const settings = withDefaults(given, warn);
+  const settings = withDefaults([given, inEnvironment, inFlags], warn);
   if (isDataDirFromFile) settings.dataDir = dataDirInUse(settings.dataDir, text, `--config ${path}`, warn);
   return settings;
 }
@@ -212,19 +229,39 @@ export function settingsOf(options: Record<string, unknown>, warn: Warn = IGNORE
     if (key !== name) throw new SettingError(`serve: unknown setting "${name}"; did you mean ${key}?`);
     given.set(key, { raw, source: `serve: ${name}` });
   }
-  return withDefaults(given, warn);
+  return withDefaults([given], warn);
 }
 
-function withDefaults(given: GivenSettings, warn: Warn): Settings {
-  const settings: Record<string, unknown> = {};
+/** Later sources override earlier ones. */
+function withDefaults(sources: readonly GivenSettings[], warn: Warn): Settings {
+  const given: GivenSettings = new Map(sources.flatMap((source) => [...source]));
+  const settings: Record<string, unknown> = { forward: givenForwards(sources), forwardOption: [] };
   for (const setting of SETTINGS) {
     const { key, fallback } = setting;
+    if (isOfForwards(key)) continue;
     const isUnset = fallback === null && !given.has(key);
     settings[key] = isUnset ? null : check(setting, given.get(key) ?? { raw: fallback, source: key }, warn);
   }
   const result = settings as unknown as Settings;
   checkTogether(result);
   return result;
+}
+
+/** These have their own syntax, and no message may repeat their values. */
+function isOfForwards(key: keyof Settings): boolean {
+  return key === 'forward' || key === 'forwardOption';
+}
+
+function givenForwards(sources: readonly GivenSettings[]): GivenForward[] {
+  try {
+    return mergedForwards(sources.flatMap((source) => {
+      const [forwards, options] = [source.get('forward'), source.get('forwardOption')];
+      const named = forwards?.raw == null ? [] : forwardsIn(forwards);
+      return options?.raw == null ? named : [...named, ...optionsIn(options)];
+    }));
+  } catch (error) {
+    throw error instanceof RangeError ? new SettingError(error.message) : error;
+  }
 }
 
 /** Variables that are no settings but may be set: those of the client commands, and those of container platforms. */
@@ -265,11 +302,11 @@ function givenInFile(text: string, source: string, warn: Warn): GivenSettings {
       seen.add(setting);
       given.delete(setting.key);
       if (value === null) continue;
-      const where = `${at}: ${key}`;
+      const where = nests(key) ? at : `${at}: ${key}`;
       const raw = setting.kind === 'path' ? expandedPath(value, where, warn) : value;
       const entry = { raw, source: where };
       // Also a line that a flag overrides must be right.
-      if (isYaml) check(setting, entry, IGNORE);
+      if (isYaml && !isOfForwards(setting.key)) check(setting, entry, IGNORE);
       given.set(setting.key, entry);
     }
   } catch (error) {
@@ -298,7 +335,7 @@ function dataDirInUse(meant: string, text: string, source: string, warn: Warn): 
 
 /** `dataDir` may also be written as `data-dir`, `data_dir` or `SIDELOG_DATA_DIR`. Throws SettingError. */
 function settingNamed(name: string, source: string): Setting {
-  const bare = name.replace(/^SIDELOG_|[-_]/g, '').toLowerCase();
+  const bare = nests(name) ? 'forward' : name.replace(/^SIDELOG_|[-_]/g, '').toLowerCase();
   const setting = SETTINGS.find(({ key }) => key.toLowerCase() === bare);
   if (setting !== undefined) return setting;
   const shown = excerpt(name);

@@ -1,6 +1,7 @@
 // The syntax of the settings file: YAML or one JSON object. What the keys and values mean is in config.ts.
 import { JsonError, type JsonValue, kindOf, membersOf, parsed, partsOf, readJson } from '../text/json.ts';
 import { checkCharacters, linesOf } from '../text/lines.ts';
+import { Mapping, NESTING_MAX } from '../text/mapping.ts';
 import { LIST_ITEMS_MAX, yamlEntries } from '../text/yaml.ts';
 
 export interface FileEntry {
@@ -13,8 +14,13 @@ export interface FileEntry {
 
 /** Far more than there are settings, so the first that is unknown or repeated is among them. */
 const MEMBERS_MAX = 1000;
-/** Bytes of a nested value that are parsed to show it in a message; no setting takes one. */
+/** Bytes of a nested value that are parsed to show it in a message; only `forward` takes one. */
 const NESTED_SIZE_MAX = 200;
+
+/** The one setting with settings below it. */
+export function nests(key: string): boolean {
+  return /^(SIDELOG_)?forwards?$/i.test(key);
+}
 
 export function isJson(text: string): boolean {
   const first = firstContent(text);
@@ -24,7 +30,7 @@ export function isJson(text: string): boolean {
 
 /** Throws RangeError that names the line. */
 export function fileEntries(text: string): Iterable<FileEntry> {
-  return isJson(text) ? jsonEntries(Buffer.from(text.replace(/\r\n?/g, '\n'))) : yamlEntries(text);
+  return isJson(text) ? jsonEntries(Buffer.from(text.replace(/\r\n?/g, '\n'))) : yamlEntries(text, nests);
 }
 
 function firstContent(text: string): string {
@@ -51,12 +57,27 @@ function jsonEntries(bytes: Buffer): FileEntry[] {
     return members.map(([name, value]) => ({
       line: lineAt(name.start),
       key: parsed(name) as string,
-      value: settingValue(value),
+      value: nests(parsed(name) as string) ? nestedValue(value, lineAt, 0) : settingValue(value),
     }));
   } catch (error) {
     if (!(error instanceof JsonError)) throw new RangeError(`line ${line}: ${(error as Error).message}`);
     throw new RangeError(`line ${lineAt(error.at)}: not valid JSON: ${error.message}`);
   }
+}
+
+function nestedValue(value: JsonValue, lineAt: (at: number) => number, depth: number): unknown {
+  if (depth > NESTING_MAX) throw new RangeError('the settings nest too deeply');
+  const kind = kindOf(value);
+  if (kind !== 'array' && kind !== 'object') return plainValue(value);
+  if (partsOf(value, MEMBERS_MAX).length > MEMBERS_MAX) throw new RangeError('it has too many values');
+  const below = (part: JsonValue): unknown => nestedValue(part, lineAt, depth + 1);
+  if (kind === 'array') return partsOf(value, MEMBERS_MAX).map(below);
+  const entries = membersOf(value, MEMBERS_MAX).map(([name, member]) => ({
+    line: lineAt(name.start),
+    key: parsed(name) as string,
+    value: below(member),
+  }));
+  return new Mapping(entries);
 }
 
 function settingValue(value: JsonValue): unknown {

@@ -1,15 +1,19 @@
 // The part of YAML that a flat file of settings needs: one mapping whose values are scalars or lists of
-// scalars, in every style that people and YAML libraries write. Whatever else YAML has is refused by name.
+// scalars, in every style that people and YAML libraries write. A setting that nests is handed to
+// yaml-nested.ts. Whatever else YAML has is refused by name.
 //
 // Values that YAML forbids but that are unambiguous here are text: `*`, `[::1]:8400`, `"C:\data"`.
 import { checkCharacters, type Line, linesOf } from './lines.ts';
+import { nestedValue } from './yaml-nested.ts';
 
 export interface YamlEntry {
   readonly line: number;
   readonly key: string;
-  /** Null for `~` and `null`. Numbers and booleans stay text. */
-  readonly value: string | string[] | null;
+  /** Null for `~` and `null`. Numbers and booleans stay text. Only a setting that nests has a Mapping. */
+  readonly value: unknown;
 }
+
+type FlatValue = string | string[] | null;
 
 /** Items of one list, and lines of one value. */
 export const LIST_ITEMS_MAX = 10_000;
@@ -19,6 +23,8 @@ interface Block {
   readonly line: number;
   readonly key: string;
   readonly head: string;
+  readonly nests: boolean;
+  /** With their indentation, if it nests. */
   readonly body: Line[];
 }
 
@@ -28,25 +34,30 @@ const IPV6_IN_BRACKETS = /^\[[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*(%[\w.-]+)?\]/i;
 const ESCAPE = /\\(x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U00(?:0[0-9a-fA-F]|10)[0-9a-fA-F]{4}|.)/gs;
 const ESCAPED: Readonly<Record<string, string>> = { '"': '"', '\\': '\\', '/': '/', ' ': ' ' };
 
-/** Throws RangeError that names the line. */
-export function* yamlEntries(text: string): Generator<YamlEntry> {
-  for (const block of blocksOf(text)) {
-    yield { line: block.line, key: block.key, value: blockValue(block) };
+/** `nests` says which keys may have mappings below them. Throws RangeError that names the line. */
+export function* yamlEntries(text: string, nests = (_key: string) => false): Generator<YamlEntry> {
+  for (const block of blocksOf(text, nests)) {
+    const { line, key, head, body } = block;
+    yield {
+      line,
+      key,
+      value: block.nests ? nestedValue(line, head, body, blockValue) : blockValue(line, head, body),
+    };
   }
 }
 
-function* blocksOf(text: string): Generator<Block> {
+function* blocksOf(text: string, nests: (key: string) => boolean): Generator<Block> {
   let block: Block | null = null;
   let keyIndent = 0;
   for (const { number, text: whole } of documentLines(text)) {
     const content = whole.trim();
     const indent = whole.length - whole.trimStart().length;
     const key = KEY.exec(content);
-    if (block !== null && (ITEM.test(content) || indent > keyIndent || /^\](\s|$)/.test(content))) {
-      if (key !== null)
+    if (block !== null && (ITEM.test(content) || indent > keyIndent || /^[\]}](\s|$)/.test(content))) {
+      if (key !== null && !block.nests)
         throw fault(number, 'it is indented more than the setting above; settings do not nest');
       if (block.body.length === LIST_ITEMS_MAX) throw tooMany(number);
-      block.body.push({ number, text: content });
+      block.body.push({ number, text: block.nests ? whole : content });
       continue;
     }
     if (block !== null) yield block;
@@ -54,7 +65,8 @@ function* blocksOf(text: string): Generator<Block> {
       atLine(number, () => checkCharacters(content));
       throw fault(number, 'expected a setting and its value, such as "idle: 30s"');
     }
-    block = { line: number, key: key[1] ?? key[2] ?? key[3]!, head: content.slice(key[0].length), body: [] };
+    const name = key[1] ?? key[2] ?? key[3]!;
+    block = { line: number, key: name, head: content.slice(key[0].length), nests: nests(name), body: [] };
     keyIndent = indent;
   }
   if (block !== null) yield block;
@@ -76,7 +88,7 @@ function* documentLines(text: string): Generator<Line> {
   }
 }
 
-function blockValue({ line, head, body }: Block): YamlEntry['value'] {
+function blockValue(line: number, head: string, body: readonly Line[]): FlatValue {
   const start = withoutComment(head);
   const texts = body.map(({ text }) => text);
   if (start === '' && ITEM.test(texts[0] ?? '')) return body.map(listItem);
@@ -99,7 +111,7 @@ function listItem({ number, text }: Line): string {
 }
 
 /** A scalar or a list in brackets, which may be folded over several lines. */
-function flowValue(lines: readonly string[]): YamlEntry['value'] {
+function flowValue(lines: readonly string[]): FlatValue {
   // A backslash at the end of a line in double quotes joins it to the next without a space.
   const folded = lines.join('\n').replace(/(?<!\\)\\\n/g, '');
   const quoted = /^("(?:[^"\\]|\\.)*"|"[^"]*"|'(?:[^']|'')*')(?:\s*$|\s+#[^\n]*$)/s.exec(folded)?.[1];

@@ -1,0 +1,91 @@
+// What a forward proves itself with, and whom it trusts, from its files. Everything here reads the files at
+// once, so a wrong one ends the start, and throws RangeError.
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { TlsOptions } from '../../client/types.ts';
+import { excerpt } from '../../text/lines.ts';
+import { findTlsFiles } from '../../tls/folder.ts';
+import type { HttpCredentials } from '../../upstream/http.ts';
+import { percentDecoded } from '../../upstream/redact.ts';
+import type { FileKey, ForwardOptions } from './options.ts';
+import {
+  parseCertificates,
+  parseHeaders,
+  parsePrivateKey,
+  parseSigningKeys,
+  parseToken,
+  type Reread,
+  reread,
+} from './secret-files.ts';
+
+const PUBLIC_HEADERS = ['accept', 'content-type', 'host', 'user-agent'];
+
+function optional<T>(key: FileKey, path: string | null | undefined, parse: (text: string) => T) {
+  return path == null ? (): undefined => undefined : reread(key, path, parse);
+}
+
+/** `make` runs again only when one of the inputs has changed. */
+function derived<T>(inputs: readonly Reread<unknown>[], make: () => T): Reread<T> {
+  let seen = inputs.map((input) => input());
+  let value = make();
+  return () => {
+    const found = inputs.map((input) => input());
+    if (found.some((input, i) => input !== seen[i])) value = make();
+    seen = found;
+    return value;
+  };
+}
+
+export function tokenOf({ files }: ForwardOptions): Reread<string | undefined> {
+  return optional('tokenFile', files.tokenFile, parseToken);
+}
+
+export function tlsOf({ files, servername }: ForwardOptions): Reread<TlsOptions> {
+  const folder = files.tlsDir === undefined ? null : findTlsFiles(files.tlsDir, 'client');
+  if (folder !== null && folder.ca === null && folder.cert === null) {
+    throw new RangeError(`tlsDir ${excerpt(files.tlsDir!)}: has no ca.pem or client.pem; see: sidelog certs`);
+  }
+  if (folder !== null && files.tlsCert === undefined && (folder.cert === null) !== (folder.key === null)) {
+    throw new RangeError(`tlsDir ${excerpt(files.tlsDir!)}: needs both client.pem and client-key.pem`);
+  }
+  const ca = optional('tlsCa', files.tlsCa ?? folder?.ca, parseCertificates);
+  const cert = optional('tlsCert', files.tlsCert ?? folder?.cert, parseCertificates);
+  const key = optional('tlsKey', files.tlsKey ?? folder?.key, parsePrivateKey);
+  return derived([ca, cert, key], () => {
+    const tls = { ca: ca(), cert: cert(), key: key(), servername };
+    if (tls.cert === undefined) return tls;
+    if (new X509Certificate(tls.cert).checkPrivateKey(createPrivateKey(tls.key!))) return tls;
+    throw new RangeError('tlsKey is not the key of the certificate in tlsCert');
+  });
+}
+
+export function httpCredentialsOf(options: ForwardOptions, url: URL): Reread<HttpCredentials> {
+  const { files } = options;
+  const token = tokenOf(options);
+  const fromFile = optional('headersFile', files.headersFile, parseHeaders);
+  const keys = optional('signingKeyFile', files.signingKeyFile, parseSigningKeys);
+  const login = [url.username, url.password].map(percentDecoded).join(':');
+  const basic = login === ':' ? undefined : `Basic ${Buffer.from(login).toString('base64')}`;
+  return derived([token, fromFile, keys], () => {
+    const headers = { ...fromFile() };
+    const bearer = token() === undefined ? undefined : `Bearer ${token()}`;
+    const [authorization, second] = [headers.authorization, bearer, basic].filter((one) => one !== undefined);
+    if (second !== undefined) {
+      throw new RangeError(
+        'Authorization is set twice; use one of headersFile, tokenFile or a user in the URL',
+      );
+    }
+    if (authorization !== undefined) headers.authorization = authorization;
+    const signingKeys = keys() ?? [];
+    const secrets = [...secretsOfHeaders(headers), ...signingKeys.map((key) => key.toString('base64'))];
+    return { headers, signingKeys, secrets };
+  });
+}
+
+function secretsOfHeaders(headers: Readonly<Record<string, string>>): string[] {
+  return Object.entries(headers).flatMap(([name, value]) => {
+    if (PUBLIC_HEADERS.includes(name)) return [];
+    const [, scheme = '', secret = value] = /^(Basic|Bearer) +(.*)$/i.exec(value) ?? [];
+    const login = scheme.toLowerCase() === 'basic' ? Buffer.from(secret, 'base64').toString() : '';
+    return [secret, ...secret.split(/[\s=;,]+/), ...login.split(':')];
+  });
+}

@@ -1,0 +1,150 @@
+// The files of a forward that hold secrets: headers, token, signing keys, certificates. They are read again
+// while the forward sends, so that a new password needs no restart.
+//
+// Invariant: a message names a line, and never repeats what is on it.
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { checkCharacters, decodeText, excerpt, type Line, linesOf } from '../../text/lines.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../input-file.ts';
+
+const LOOK_EVERY_MS = 1000;
+/** Bytes of all headers of a file, and of a token: servers take no more. */
+const HEADERS_SIZE_MAX = 16 * 1024;
+const SIGNING_KEYS_MAX = 8;
+const SIGNING_KEY_SIZE_MIN = 16;
+
+/** They frame the request, or are made for each one. */
+const OWN_HEADERS =
+  /^(connection|content-(length|encoding)|expect|keep-alive|te|trailer|transfer-encoding|upgrade|idempotency-key|webhook-.*|sidelog-source)$/;
+
+/** A file's value. Throws RangeError while the file is wrong; nothing is sent with a value that is stale. */
+export type Reread<T> = () => T;
+
+/** Reads the file now, and later at most once a second. The value changes only when the content does. */
+export function reread<T>(key: string, path: string, parse: (text: string) => T): Reread<T> {
+  let text: string | null = null;
+  let value: T;
+  let lookAtMs = 0;
+  const current = (): T => {
+    if (performance.now() < lookAtMs) return value;
+    try {
+      const stats = statSync(path);
+      if (stats.isDirectory() || stats.isCharacterDevice()) throw new RangeError('it is not a file');
+      const found = decodeText(readInputFileSync(path, FILE_SIZE_MAX.pem));
+      if (found !== text) value = parse(found);
+      text = found;
+      // A pipe delivers its content once.
+      lookAtMs = stats.isFile() ? performance.now() + LOOK_EVERY_MS : Number.POSITIVE_INFINITY;
+      return value;
+    } catch (error) {
+      throw new RangeError(faultOf(key, path, error as NodeJS.ErrnoException));
+    }
+  };
+  current();
+  return current;
+}
+
+function faultOf(key: string, path: string, { code, message }: NodeJS.ErrnoException): string {
+  if (code === undefined) return `${key} ${excerpt(path)}: ${message}`;
+  const reason = code === 'ENOENT' ? 'there is no such file' : `it cannot be read (${code})`;
+  // What names no file may be the secret itself, given by mistake.
+  const looksLikePath = /^\.{0,2}\/|^[\w./-]+\.[a-z]{2,7}$/.test(path) || code === 'EACCES';
+  return looksLikePath ? `${key} ${excerpt(path)}: ${reason}` : `${key}: ${reason}; expected the path of one`;
+}
+
+/** Without blank lines, comments and the spaces around them. */
+function* contentLines(text: string): Generator<Line> {
+  for (const { number, text: whole } of linesOf(text)) {
+    if (/^\s*(#|$)/.test(whole)) continue;
+    const content = whole.replace(/("[^"]*"|'[^']*')|\s#.*$/g, '$1').trim();
+    yield { number, text: content };
+  }
+}
+
+function plainValue(number: number, written: string): string {
+  try {
+    checkCharacters(written);
+  } catch (error) {
+    throw new RangeError(`line ${number}: ${(error as Error).message}`);
+  }
+  const value = /^("[^"]*"|'[^']*')$/.test(written) ? written.slice(1, -1) : written;
+  if (/[^\t\x20-\x7e]/.test(value)) throw new RangeError(`line ${number}: it has a character outside ASCII`);
+  return value;
+}
+
+/** `Name: value` or `Name=value` on each line. The names come back in lower case. */
+export function parseHeaders(text: string): Record<string, string> {
+  const headers = new Map<string, string>();
+  let size = 0;
+  for (const { number, text: line } of contentLines(text)) {
+    const match = /^([\w!#$%&*+.^`|~-]+)\s*[:=]\s*(.+)$/s.exec(line) ?? refuseHeader(number, line);
+    const name = match[1]!.toLowerCase();
+    // The padding of a bare secret in base64 is no value.
+    if (match[2] === '=') refuseHeader(number, line);
+    if (OWN_HEADERS.test(name))
+      throw new RangeError(`line ${number}: sidelog sets this header; leave it out`);
+    if (headers.has(name)) throw new RangeError(`line ${number}: this header is there twice`);
+    size += line.length;
+    if (size > HEADERS_SIZE_MAX) throw new RangeError(`the headers have more than ${HEADERS_SIZE_MAX} bytes`);
+    headers.set(name, plainValue(number, match[2]!));
+  }
+  if (headers.size === 0) throw new RangeError('it has no headers; expected lines such as "X-Api-Key: KEY"');
+  return Object.fromEntries(headers);
+}
+
+function refuseHeader(number: number, line: string): never {
+  plainValue(number, line);
+  throw new RangeError(`line ${number}: expected a header and its value, such as "X-Api-Key: KEY"`);
+}
+
+export function parseToken(text: string): string {
+  const [first, second] = contentLines(text);
+  if (first === undefined) throw new RangeError('it is empty; expected a token');
+  if (second !== undefined) throw new RangeError(`line ${second.number}: expected one token, on one line`);
+  const token = plainValue(first.number, first.text).replace(/^Bearer\s+/i, '');
+  if (/^\S+$/.test(token) && token.length <= HEADERS_SIZE_MAX) return token;
+  throw new RangeError(`line ${first.number}: expected only the token, without spaces`);
+}
+
+/** A key on each line, as Standard Webhooks writes them: `whsec_` and base64. */
+export function parseSigningKeys(text: string): Buffer[] {
+  const keys: Buffer[] = [];
+  const advice = 'make one with: echo "whsec_$(openssl rand -base64 32)"';
+  for (const { number, text: line } of contentLines(text)) {
+    const base64 = plainValue(number, line).replace(/^whsec_/, '');
+    const key = Buffer.from(base64, 'base64');
+    if (!/^[A-Za-z0-9+/]+={0,2}$/.test(base64) || key.length < SIGNING_KEY_SIZE_MIN) {
+      const expected = `whsec_ and at least ${SIGNING_KEY_SIZE_MIN} bytes in base64`;
+      throw new RangeError(`line ${number}: expected ${expected}; ${advice}`);
+    }
+    if (keys.push(key) > SIGNING_KEYS_MAX) throw new RangeError(`it has more than ${SIGNING_KEYS_MAX} keys`);
+  }
+  if (keys.length === 0) throw new RangeError(`it has no key; ${advice}`);
+  return keys;
+}
+
+/** The PEM blocks of a file, without what editors put around their lines. */
+function pemOf(text: string): string {
+  const lines = [...linesOf(text)].map((line) => line.text.trim());
+  return `${lines.filter((line) => line !== '').join('\n')}\n`;
+}
+
+export function parseCertificates(text: string): string {
+  const blocks = pemOf(text).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/g) ?? [];
+  try {
+    if (blocks.map((block) => new X509Certificate(block)).length > 0) return blocks.join('');
+  } catch {
+    // It is refused below.
+  }
+  throw new RangeError('expected certificates in PEM');
+}
+
+export function parsePrivateKey(text: string): string {
+  const pem = pemOf(text);
+  try {
+    createPrivateKey({ key: pem, passphrase: '' });
+    return pem;
+  } catch {
+    throw new RangeError('expected a private key in PEM, without a passphrase');
+  }
+}

@@ -1,0 +1,80 @@
+// The URL of a forward. No message repeats it, since it may hold a password or a key.
+import { isIP } from 'node:net';
+import { type Address, formatAddress } from '../../text/units.ts';
+
+const SIDELOG_PORT = 8400;
+const SCHEMES = 'a URL that begins with https://, http:// or sidelog://';
+const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,252})$/i;
+export const LOG_NAME = /^[\w-][\w.-]{0,199}$/;
+
+interface Common {
+  readonly addresses: readonly Address[];
+  /** For status: nothing of it is secret. */
+  readonly shown: string;
+}
+
+export type Target =
+  | (Common & { readonly kind: 'http'; readonly url: URL })
+  | (Common & { readonly kind: 'sidelog'; readonly log: string });
+
+/** `name` is the log of a sidelog URL that names none. Throws RangeError. */
+export function parseTarget(text: string, name: string): Target {
+  const match = /^([a-z]+):\/\/(.*)$/is.exec(text);
+  const scheme = match?.[1]?.toLowerCase() ?? '';
+  if (match === null || !['https', 'http', 'sidelog'].includes(scheme)) {
+    throw new RangeError(`the target is not accepted; expected ${SCHEMES}`);
+  }
+  const rest = match[2]!;
+  if (/\$\{|^\$\w/.test(rest)) throw new RangeError('the URL has a variable, and variables are not expanded');
+  if (/[\s\\\p{Cc}\p{Cf}]/u.test(rest)) {
+    throw new RangeError('the URL has a space, a backslash or an invisible character; percent-encode it');
+  }
+  if (rest.includes('#')) throw new RangeError('the URL has a #; write it as %23');
+  return scheme === 'sidelog' ? sidelogTarget(rest, name) : httpTarget(text, rest);
+}
+
+function httpTarget(text: string, rest: string): Target {
+  // With a slash in the password, the user would be taken for the host, and shown.
+  if (/^[^/@]*:\d*[/?].*@/.test(rest) && !/^(localhost|[^/@]*[.\]][^/@]*):/.test(rest)) {
+    throw new RangeError('the URL is ambiguous; write / and ? in a password as %2F and %3F, other @ as %40');
+  }
+  const url = URL.canParse(text) && !rest.startsWith('/') ? new URL(text) : null;
+  const host = url?.hostname.replace(/^\[|\]$/g, '') ?? '';
+  if (url === null || !isHost(host) || url.port === '0') {
+    throw new RangeError('the URL has no valid host and port; expected https://HOST[:PORT][/PATH]');
+  }
+  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+  // Many webhook URLs have their key in the path.
+  const shown = url.pathname === '/' ? url.origin : `${url.origin}/…`;
+  return { kind: 'http', url, addresses: [{ host, port }], shown };
+}
+
+function sidelogTarget(rest: string, name: string): Target {
+  if (/[@?]/.test(rest)) {
+    throw new RangeError("a sidelog URL takes no user, password or query; set the forward's tokenFile");
+  }
+  const [hosts = '', written = '', ...more] = rest.replace(/\/$/, '').split('/');
+  const log = written || name;
+  if (more.length > 0 || !LOG_NAME.test(log)) {
+    throw new RangeError('the path of a sidelog URL is the name of a log; expected sidelog://HOST:PORT/LOG');
+  }
+  const addresses = hosts.split(',').map(addressOf);
+  return {
+    kind: 'sidelog',
+    log,
+    addresses,
+    shown: `sidelog://${addresses.map(formatAddress).join()}/${log}`,
+  };
+}
+
+function addressOf(text: string): Address {
+  const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
+  const host = match?.[1] ?? match?.[2] ?? '';
+  const port = Number(match?.[3] ?? SIDELOG_PORT);
+  if (isHost(host) && port >= 1 && port <= 65_535) return { host, port };
+  throw new RangeError('the URL has no valid host and port; expected sidelog://HOST:PORT[,HOST:PORT]/LOG');
+}
+
+function isHost(host: string): boolean {
+  return isIP(host) !== 0 || (HOST_NAME.test(host) && !/^[\d.]+$/.test(host));
+}
