@@ -49,6 +49,12 @@ external:
 metrics:
   enabled: false
 
+# Logs that are delivered elsewhere, with the keys of docs/guides/forwarding.md. `secret` names a secret of yours,
+# and a file's path that is not absolute is a key of it. The rest lies in a ConfigMap, so keep passwords out of `url`.
+#   otel: { url: "https://otlp.example", secret: otlp, headersFile: headers }
+#   orders: { url: "sidelog://hub.example:8400/orders", secret: hub-client, tlsDir: "." }
+forwards: {}
+
 # Further settings, by their keys in the file (docs/operating/settings.md).
 settings:
   shutdownGrace: 10s

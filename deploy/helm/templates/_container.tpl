@@ -60,4 +60,11 @@
     - { name: sidelog-config, mountPath: /etc/sidelog/config, readOnly: true }
     - { name: sidelog-cluster, mountPath: /etc/sidelog/cluster, readOnly: true }
     - { name: sidelog-tls, mountPath: /etc/sidelog/tls, readOnly: true }
+    {{- range $forward, $given := .Values.forwards }}
+    {{- if $given.secret }}
+    - name: {{ include "sidelog.forwardVolume" $forward }}
+      mountPath: /etc/sidelog/forwards/{{ $forward }}
+      readOnly: true
+    {{- end }}
+    {{- end }}
 {{- end }}

@@ -7,7 +7,7 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "sidelog.metadata" (list . "") }}
 data:
-  settings.json: {{ toJson .Values.settings | quote }}
+  settings.json: {{ include "sidelog.settings" . | quote }}
   # The first lines are for commands in sidelog's own container, which show the certificate of the nodes.
   policy.csv: |
     p, sidelog-node, *, admin

@@ -31,7 +31,7 @@ spec:
         {{- include "sidelog.selector" . | nindent 8 }}
       annotations:
         # Other settings need a restart. Certificates and policy do not.
-        checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
+        checksum/settings: {{ include "sidelog.settings" . | sha256sum | quote }}
         {{- if .Values.metrics.enabled }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9400"
@@ -80,6 +80,12 @@ spec:
           secret: { secretName: {{ .Values.clusterSecret.existingSecret | default (print $name "-cluster") | quote }}, defaultMode: 0440 }
         - name: sidelog-tls
           secret: { secretName: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}, defaultMode: 0440 }
+        {{- range $forward, $given := .Values.forwards }}
+        {{- if $given.secret }}
+        - name: {{ include "sidelog.forwardVolume" $forward }}
+          secret: { secretName: {{ quote $given.secret }}, defaultMode: 0440 }
+        {{- end }}
+        {{- end }}
         {{- with .Values.app.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
