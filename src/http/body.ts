@@ -17,8 +17,11 @@ export interface Receiver {
   hold(size: number): boolean;
 }
 
-/** Resolves with the whole body, unpacked, of at most `sizeMax` bytes. Throws or rejects with HttpError. */
-export function readBody(receiver: Receiver, sizeMax: number): Promise<Buffer> {
+/**
+ * Resolves with the whole body, of at most `sizeMax` bytes; with `unpacks`, without its Content-Encoding.
+ * Throws or rejects with HttpError.
+ */
+export function readBody(receiver: Receiver, sizeMax: number, unpacks = true): Promise<Buffer> {
   const { headers } = receiver.request;
   const transfer = headers['transfer-encoding'];
   if (transfer !== undefined && transfer.toLowerCase() !== 'chunked') {
@@ -27,7 +30,7 @@ export function readBody(receiver: Receiver, sizeMax: number): Promise<Buffer> {
   if (headers['content-range'] !== undefined) {
     throw new HttpError(400, 'Content-Range is not accepted: send the whole body in one request');
   }
-  const isPacked = isGzip(headers['content-encoding']);
+  const isPacked = unpacks && isGzip(headers['content-encoding']);
   if (Number(headers['content-length']) > sizeMax) throw tooLarge(sizeMax);
   if (headers.expect !== undefined && receiver.request.httpVersionMinor > 0) receiver.response.writeContinue();
   const collected = collect(receiver, sizeMax);

@@ -1,6 +1,7 @@
 // One request below /v1/, from a client that is known: what its route needs to answer it.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { ForwardControl } from '../forward/control.ts';
 import type { Logger } from '../text/logger.ts';
 import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
 import type { Logs, LogService, ReadResult } from '../wire/session/logs.ts';
@@ -16,6 +17,7 @@ import type { Headers } from './http-error.ts';
 
 export interface ApiPorts {
   readonly service: LogService;
+  readonly forwards?: ForwardControl;
   readonly logger: Logger;
   /** Of all logs. */
   isAdmin(request: IncomingMessage): boolean;
@@ -95,8 +97,17 @@ export class Call implements Receiver {
   }
 
   /** Resolves with the request's body. Throws or rejects with HttpError. */
-  body(sizeMax = this.ports.maxBatch - BATCH_HEADER_SIZE - RECORD_OVERHEAD_SIZE): Promise<Buffer> {
+  body(sizeMax = this.#valueSizeMax): Promise<Buffer> {
     return readBody(this, sizeMax);
+  }
+
+  /** The same, still in its Content-Encoding. */
+  bodyAsSent(): Promise<Buffer> {
+    return readBody(this, this.#valueSizeMax, false);
+  }
+
+  get #valueSizeMax(): number {
+    return this.ports.maxBatch - BATCH_HEADER_SIZE - RECORD_OVERHEAD_SIZE;
   }
 
   hold(size: number): boolean {

@@ -1,0 +1,106 @@
+// /v1/forwards: watching and steering forwards. Their targets are set in the node's settings only.
+import type { ForwardControl } from '../../forward/control.ts';
+import { parseDuration } from '../../text/units.ts';
+import { answer, answerJson } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { refuseConditions } from '../conditions.ts';
+import { bodyOf, type Field, flag, queryOf, refuseBody, text, whole } from '../fields.ts';
+import { HttpError, notNow } from '../http-error.ts';
+
+const WAIT_MS_DEFAULT = 30_000;
+const WAIT_MS_MAX = 600_000;
+
+export const WAIT_QUERY = {
+  timeout: text(
+    'How long to wait, as 500ms, 30s (default) or 5m; a plain number is seconds. Cut to ten minutes.',
+    /^[0-9]{1,6}(ms|s|m|h)?$/,
+    'a time like 500ms, 30s or 5m',
+    (time) => Math.min(WAIT_MS_MAX, parseDuration(/\d$/.test(time) ? `${time}s` : time)),
+  ),
+};
+
+export const SKIP_FIELDS = {
+  offset: whole('Only if this is the next record to send, which makes a repeated request harmless.'),
+  discard: flag('Write no dead letter.'),
+};
+
+const OFFSET = whole('An offset.');
+const PLACE: Field<number | 'earliest' | 'next'> = {
+  schema: { anyOf: [OFFSET.schema, { enum: ['earliest', 'next'] }], description: 'The next record to send.' },
+  expected: 'an offset, "earliest" or "next"',
+  read: (value) => (value === 'earliest' || value === 'next' ? value : OFFSET.read(value)),
+};
+export const MOVE_FIELDS = { offset: PLACE };
+
+export const FORWARDS: Methods = { GET: list, HEAD: list };
+export const FORWARD: Methods = { GET: status, HEAD: status, DELETE: forget };
+export const WAIT: Methods = { GET: wait, POST: wait };
+export const SKIP: Methods = { POST: skip };
+export const NEW_ORIGIN: Methods = { POST: newOrigin };
+export const MOVE: Methods = { POST: move };
+
+function controlOf({ ports }: Call): ForwardControl {
+  if (ports.forwards === undefined) throw notNow('forwards are not running yet: try again');
+  return ports.forwards;
+}
+
+async function list(call: Call): Promise<void> {
+  queryOf(call, {});
+  answerJson(call.response, 200, { forwards: await controlOf(call).list(call.identity) });
+}
+
+async function status(call: Call): Promise<void> {
+  queryOf(call, {});
+  answerJson(call.response, 200, await controlOf(call).status(call.identity, call.names.forward!));
+}
+
+/** A timeout is no 200, so that `curl -f … && shutdown` is safe. */
+async function wait(call: Call): Promise<void> {
+  const { response, logs, identity, names } = call;
+  const { timeout: timeoutMs = WAIT_MS_DEFAULT } = queryOf(call, WAIT_QUERY);
+  if (call.request.method === 'POST') await refuseBody(call);
+  call.willWait(timeoutMs);
+  const isAbandoned = (): boolean => response.destroyed || logs.draining;
+  const result = await controlOf(call).wait(identity, names.forward!, { timeoutMs, isAbandoned });
+  call.identifyAgain();
+  if (result.isDone) return answerJson(response, 200, result.status);
+  if (logs.draining) throw notNow('the wait was ended early: try again');
+  const { name, state, position, lastError } = result.status;
+  const behind = result.until - position;
+  const why = lastError === '' || state === 'sending' ? '' : `: ${lastError}`;
+  const message = `forward ${name} has ${behind} of those records left to send (${state}${why})`;
+  throw new HttpError(504, message, {}, { outcomeUnknown: false, details: { behind } });
+}
+
+/** For a change: a condition in the wrong place must not be taken for none. */
+function refuseStrayConditions(call: Call): void {
+  refuseConditions(call.request.headers, 'offset');
+  queryOf(call, {});
+}
+
+async function skip(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  const { offset, discard = false } = await bodyOf(call, SKIP_FIELDS);
+  const result = await controlOf(call).skip(call.identity, call.names.forward!, { offset, discard });
+  answerJson(call.response, 200, { ...result.status, skipped: result.offset });
+}
+
+async function newOrigin(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  await bodyOf(call, {});
+  answerJson(call.response, 200, await controlOf(call).newOrigin(call.identity, call.names.forward!));
+}
+
+async function move(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  const { offset } = await bodyOf(call, MOVE_FIELDS);
+  if (offset === undefined) throw new HttpError(400, 'the body needs the next offset to send: {"offset":12}');
+  answerJson(call.response, 200, await controlOf(call).move(call.identity, call.names.forward!, offset));
+}
+
+async function forget(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  await bodyOf(call, {});
+  await controlOf(call).forget(call.identity, call.names.forward!);
+  answer(call.response, 204);
+}

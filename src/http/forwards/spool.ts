@@ -1,0 +1,81 @@
+// POST /v1/spool/LOG/PATH: stores a request as one record, for a forward to send on. An app changes one URL,
+// and needs to know nothing of sidelog.
+//
+// Invariant: 200 follows the sync, and a refusal that time may mend is 503 with Retry-After. Exporters drop
+// their data after most other statuses, 500 and 507 among them.
+import type { IncomingMessage } from 'node:http';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { NONE } from '../../wire/limits.ts';
+import { Durability } from '../../wire/ops.ts';
+import { isPassedOn, PATH_HEADER, pathFault, QUERY_HEADER, SOURCE_HEADER } from '../../wire/spooled.ts';
+import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+import { answer, JSON_TYPE } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { HttpError, hasCode, httpErrorOf } from '../http-error.ts';
+import { batchOf } from '../new-batch.ts';
+import { mediaTypeOf } from '../stream-format.ts';
+import { refusalOf } from '../stream-write.ts';
+
+const PROTOBUF_TYPE = 'application/x-protobuf';
+
+export const SPOOL: Methods = { POST: spool };
+
+async function spool(call: Call): Promise<void> {
+  const { request, response, ports, log, rest } = call;
+  const fault = rest === '' ? null : pathFault(rest);
+  if (fault !== null) throw new HttpError(400, `the path after the log's name is not accepted: ${fault}`);
+  const value = await call.bodyAsSent();
+  const headers = storedHeaders(request, rest);
+  const record = headers.length === 0 ? { value } : { value, headers };
+  const batch = call.keep(batchOf((add) => add(record), NO_NOTE, undefined, ports.maxBatch));
+  const isForwarded = ports.forwards?.configured.some((forward) => forward.log === log) === true;
+  try {
+    await (isForwarded ? ports.forwards!.ensurePositions(log) : refuseUnsynced(call));
+    if (SOURCE_HEADER in request.headers) await refuseLoop(call);
+    const acked = await call.logs.append({ log }, { batch, note: NO_NOTE, expectedOffset: NONE });
+    if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, NO_NOTE);
+  } catch (error) {
+    throw error instanceof ProtocolError ? spoolErrorOf(error, log, isForwarded) : error;
+  }
+  // OTLP wants an empty message in the encoding of the request.
+  const type = mediaTypeOf(request.headers['content-type'] ?? '');
+  if (type === JSON_TYPE) answer(response, 200, { 'Content-Type': JSON_TYPE }, '{}');
+  else answer(response, 200, type === PROTOBUF_TYPE ? { 'Content-Type': PROTOBUF_TYPE } : {}, '');
+}
+
+/** Only what is listed is stored, so `Authorization` and cookies never are. */
+function storedHeaders({ url = '', headers }: IncomingMessage, path: string): [string, Buffer][] {
+  const queryAt = url.indexOf('?');
+  const texts: [string, string][] = [];
+  if (path !== '') texts.push([PATH_HEADER, path]);
+  if (queryAt >= 0 && queryAt < url.length - 1) texts.push([QUERY_HEADER, url.slice(queryAt + 1)]);
+  for (const name in headers) {
+    if (isPassedOn(name)) texts.push([name, String(headers[name])]);
+  }
+  return texts.map(([name, text]) => [name, Buffer.from(text, 'latin1')]);
+}
+
+/** A forward checks its own log. Any other may be an inbox that workers read. */
+async function refuseUnsynced({ logs, log }: Call): Promise<void> {
+  if ((await logs.describe({ log })).durability === Durability.FSYNC) return;
+  throw new HttpError(409, `log ${log} does not sync before each ack: spool to a log with durability fsync`);
+}
+
+async function refuseLoop({ logs, log, request }: Call): Promise<void> {
+  const { logUid } = await logs.state({ log });
+  if (request.headers[SOURCE_HEADER] !== logUid.toString('hex')) return;
+  throw new HttpError(409, `log ${log} is forwarded to itself: give its forward another target`);
+}
+
+function spoolErrorOf(error: ProtocolError, log: string, isForwarded: boolean): HttpError {
+  const usual = httpErrorOf(error);
+  if (hasCode(error, ErrorCode.LOG_NOT_FOUND) && !isForwarded) {
+    const message = `there is no log ${log}: start the server with --forward ${log}=URL`;
+    return new HttpError(404, message, {}, usual.facts);
+  }
+  const lasts = [401, 403, 413].includes(usual.status) || (usual.status < 500 && !isForwarded);
+  if (lasts) return usual;
+  const isUnknown = usual.facts.outcomeUnknown === true;
+  const message = isUnknown ? 'the request may or may not have been stored: send it again' : usual.message;
+  return new HttpError(503, message, { 'Retry-After': '1', ...usual.headers }, usual.facts);
+}

@@ -1,0 +1,137 @@
+// The routes of the spool and of forwards, with their part of the OpenAPI document.
+import { FORWARD_STATES } from '../../forward/control.ts';
+import {
+  bodyOf,
+  inPath,
+  inQuery,
+  json,
+  OF_BODIES,
+  OF_CHANGES,
+  OF_READS,
+  ok,
+  responses,
+} from '../openapi-parts.ts';
+import { answerOf, count, listOf, NAME, ref, requestOf, STRING, schemasOf } from '../openapi-schemas.ts';
+import type { RouteEntry, RouteTable } from '../route-table.ts';
+import * as control from './control-routes.ts';
+import { SPOOL } from './spool.ts';
+
+const described = (description: string) => ({ ...STRING, description });
+
+const STATUS = {
+  name: NAME,
+  log: STRING,
+  target: described('Without anything that may be secret. Empty if the forward has left the settings.'),
+  deadLetterLog: STRING,
+  state: { type: 'string', enum: FORWARD_STATES },
+  leader: described('The node that leads the log, and so sends. Empty if it is not known.'),
+  position: count('The next offset to send.'),
+  end: count("The log's next offset."),
+  behind: count('Records that are not known to be upstream yet.'),
+  oldestAgeMs: count('The age of the oldest of them; 0 if there is none.'),
+  sent: count('Records that were delivered.'),
+  dead: count('Records that went to the dead-letter log.'),
+  lost: count('Records that retention or a trim deleted before they were sent.'),
+  discarded: count('Records that an administrator dropped.'),
+  failures: count('Failed tries since this leader took over.'),
+  lastError: described('Why it retries or holds. It stays after a success.'),
+  lastErrorAt: count('Unix milliseconds; 0 = never.'),
+};
+
+const FORWARD_NAME = inPath('forward', NAME, 'hooks');
+const THE_FORWARD = { 200: ok('The forward.', 'Forward') };
+
+function spoolRoute(operationId: string, summary: string, ...parameters: object[]): RouteEntry {
+  const stored = {
+    description: 'It is synced to disk. The body is {} for a JSON request, and else empty.',
+    content: { ...json({ type: 'object' }), 'application/x-protobuf': {} },
+  };
+  const post = {
+    operationId,
+    summary,
+    description:
+      'The body is stored as it came, with the query, Content-Type, Content-Encoding, traceparent, ' +
+      'tracestate and ce-* headers. Whatever time may mend, a full log or disk too, answers 503.',
+    requestBody: { required: false, content: { ...json({}), '*/*': {} } },
+    responses: responses({ 200: stored }, [404, 408, 409, 413]),
+  };
+  return { methods: SPOOL, document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters], post } };
+}
+
+function forwardRoute(methods: RouteEntry['methods'], operations: object): RouteEntry {
+  return { methods, document: { parameters: [FORWARD_NAME], ...operations } };
+}
+
+const WAITING = {
+  summary: 'Wait until the forward has passed all that is in its log now; 504 after the timeout',
+  parameters: inQuery(control.WAIT_QUERY),
+  responses: responses(THE_FORWARD, [...OF_READS, 408, 413, 504]),
+};
+
+export const FORWARD_ROUTES: RouteTable = {
+  routes: {
+    '/v1/spool/{log}': spoolRoute('spool', "Store a request, which the log's forwards send to their targets"),
+    '/v1/spool/{log}/{path}': spoolRoute(
+      'spoolWithPath',
+      "The same for a path below the target's",
+      inPath('path', described('May have slashes, and no . or .. segment.'), 'events'),
+    ),
+    '/v1/forwards': {
+      methods: control.FORWARDS,
+      document: {
+        get: {
+          operationId: 'listForwards',
+          summary: 'List forwards, with their backlog and state',
+          responses: responses({ 200: ok('All that this client may see.', 'Forwards') }, []),
+        },
+      },
+    },
+    '/v1/forwards/{forward}': forwardRoute(control.FORWARD, {
+      get: {
+        operationId: 'getForward',
+        summary: 'Show a forward',
+        responses: responses(THE_FORWARD, OF_READS),
+      },
+      delete: {
+        operationId: 'forgetForward',
+        summary:
+          'Forget the position of a forward that has left the settings. Its backlog may then be deleted',
+        responses: responses({ 204: { description: 'It is forgotten.' } }, OF_CHANGES),
+      },
+    }),
+    '/v1/forwards/{forward}/wait': forwardRoute(control.WAIT, {
+      get: { operationId: 'waitForForward', ...WAITING },
+      post: { operationId: 'waitForForwardByPost', ...WAITING },
+    }),
+    '/v1/forwards/{forward}/skip': forwardRoute(control.SKIP, {
+      post: {
+        operationId: 'skipRecord',
+        summary: 'Give up the next record, which goes to the dead-letter log',
+        requestBody: bodyOf('ForwardSkip', false),
+        responses: responses({ 200: ok('It is skipped.', 'SkippedRecord') }, OF_BODIES),
+      },
+    }),
+    '/v1/forwards/{forward}/move': forwardRoute(control.MOVE, {
+      post: {
+        operationId: 'moveForward',
+        summary: 'Move the position. Records that it passes are never sent; moving back sends records again',
+        requestBody: bodyOf('ForwardMove', true),
+        responses: responses(THE_FORWARD, OF_BODIES),
+      },
+    }),
+    '/v1/forwards/{forward}/new-origin': forwardRoute(control.NEW_ORIGIN, {
+      post: {
+        operationId: 'renewOrigin',
+        summary: 'Go on under a new origin, after the forward holds because two logs share one identity',
+        responses: responses(THE_FORWARD, OF_BODIES),
+      },
+    }),
+  },
+  schemas: {
+    Forward: answerOf(STATUS),
+    Forwards: answerOf({ forwards: listOf(ref('Forward')) }),
+    ForwardSkip: requestOf(schemasOf(control.SKIP_FIELDS)),
+    SkippedRecord: answerOf({ ...STATUS, skipped: count('The offset of the record.') }),
+    ForwardMove: requestOf(schemasOf(control.MOVE_FIELDS), ['offset']),
+  },
+};
