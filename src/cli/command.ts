@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { nearest } from './nearest.ts';
 import { isServerAddress } from './server-flag.ts';
 
-/** Exit codes of every command; documented in `sidelog --help` and docs/operating/settings.md. */
+/** Exit codes of every command; documented in `sidelog --help` and docs/guides/command-line.md. */
 export const Exit = { ok: 0, failed: 1, usage: 2, unreachable: 3, interrupted: 130 } as const;
 /** One of `Exit`, or that of the app which `sidelog run` ran. */
 export type ExitCode = number;
@@ -80,7 +80,9 @@ export function parseCommand(command: Command, args: readonly string[]): Command
   const [least, most] = command.arity ?? [0, 0];
   if (parsed.positionals.length < least || parsed.positionals.length > most) {
     const extra = parsed.positionals[most];
-    const what = extra === undefined ? 'something is missing' : `"${extra}" is one too many`;
+    // A URL may hold a password or a key.
+    const shown = extra?.replace(/:\/\/.*/s, '://…');
+    const what = extra === undefined ? 'something is missing' : `"${shown}" is one too many`;
     throw new CliError(`${what}; ${usageLine(command)}`, Exit.usage);
   }
   return { values: withFromAsTo(command, parsed.values as OptionValues), operands: parsed.positionals };

@@ -6,6 +6,7 @@ import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as z from 'zod/mini';
 import { didYouMean } from '../cli/nearest.ts';
+import { serverAddress } from '../cli/server-address.ts';
 import { decodeText, excerpt } from '../text/lines.ts';
 import {
   exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseDurationOrMs, parseSizeOrBytes,
@@ -369,7 +370,7 @@ function valueOf(setting: Setting, raw: unknown, warn: Warn): unknown {
   if (kind === 'list' || kind === 'addresses') {
     const written = [raw].flat().flatMap((item) => textOf(item).split(','));
     const items = written.map((item) => item.trim()).filter((item) => item !== '');
-    return kind === 'list' ? items : items.map((item) => formatAddress(parseAddress(item)));
+    return kind === 'list' ? items : items.map((item) => formatAddress(parseAddress(serverAddress(item).address)));
   }
   const text = textOf(kind === 'flag' && typeof raw === 'boolean' ? String(raw) : raw);
   if (kind === 'text' || kind === 'path') {

@@ -12,6 +12,9 @@ import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('config');
 
+/** Forwards have a syntax of their own: forward-http/settings.test.ts. */
+const PLAIN_SETTINGS = SETTINGS.filter(({ key }) => !key.startsWith('forward'));
+
 /** Of each kind: texts that are taken, with what they mean, and texts that are not. */
 const SAMPLES: Record<string, { good: [string, unknown][]; bad: string[] }> = {
   text: { good: [['some-name', 'some-name']], bad: ['with space', 'x'.repeat(201), 'ümlaut'] },
@@ -25,7 +28,7 @@ const SAMPLES: Record<string, { good: [string, unknown][]; bad: string[] }> = {
     bad: ['localhost', '1.2.3.4:99999', '::1:9', 'a:b'],
   },
   choice: { good: [], bad: ['other'] },
-  addresses: { good: [['a:1, b:2', ['a:1', 'b:2']], [':9', ['127.0.0.1:9']]], bad: ['localhost', 'a:1,b'] },
+  addresses: { good: [['a:1, b:2', ['a:1', 'b:2']], [':9', ['127.0.0.1:9']], ['a:1,b', ['a:1', 'b:8400']]], bad: ['a:b', 'a:1,b c'] },
   list: { good: [['a, b', ['a', 'b']], ['c', ['c']]], bad: [] },
 };
 
@@ -58,7 +61,7 @@ function asFlag(kind: string, text: string, value: unknown): unknown {
 }
 
 test('every setting is taken from a flag, from a variable and from the file', () => {
-  for (const setting of SETTINGS) {
+  for (const setting of PLAIN_SETTINGS) {
     const companions = COMPANIONS[setting.key] ?? {};
     for (const [text, value] of goodFor(setting)) {
       const flags = { ...companions, [flagName(setting.key)]: asFlag(setting.kind, text, value) };
@@ -74,7 +77,7 @@ test('every setting is taken from a flag, from a variable and from the file', ()
 });
 
 test('every setting refuses what it does not take, and says where it came from, what it was and what is accepted', () => {
-  for (const setting of SETTINGS) {
+  for (const setting of PLAIN_SETTINGS) {
     const beyond: string[] = [];
     const unit = { size: 'B', duration: 'ms' }[setting.kind as string] ?? '';
     if (setting.min !== undefined && setting.min > 0) beyond.push(`${setting.min - 1}${unit}`);
