@@ -8,12 +8,14 @@ import { isLevel } from '../text/logger.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
+import { SOURCE_HEADER } from '../wire/spooled.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { answer, answerJson, API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
 import { ROUTE_TABLES } from './features.ts';
+import { refuseLoop } from './forwards/loop.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
 import { LOG, LOGS } from './log-routes.ts';
 import { openApiDocument } from './openapi.ts';
@@ -94,6 +96,7 @@ export class Api {
       this.#calls.add(call);
       for (const what in names) call.names[what] = nameInPath(what, names[what]!);
       call.rest = rest;
+      if (SOURCE_HEADER in request.headers && call.log !== '') await refuseLoop(call);
       await serve(call);
     } catch (error) {
       const isRead = method === 'GET' || method === 'HEAD';

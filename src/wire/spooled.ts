@@ -13,7 +13,7 @@ export function isPassedOn(name: string): boolean {
   return PASSED_ON.test(name);
 }
 
-/** Sent with each forwarded request: the log_uid of its source, by which a spool notices a loop. */
+/** Sent with each forwarded request: the log_uid of its source, by which a node notices a loop. */
 export const SOURCE_HEADER = 'sidelog-source';
 
 /** How often proxies and servers in a row may decode a path. One that needs more is refused. */

@@ -3,6 +3,8 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { loadSettings } from '../../src/start/config.ts';
+import { checkedForward } from '../../src/start/forwards/options.ts';
 import { endAll, hasProgram, skipUnless, until } from '../support/sidecar.ts';
 import type { RunResult } from '../support/sidecar.ts';
 import { addIpv6, helm, makeNetwork, Pods, Release } from './chart.ts';
@@ -44,6 +46,20 @@ rendered('helm lint accepts each variant, and slips in the values are refused by
   assert.throws(() => new Release({ tls: { existingsecret: 'a' } }), /existingsecret/);
   assert.throws(() => new Release({ clients: { a: { write: ['*'] } } }), /write/);
   assert.throws(() => new Release({ clients: { local: { admin: ['*'] } } }), /clients.local: this name is reserved/);
+});
+
+rendered('a forward gets its secret as files, and a change of it restarts the pods', () => {
+  const otel = { url: 'https://otlp.example', secret: 'otlp', headersFile: 'headers', parallel: 4 };
+  const release = new Release({ forwards: { otel } });
+  const config = `${release.mount('ConfigMap', 'sidelog')}/settings.json`;
+  const { settings, files } = checkedForward(loadSettings({ config }, {}).forward[0]);
+  assert.equal([settings.target, settings.parallel], ['https://otlp.example', 4]);
+  const mount = release.container.volumeMounts.find((one) => `${one.mountPath}/headers` === files.headersFile);
+  assert.is(release.pod.volumes.find(({ name }) => name === mount.name).secret.secretName, 'otlp');
+  const annotationsOf = (one) => one.get('StatefulSet').spec.template.metadata.annotations;
+  assert.not.equal(annotationsOf(release), annotationsOf(new Release({})));
+  assert.throws(() => new Release({ forwards: { otel: { url: otel.url, tokenFile: 't' } } }), /otel.secret/);
+  assert.throws(() => new Release({ forwards: { otel: { ...otel, token: 't' } } }), /token/);
 });
 
 rendered('pods start together, are found before they are ready, are evicted one by one, and have no privileges', () => {

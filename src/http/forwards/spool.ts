@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
-import { isPassedOn, PATH_HEADER, pathFault, QUERY_HEADER, SOURCE_HEADER } from '../../wire/spooled.ts';
+import { isPassedOn, PATH_HEADER, pathFault, QUERY_HEADER } from '../../wire/spooled.ts';
 import { NO_NOTE, Outcome } from '../../wire/stream.ts';
 import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
@@ -31,7 +31,6 @@ async function spool(call: Call): Promise<void> {
   const isForwarded = ports.forwards?.configured.some((forward) => forward.log === log) === true;
   try {
     await (isForwarded ? ports.forwards!.ensurePositions(log) : refuseUnsynced(call));
-    if (SOURCE_HEADER in request.headers) await refuseLoop(call);
     const acked = await call.logs.append({ log }, { batch, note: NO_NOTE, expectedOffset: NONE });
     if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, NO_NOTE);
   } catch (error) {
@@ -59,12 +58,6 @@ function storedHeaders({ url = '', headers }: IncomingMessage, path: string): [s
 async function refuseUnsynced({ logs, log }: Call): Promise<void> {
   if ((await logs.describe({ log })).durability === Durability.FSYNC) return;
   throw new HttpError(409, `log ${log} does not sync before each ack: spool to a log with durability fsync`);
-}
-
-async function refuseLoop({ logs, log, request }: Call): Promise<void> {
-  const { logUid } = await logs.state({ log });
-  if (request.headers[SOURCE_HEADER] !== logUid.toString('hex')) return;
-  throw new HttpError(409, `log ${log} is forwarded to itself: give its forward another target`);
 }
 
 function spoolErrorOf(error: ProtocolError, log: string, isForwarded: boolean): HttpError {
