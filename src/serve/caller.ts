@@ -18,6 +18,7 @@ import { Exchange } from '../wire/session/exchange.ts';
 import type { Answer } from '../wire/session/exchange.ts';
 import type {
   Append,
+  Groups,
   ListedLog,
   LogRef,
   Logs,
@@ -32,6 +33,7 @@ import type {
 import type { Identity } from '../wire/session/ports.ts';
 import * as stream from '../wire/stream.ts';
 import type { AppendStreamResponse } from '../wire/stream.ts';
+import { groupCalls } from './group-calls.ts';
 import type { Action } from './policy.ts';
 import type { NodeService } from './service.ts';
 
@@ -201,6 +203,10 @@ export class Caller extends Exchange implements Logs {
 
   async putPosition({ log, logUid }: LogRef, name: string, offset: number, expected: number): Promise<void> {
     await this.#send(Op.PUT_POSITION, messages.putPositionRequest, { log, logUid, name, offset, expected });
+  }
+
+  get groups(): Groups {
+    return groupCalls((op, codec, request) => this.#send(op, codec, request));
   }
 
   override end(): void {

@@ -85,6 +85,8 @@ export class Client {
   readonly held = new Map<string, Held[]>();
   /** The log that the last PRODUCE named. */
   lastUse: LogUse | null = null;
+  /** Bytes of records that are claimed for it, and wait for the commit of their claims. */
+  claimedBytes = 0;
   /** The connection ended, or its peer's side of it. */
   gone = false;
   readonly #service: Service;

@@ -30,10 +30,15 @@ import { Relay } from './relay.ts';
 import type { NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
 
+/** What these change is read only at the leader, so the replica here need not show it before the answer. */
+const GROUP_OPS: ReadonlySet<Op> = new Set([
+  Op.CREATE_GROUP, Op.DELETE_GROUP, Op.DESCRIBE_GROUPS, Op.CLAIM, Op.SETTLE, Op.EXTEND, Op.RETRY_DEAD,
+  Op.WORKER_GONE,
+]);
 /** Requests that only the leader answers. */
 const LEADERS_OPS: ReadonlySet<Op> = new Set([
   Op.PRODUCE, Op.INIT_PRODUCER, Op.FENCE, Op.PUT_POSITION, Op.TRIM, Op.TRANSFER_LEADER, Op.APPEND_STREAM,
-  Op.ALTER_BUFFER, Op.APPEND_ORIGIN,
+  Op.ALTER_BUFFER, Op.APPEND_ORIGIN, Op.DESCRIBE_FORWARDS, Op.CHANGE_FORWARD, ...GROUP_OPS,
 ]);
 /** Requests that say where a log ends. */
 const FIGURES_OPS: ReadonlySet<Op> = new Set([Op.DESCRIBE_LOG, Op.DESCRIBE_STREAM, Op.FIND_OFFSET]);
@@ -304,7 +309,7 @@ export class Forwarder {
 
   async #pass(client: Client, op: Op, id: number, first: Place, payload: Buffer, deadlineMs: number): Promise<void> {
     const { context: { raft }, deadlines } = this.#service.parts;
-    const isRead = !LEADERS_OPS.has(op);
+    const isRead = !LEADERS_OPS.has(op) || op === Op.DESCRIBE_GROUPS;
     let sinceMs = this.#service.clockMs;
     const task = new ServiceTask(client, op, id, deadlineMs, isRead ? () => {} : null);
     deadlines.add(task);
@@ -328,7 +333,7 @@ export class Forwarder {
         // A read may wait long at a leader before that one is replaced.
         const answer = await asking?.finally(() => (sinceMs += this.#service.clockMs - askedMs)) ?? null;
         if (answer !== null) {
-          if (!isRead) await this.#showWrite(name, uid);
+          if (!isRead && !GROUP_OPS.has(op)) await this.#showWrite(name, uid);
           const head = answer.bytes('head');
           if (op === Op.LIST_POSITIONS) return task.succeed(() => passPositions(client, id, deadlineMs, new Reader(head)));
           return task.succeed(() => client.session.replyWithData(id, op, (w) => w.raw(head), [answer.rest()], false));

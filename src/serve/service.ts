@@ -4,6 +4,8 @@
 //
 // Invariant: a request is judged in the order payload, permission, name, existence, log_uid, all else. The PRODUCEs of
 // a connection to a log reach it in the order in which they came.
+import { GROUP_HANDLERS } from '../groups/handlers.ts';
+import { GroupService } from '../groups/service.ts';
 import type { Standing } from '../node/cluster/standing.ts';
 import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
@@ -42,7 +44,7 @@ import { WRITES } from './writes.ts';
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS };
+const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...GROUP_HANDLERS };
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;
@@ -76,6 +78,7 @@ export class NodeService implements Service, LogService {
   /** Requests for other nodes, and from them. */
   readonly forwarder = new Forwarder(this);
   readonly guests = new Guests(this);
+  readonly groups: GroupService;
   readonly #handlers = { ...HANDLERS };
   readonly #view = new ProduceView();
   readonly #standing: Standing | null;
@@ -88,6 +91,7 @@ export class NodeService implements Service, LogService {
     const deadlines = new DeadlineQueue(node.startedMs);
     this.parts = { context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax };
     this.#standing = node.cluster?.standing ?? null;
+    this.groups = new GroupService(this, node);
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);
@@ -262,7 +266,8 @@ export class NodeService implements Service, LogService {
 
   /** May throw a ProtocolError, which the session answers. */
   request(session: Session, op: Op, id: number, payload: Reader): void {
-    this.parts.context.counters.request(op);
+    // The server's own requests are no sign of use for --exit-when-idle-after.
+    if (session.identity.isServer !== true) this.parts.context.counters.request(op);
     const client = (session.attachment as Client | undefined) ?? this.#attach(session);
     const excess = this.#judge(client, op, payload.remaining);
     if (excess !== null) return client.fail(id, op, ErrorCode.OVERLOADED, excess);
@@ -407,6 +412,7 @@ export class NodeService implements Service, LogService {
     if (client === undefined) return;
     this.parts.quotas?.left(client);
     client.drop(session.dead);
+    this.groups.closed(client);
   }
 
   #attach(session: Session): Client {

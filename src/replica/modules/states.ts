@@ -11,11 +11,13 @@ import { FieldError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
+import { FORWARDS } from './forwards.ts';
+import { GROUPS } from './groups.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './origins.ts';
 
 /** In the order of their ids. */
-export const MODULES: readonly AnyModule[] = [ORIGINS];
+export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS];
 
 export class ModuleStates {
   /** Made at first use. */

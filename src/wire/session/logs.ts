@@ -3,6 +3,14 @@
 //
 // Every call is made for one identity. Permissions, quotas, forwarding to the leader and read-your-writes lie
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
+import type {
+  ClaimResponse,
+  GroupInfo,
+  GroupSettings,
+  Outcome,
+  RetryDeadResponse,
+  Settlement,
+} from '../groups.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import type { From } from '../ops.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
@@ -89,6 +97,37 @@ export interface ReadResult {
   readonly isConfirmed: boolean;
 }
 
+/** What is left out gets its default. A group starts at the log's earliest record. */
+export type NewGroup = { readonly [Key in keyof GroupSettings]?: GroupSettings[Key] | undefined } & {
+  readonly from?: Exclude<From, typeof From.POSITION> | undefined;
+  /** The offset or time, where `from` takes one. */
+  readonly value?: number | undefined;
+};
+
+/** By default one record, no wait, and the group's lease. */
+export interface ClaimLimits {
+  readonly maxRecords?: number | undefined;
+  readonly maxBytes?: number | undefined;
+  readonly waitMs?: number | undefined;
+  readonly leaseMs?: number | undefined;
+}
+
+/** The groups of logs (wire/groups.ts). Leases that are taken here end by time alone, not with `end`. */
+export interface Groups {
+  /** False if it was there with the same settings. */
+  create(ref: LogRef, group: string, settings: NewGroup): Promise<boolean>;
+  delete(ref: LogRef, group: string): Promise<void>;
+  list(ref: LogRef): Promise<GroupInfo[]>;
+  /** With its lowest open records. */
+  describe(ref: LogRef, group: string): Promise<GroupInfo>;
+  /** After `goAway` it stops waiting. After `end` what it has taken is given back. */
+  claim(ref: LogRef, group: string, limits: ClaimLimits): Promise<ClaimResponse>;
+  settle(ref: LogRef, group: string, settlements: Settlement[]): Promise<Outcome[]>;
+  extend(ref: LogRef, group: string, tokens: Buffer[]): Promise<Outcome[]>;
+  /** `maxRecords` 0 = all. */
+  retryDead(ref: LogRef, group: string, maxRecords: number): Promise<RetryDeadResponse>;
+}
+
 export interface Logs {
   /**
    * A log as this node knows it, which may lag. Its identity and content type are good for an append or
@@ -117,6 +156,8 @@ export interface Logs {
   position(ref: LogRef, name: string): Promise<number>;
   /** `offset` NONE deletes it. `expected` NONE = any; a position that does not exist compares as 0. */
   putPosition(ref: LogRef, name: string, offset: number, expected: number): Promise<void>;
+
+  readonly groups: Groups;
 
   /** Reads stop waiting, now and from now on, because the node stops. */
   goAway(): void;

@@ -1,0 +1,319 @@
+// Hands the records of one group to the claims that wait, first come first served. It reads the records,
+// lets the schedule judge, and answers a claim once its entry is committed.
+//
+// Invariant: every row that is picked either gets a running lease or is given back.
+import type { GroupRows, Row } from '../replica/modules/group-rows.ts';
+import { NO_KEY } from '../replica/modules/group-rows.ts';
+import { ProtocolError } from '../wire/errors.ts';
+import type { ClaimedRecord, ClaimResponse, TokenParts } from '../wire/groups.ts';
+import {
+  CLAIM_BYTES_MAX,
+  CLAIM_RECORDS_MAX,
+  CLAIMED_ALONE,
+  CLAIMED_OVERHEAD_SIZE,
+  CLAIMED_RETRIED,
+  makeToken,
+  Settle,
+} from '../wire/groups.ts';
+import { NONE } from '../wire/limits.ts';
+import { DeadLetters } from './dead-letters.ts';
+import type { Leader } from './leader.ts';
+import { READ_AHEAD_SIZE } from './log-records.ts';
+import type { StoredRecord } from './records.ts';
+import { bytesOf, keyHashOf } from './records.ts';
+import { Schedule } from './schedule.ts';
+
+/** A read that has failed is tried again after this time. */
+const READ_AGAIN_MS = 2_000;
+/** A dead-letter log that takes longer to answer holds up no other record. */
+const LETTER_PATIENCE_MS = 1_000;
+
+/** A claim, as the dispatcher sees it. */
+export interface Claimant {
+  readonly worker: number;
+  readonly maxRecords: number;
+  readonly maxBytes: number;
+  /** 0 = the group's. */
+  readonly leaseMs: number;
+  /** False while its connection has too much to send. */
+  readonly mayTake: boolean;
+  /** It has left the queue, and `deliver` or `refuse` follows. `bytes` are of its records. */
+  taken(bytes: number): void;
+  /** False if it does not want the records any more. */
+  deliver(answer: ClaimResponse): boolean;
+  refuse(error: ProtocolError): void;
+  /** It has left the queue with nothing, and has to ask anew: the group or its leader is gone. */
+  askAgain(): void;
+}
+
+interface Picked {
+  readonly row: Row;
+  readonly record: StoredRecord;
+}
+
+export class Dispatcher {
+  readonly group: GroupRows;
+  readonly schedule: Schedule;
+  readonly letters: DeadLetters;
+  /** Why the last read has failed; '' = it has not. */
+  readFailure = '';
+  readonly #leader: Leader;
+  readonly #dispatchSoon: () => void;
+  readonly #claims = new Set<Claimant>();
+  /** Those of `#claims` that wait no longer than it takes to look. */
+  readonly #overdue = new Set<Claimant>();
+  /** Of claims that were never delivered. */
+  #toRelease: TokenParts[] = [];
+  #reading: { readonly sinceMs: number; readonly isLetter: boolean } | null = null;
+  #scanAtMs = 0;
+  #readLettersAtMs = 0;
+
+  constructor(leader: Leader, group: GroupRows, dispatchSoon: () => void) {
+    this.#leader = leader;
+    this.group = group;
+    this.#dispatchSoon = dispatchSoon;
+    this.schedule = new Schedule(leader.table, group, leader.stage, leader.nowMs);
+    this.letters = new DeadLetters(leader, this.schedule, dispatchSoon);
+  }
+
+  get waitingClaims(): number {
+    return this.#claims.size;
+  }
+
+  add(claim: Claimant): void {
+    this.#claims.add(claim);
+  }
+
+  /** The next `dispatch` answers it, with records or without. */
+  hurry(claim: Claimant): void {
+    if (!this.#claims.has(claim)) return;
+    this.#overdue.add(claim);
+    this.#dispatchSoon();
+  }
+
+  /** False if it was not in the queue. */
+  remove(claim: Claimant): boolean {
+    this.#overdue.delete(claim);
+    return this.#claims.delete(claim);
+  }
+
+  /** The group is deleted, or this node leads no more. */
+  end(): void {
+    this.letters.end();
+    const claims = [...this.#claims];
+    this.#claims.clear();
+    this.#overdue.clear();
+    for (const claim of claims) claim.askAgain();
+  }
+
+  tick(nowMs: number): void {
+    if (this.#reading?.isLetter === true && nowMs - this.#reading.sinceMs > LETTER_PATIENCE_MS) {
+      this.#reading = null;
+      this.#readLettersAtMs = nowMs + READ_AGAIN_MS;
+    }
+    if (this.#leader.mayStage) {
+      this.schedule.noticeTrims();
+      this.schedule.expire(nowMs);
+    }
+    this.dispatch();
+  }
+
+  /** Does all that can be done now. */
+  dispatch(): void {
+    const { mayStage } = this.#leader;
+    if (mayStage) {
+      this.schedule.noticeTrims();
+      this.#release();
+      this.#serveClaims();
+      this.letters.write();
+      if (this.#reading !== null) return;
+    }
+    for (const claim of this.#overdue) {
+      if (!claim.mayTake) continue;
+      this.remove(claim);
+      if (mayStage) this.#answer(claim, []);
+      else claim.refuse(this.#leader.refusal);
+    }
+  }
+
+  #serveClaims(): void {
+    for (const claim of this.#claims) {
+      if (!claim.mayTake) continue;
+      const picked = this.#pickSuspect(claim) ?? this.#pickReady(claim);
+      if (picked.length > 0) {
+        this.remove(claim);
+        this.#answer(claim, picked);
+      } else if (this.#reading !== null || !this.schedule.hasSuspects) {
+        // Only a suspect can be for one worker and not for another.
+        return;
+      }
+    }
+  }
+
+  #pickSuspect({ worker }: Claimant): Picked[] | null {
+    for (let row = this.schedule.nextSuspect(worker); row !== undefined; ) {
+      const record = this.#recordOf(row);
+      if (record === 'later') return [];
+      if (record !== 'never') {
+        this.schedule.pick(row, worker);
+        return [{ row, record }];
+      }
+      row = this.schedule.nextSuspect(worker);
+    }
+    return null;
+  }
+
+  #pickReady({ worker, maxRecords, maxBytes }: Claimant): Picked[] {
+    const picked: Picked[] = [];
+    let bytes = 0;
+    while (picked.length < maxRecords) {
+      const row = this.schedule.nextReady;
+      if (row === undefined) {
+        if (this.#scan(maxRecords - picked.length)) continue;
+        break;
+      }
+      const record = this.#recordOf(row);
+      if (record === 'later') break;
+      if (record === 'never') continue;
+      bytes += sizeOf(record);
+      if (bytes > maxBytes && picked.length > 0) break;
+      this.schedule.pick(row, worker);
+      picked.push({ row, record });
+    }
+    return picked;
+  }
+
+  /** 'later': it is being read. 'never': the row has been taken out of the choice. */
+  #recordOf(row: Row): StoredRecord | 'later' | 'never' {
+    const record = this.letters.peek(row);
+    if (record?.fault === '') return record;
+    const isLetter = row.letterOffset !== NONE;
+    if (record !== null) {
+      this.schedule.abandon(row, record.fault);
+    } else if (isLetter && this.#leader.nowMs < this.#readLettersAtMs) {
+      this.schedule.postpone(row, this.#readLettersAtMs);
+    } else {
+      this.#read(
+        isLetter,
+        () => this.letters.load(row),
+        (againMs) => {
+          if (isLetter) this.#readLettersAtMs = againMs;
+          this.schedule.postpone(row, againMs);
+        },
+      );
+      return 'later';
+    }
+    return 'never';
+  }
+
+  /** Makes rows for further records, until `wanted` of them can be claimed. False if it made none. */
+  #scan(wanted: number): boolean {
+    const { group, schedule } = this;
+    const { records, replica } = this.#leader;
+    const unseen = replica.overlay.nextOffset - group.next;
+    if (unseen <= 0 || this.#leader.nowMs < this.#scanAtMs) return false;
+    const count = Math.min(unseen, CLAIM_RECORDS_MAX, this.#leader.roomFor(group.size));
+    const keys: number[] = [];
+    const newKeys = new Set<number>();
+    for (let free = 0, bytes = 0; keys.length < count && free < wanted && bytes < CLAIM_BYTES_MAX; ) {
+      const offset = group.next + keys.length;
+      const record = records.peek(offset, READ_AHEAD_SIZE);
+      if (record === null) {
+        this.#read(
+          false,
+          () => records.load(offset, READ_AHEAD_SIZE),
+          (againMs) => {
+            this.#scanAtMs = againMs;
+          },
+        );
+        break;
+      }
+      const key = group.settings.byKey ? keyHashOf(record) : NO_KEY;
+      if (key === NO_KEY || !(newKeys.has(key) || schedule.isKeyOpen(key))) free++;
+      if (key !== NO_KEY) newKeys.add(key);
+      keys.push(key);
+      bytes += sizeOf(record);
+    }
+    if (keys.length > 0) schedule.open(keys);
+    return keys.length > 0;
+  }
+
+  /** One read at a time. It dispatches at its end, before another group's read can push its records out. */
+  #read(isLetter: boolean, load: () => Promise<unknown>, failed: (againMs: number) => void): void {
+    if (this.#reading !== null) return;
+    const reading = { sinceMs: this.#leader.nowMs, isLetter };
+    this.#reading = reading;
+    const ended = (failure: string): void => {
+      if (this.#reading === reading) this.#reading = null;
+      this.readFailure = failure;
+      if (this.#leader.table.get(this.group.name) === this.group) this.dispatch();
+    };
+    load().then(
+      () => ended(''),
+      (error: unknown) => {
+        if (!(error instanceof ProtocolError)) throw error;
+        failed(this.#leader.nowMs + READ_AGAIN_MS);
+        ended(error.message);
+      },
+    );
+  }
+
+  /** An empty answer says that there is nothing, which only a confirmed leader knows. */
+  #answer(claim: Claimant, picked: readonly Picked[]): void {
+    const { group, schedule } = this;
+    const { replica, service } = this.#leader;
+    const { maxAttempts } = group.settings;
+    const leaseMs = claim.leaseMs || group.settings.leaseMs;
+    const rows = picked.map(({ row }) => row);
+    if (rows.length > 0) schedule.claim(rows, leaseMs);
+    const tokens = rows.map(({ offset, claim }) => ({ groupId: group.id, claim, offset }));
+    const records = picked.map((one, at) => claimedRecord(one, makeToken(replica.uid, tokens[at]!)));
+    const answer = { leaseMs, maxAttempts, backlog: group.backlog(replica.overlay.nextOffset), records };
+    claim.taken(picked.reduce((bytes, { record }) => bytes + sizeOf(record), 0));
+    const { modules } = replica;
+    (rows.length > 0 ? modules.committed(service.deadline()) : modules.confirmed(service.deadline())).then(
+      () => this.#delivered(tokens, claim.deliver(answer)),
+      (error: ProtocolError) => {
+        claim.refuse(error);
+        this.#delivered(tokens, false);
+      },
+    );
+  }
+
+  #delivered(tokens: readonly TokenParts[], isTaken: boolean): void {
+    if (isTaken) this.schedule.startLeases(tokens, this.#leader.nowMs);
+    else this.#toRelease.push(...tokens);
+    // Other claims of its connection may have waited for this one.
+    if (!isTaken || this.#claims.size > 0) this.#dispatchSoon();
+  }
+
+  #release(): void {
+    if (this.#toRelease.length === 0) return;
+    const verdicts = this.#toRelease.map((token) => ({
+      token,
+      action: Settle.RELEASE,
+      delayMs: NONE,
+      error: '',
+    }));
+    this.#toRelease = [];
+    this.schedule.settle(verdicts, this.#leader.nowMs);
+  }
+}
+
+function sizeOf({ start, end }: StoredRecord): number {
+  return CLAIMED_OVERHEAD_SIZE + end - start;
+}
+
+function claimedRecord({ row, record }: Picked, token: Buffer): ClaimedRecord {
+  const flags = (row.isSuspect ? CLAIMED_ALONE : 0) | (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED);
+  const { appendTime, term } = record;
+  return {
+    token,
+    offset: row.offset,
+    appendTime,
+    term,
+    attempt: row.attempts,
+    flags,
+    record: bytesOf(record),
+  };
+}

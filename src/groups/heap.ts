@@ -1,0 +1,64 @@
+// A binary min-heap whose items know their place, so that any of them can leave in O(log n).
+
+export interface HeapItem {
+  /** Lowest first. It must not change while the item is in a heap. */
+  rank: number;
+  /** Its index in the heap that holds it. */
+  place: number;
+}
+
+export class Heap<Item extends HeapItem> {
+  readonly #items: Item[] = [];
+
+  get size(): number {
+    return this.#items.length;
+  }
+
+  get first(): Item | undefined {
+    return this.#items[0];
+  }
+
+  add(item: Item): void {
+    this.#items.push(item);
+    this.#rise(item, this.#items.length - 1);
+  }
+
+  /** The item must be in this heap. */
+  remove(item: Item): void {
+    const last = this.#items.pop()!;
+    if (last === item) return;
+    if (last.rank < item.rank) this.#rise(last, item.place);
+    else this.#sink(last, item.place);
+  }
+
+  #rise(item: Item, from: number): void {
+    let place = from;
+    while (place > 0) {
+      const parent = this.#items[(place - 1) >> 1]!;
+      if (parent.rank <= item.rank) break;
+      const parentPlace = parent.place;
+      this.#put(parent, place);
+      place = parentPlace;
+    }
+    this.#put(item, place);
+  }
+
+  #sink(item: Item, from: number): void {
+    const items = this.#items;
+    let place = from;
+    for (let left = 2 * place + 1; left < items.length; left = 2 * place + 1) {
+      const isRightLower = left + 1 < items.length && items[left + 1]!.rank < items[left]!.rank;
+      const child = items[isRightLower ? left + 1 : left]!;
+      if (child.rank >= item.rank) break;
+      const childPlace = child.place;
+      this.#put(child, place);
+      place = childPlace;
+    }
+    this.#put(item, place);
+  }
+
+  #put(item: Item, place: number): void {
+    this.#items[place] = item;
+    item.place = place;
+  }
+}

@@ -1,0 +1,56 @@
+// What a group's dead letters say beyond the common form (wire/dead-letter.ts), and the way back from a
+// letter to its record.
+import type { GroupRows, Row } from '../replica/modules/group-rows.ts';
+import { Writer } from '../wire/bytes.ts';
+import type { DeadLetter } from '../wire/dead-letter.ts';
+import { splitDeadHeaders } from '../wire/dead-letter.ts';
+import { contentOf } from '../wire/groups.ts';
+import { encodeRecord } from '../wire/record.ts';
+import type { StoredRecord } from './records.ts';
+import { bytesOf } from './records.ts';
+
+/** A letter of this very group, as it was read back. */
+export interface OwnLetter {
+  readonly number: number;
+  readonly offset: number;
+  /** Null for a stub. */
+  readonly record: StoredRecord | null;
+}
+
+export function letterOf(group: GroupRows, row: Row, number: number, stored: StoredRecord): DeadLetter {
+  const isWhole = stored.fault === '';
+  const details = {
+    reason: reasonOf(group, row),
+    error: row.error,
+    attempts: String(row.attempts),
+    ...(isWhole ? { 'append-time': String(stored.appendTime) } : { lost: stored.fault }),
+    series: group.series,
+    number: String(number),
+  };
+  return { offset: row.offset, record: isWhole ? contentOf(bytesOf(stored)) : null, details };
+}
+
+function reasonOf({ settings }: GroupRows, { attempts, isSuspect }: Row): string {
+  if (isSuspect) return 'the lease of its last attempt expired';
+  return attempts >= settings.maxAttempts ? 'its last attempt failed' : 'it was given up';
+}
+
+/** Null for any other record: groups may share a dead-letter log, and anybody may produce to one. */
+export function readLetter({ series }: GroupRows, stored: StoredRecord): OwnLetter | null {
+  const content = stored.fault === '' ? contentOf(bytesOf(stored)) : null;
+  if (content === null) return null;
+  const { facts, own } = splitDeadHeaders(content.headers);
+  const number = wholeNumber(facts.number);
+  const offset = wholeNumber(facts.offset);
+  if (facts.series !== series || number === null || offset === null) return null;
+  if (facts.record !== 'whole') return { number, offset, record: null };
+  const w = new Writer(stored.end - stored.start);
+  encodeRecord(w, { ...content, headers: own.length === 0 ? undefined : own });
+  const appendTime = wholeNumber(facts['append-time']) ?? stored.appendTime;
+  const record = { appendTime, term: 0, body: w.view(), start: 0, end: w.length, fault: '' };
+  return { number, offset, record };
+}
+
+function wholeNumber(text = ''): number | null {
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
+}

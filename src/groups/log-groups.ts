@@ -1,0 +1,117 @@
+// The task of a log's leader for the log's groups: one dispatcher for each, which it ticks, and wakes when
+// records are appended.
+import type { LeaderTask } from '../node/leader-work.ts';
+import type { GroupRows } from '../replica/modules/group-rows.ts';
+import type { GroupInfo } from '../wire/groups.ts';
+import { Dispatcher } from './dispatcher.ts';
+import { GroupFigures } from './figures.ts';
+import type { Leader } from './leader.ts';
+
+const FIGURES_EVERY_MS = 1_000;
+/** Records that nobody has asked for in this time leave the memory. */
+const SWEEP_EVERY_MS = 5_000;
+
+export interface LedGroup {
+  readonly dispatcher: Dispatcher;
+  readonly figures: GroupFigures;
+}
+
+export class LogGroups implements LeaderTask {
+  readonly leader: Leader;
+  readonly #stopped: (last: GroupInfo[]) => void;
+  readonly #groups = new Map<GroupRows, LedGroup>();
+  #isPinned = false;
+  #isDeferred = false;
+  #figuresAtMs = 0;
+  #sweepAtMs = 0;
+
+  constructor(leader: Leader, stopped: (last: GroupInfo[]) => void) {
+    this.leader = leader;
+    this.#stopped = stopped;
+    for (const group of leader.table.groups()) this.#led(group);
+    leader.replica.modules.onRecords = this.#onRecords;
+  }
+
+  get(name: string): LedGroup | null {
+    const group = this.leader.table.get(name);
+    return group === undefined ? null : this.#led(group);
+  }
+
+  /** By name. */
+  all(): LedGroup[] {
+    const groups = [...this.leader.table.groups()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    return groups.map((group) => this.#led(group));
+  }
+
+  /** Call it once the group's deletion is staged. */
+  forget({ dispatcher }: LedGroup): void {
+    this.#groups.delete(dispatcher.group);
+    dispatcher.end();
+  }
+
+  /** Keeps the log open until the next tick has looked. A closed log would forget its leases and claims. */
+  keepOpen(): void {
+    this.#setPinned(true);
+  }
+
+  /** At the end of this turn, and so before the log's write. */
+  readonly dispatchSoon = (): void => {
+    if (this.#isDeferred || this.leader.isStopped) return;
+    this.#isDeferred = true;
+    this.leader.context.defer(() => {
+      this.#isDeferred = false;
+      if (!this.leader.leads) return;
+      for (const { dispatcher } of this.#groups.values()) dispatcher.dispatch();
+      this.leader.replica.modules.flushNow();
+    });
+  };
+
+  readonly #onRecords = (): void => {
+    if (this.#isPinned) this.dispatchSoon();
+  };
+
+  tick(nowMs: number): void {
+    let isBusy = false;
+    for (const { dispatcher } of this.#groups.values()) {
+      if (dispatcher.waitingClaims === 0 && dispatcher.group.size === 0) continue;
+      isBusy = true;
+      dispatcher.tick(nowMs);
+    }
+    this.#setPinned(isBusy);
+    if (nowMs >= this.#figuresAtMs) {
+      this.#figuresAtMs = nowMs + FIGURES_EVERY_MS;
+      for (const { figures } of this.#groups.values()) void figures.refresh();
+    }
+    if (nowMs >= this.#sweepAtMs) {
+      this.#sweepAtMs = nowMs + SWEEP_EVERY_MS;
+      this.leader.records.cache.sweep();
+      for (const { dispatcher } of this.#groups.values()) dispatcher.letters.cache.sweep();
+    }
+  }
+
+  stop(): void {
+    const { modules } = this.leader.replica;
+    this.#stopped(this.all().map(({ figures }) => figures.info()));
+    this.leader.isStopped = true;
+    if (modules.onRecords === this.#onRecords) modules.onRecords = null;
+    this.#setPinned(false);
+    for (const { dispatcher } of this.#groups.values()) dispatcher.end();
+  }
+
+  #led(group: GroupRows): LedGroup {
+    let led = this.#groups.get(group);
+    if (led === undefined) {
+      const dispatcher = new Dispatcher(this.leader, group, this.dispatchSoon);
+      led = { dispatcher, figures: new GroupFigures(this.leader, dispatcher) };
+      this.#groups.set(group, led);
+    }
+    return led;
+  }
+
+  #setPinned(isPinned: boolean): void {
+    if (isPinned === this.#isPinned) return;
+    this.#isPinned = isPinned;
+    if (isPinned) this.leader.replica.pin();
+    else this.leader.replica.unpin();
+  }
+}

@@ -1,0 +1,138 @@
+// Groups on one node: starts their task on each log that it leads, knows which connections are workers, and
+// gives the figures for status pages. The requests are in handlers.ts.
+import type { Duty } from '../node/leader-work.ts';
+import type { Node } from '../node/node.ts';
+import type { LogSlot } from '../node/opener.ts';
+import { GROUPS } from '../replica/modules/groups.ts';
+import type { LogReplica } from '../replica/replica.ts';
+import type { Client } from '../serve/client.ts';
+import { Errand } from '../serve/client.ts';
+import { SERVER_IDENTITY } from '../serve/policy.ts';
+import type { NodeService } from '../serve/service.ts';
+import { ProtocolError } from '../wire/errors.ts';
+import type { GroupInfo } from '../wire/groups.ts';
+import { workerGoneRequest } from '../wire/groups.ts';
+import { Op } from '../wire/ops.ts';
+import { Exchange } from '../wire/session/exchange.ts';
+import { Leader } from './leader.ts';
+import { LogGroups } from './log-groups.ts';
+import { UNKNOWN_WORKER } from './schedule.ts';
+
+/** The groups of one log, for status pages and metrics. */
+export interface LogGroupFigures {
+  readonly log: string;
+  readonly logUid: Buffer;
+  readonly groups: readonly GroupInfo[];
+}
+
+/** A connection of this node that has claimed or extended. */
+interface Worker {
+  /** Random, so that it is its own in the whole cluster. */
+  readonly id: number;
+  readonly logs: Set<string>;
+}
+
+export class GroupService implements Duty<LogGroups> {
+  /** Claims of this node's clients that wait at other nodes. */
+  waitsElsewhere = 0;
+  readonly #service: NodeService;
+  readonly #node: Node;
+  readonly #workers = new WeakMap<Client, Worker>();
+  readonly #wereOpen = new WeakSet<LogSlot>();
+  /** Of logs that were closed for want of use, and when. Nothing changes in them but the age. */
+  readonly #closed = new WeakMap<LogSlot, { groups: GroupInfo[]; atMs: number }>();
+
+  constructor(service: NodeService, node: Node) {
+    this.#service = service;
+    this.#node = node;
+    node.leaderWork.add(this);
+  }
+
+  // The duty
+
+  start(replica: LogReplica, slot: LogSlot): LogGroups | null {
+    if (!replica.overlay.modules.has(GROUPS)) return null;
+    const { ages, clock } = this.#node.context;
+    // The note outlives a restart, and tells `needsOpen` of the log before anybody asks for it.
+    if (ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
+    return new LogGroups(new Leader(this.#service, replica), (groups) => {
+      if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
+      else this.#closed.delete(slot);
+    });
+  }
+
+  watch(_replica: LogReplica, slot: LogSlot): void {
+    this.#wereOpen.add(slot);
+  }
+
+  /** Once after a start, so that leases run, letters are written and the figures are known. */
+  needsOpen(slot: LogSlot): boolean {
+    const isNoted = this.#node.context.ages.usedAt(slot.uid) !== undefined;
+    return isNoted && slot.properties === null && !this.#wereOpen.has(slot);
+  }
+
+  /** Null if the log has never had a group, or this node does not lead it. */
+  of(replica: LogReplica): LogGroups | null {
+    const slot = this.#service.find(replica.name, replica.descriptor.uid)?.here;
+    return slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
+  }
+
+  /** The groups of the logs that this node leads, by log and name. It waits for nothing. */
+  figures(): LogGroupFigures[] {
+    const figures: LogGroupFigures[] = [];
+    for (const slot of this.#node.replicas.slots()) {
+      const groups = slot.replica === null ? this.#figuresOfClosed(slot) : this.#figuresOfOpen(slot);
+      if (groups.length > 0) figures.push({ log: slot.name, logUid: Buffer.from(slot.uid, 'hex'), groups });
+    }
+    return figures.sort((a, b) => (a.log < b.log ? -1 : 1));
+  }
+
+  #figuresOfOpen(slot: LogSlot): GroupInfo[] {
+    const groups = this.#node.leaderWork.taskOf(this, slot)?.all() ?? [];
+    return groups.map(({ figures }) => {
+      void figures.refresh();
+      return figures.info();
+    });
+  }
+
+  #figuresOfClosed(slot: LogSlot): GroupInfo[] {
+    const closed = this.#closed.get(slot);
+    if (closed === undefined || slot.sleep !== null) return [];
+    const passedMs = Math.floor(this.#service.clockMs - closed.atMs);
+    return closed.groups.map((info) => ({
+      ...info,
+      oldestAgeMs: info.oldestAgeMs && info.oldestAgeMs + passedMs,
+    }));
+  }
+
+  // Workers
+
+  /** Who asks. `named` is the worker in the request, which only another node or this one may name. */
+  workerOf(client: Client, log: string, named: number | undefined): number {
+    const { session } = client;
+    if (session.isForwarded || session instanceof Errand) return named ?? UNKNOWN_WORKER;
+    if (session instanceof Exchange) return UNKNOWN_WORKER;
+    let worker = this.#workers.get(client);
+    if (worker === undefined) {
+      worker = { id: 1 + this.#node.context.randomBytes(6).readUIntBE(0, 6), logs: new Set() };
+      this.#workers.set(client, worker);
+    }
+    worker.logs.add(log);
+    return worker.id;
+  }
+
+  /** A connection has ended. If a leader does not hear of it, the leases just run their full time. */
+  closed(client: Client): void {
+    const worker = this.#workers.get(client);
+    if (worker === undefined) return;
+    for (const log of worker.logs) {
+      const errand = new Errand(this.#service, SERVER_IDENTITY);
+      errand
+        .ask(Op.WORKER_GONE, (w) => workerGoneRequest.write(w, { log, worker: worker.id }))
+        .catch((error: unknown) => {
+          if (!(error instanceof ProtocolError)) throw error;
+        })
+        .finally(() => errand.end());
+    }
+  }
+}
