@@ -63,10 +63,11 @@ test('workers share the records, and each comes with all that was appended', asy
 
 test('a record that is appended reaches a waiting worker with one sync', async () => {
   const { world, worker } = await withGroup();
+  const syncs = () => world.node.counters.syncLatency.counts.reduce((sum, count) => sum + count);
   const syncsOf = async (work) => {
-    const before = world.node.counters.syncLatency.count;
+    const before = syncs();
     await work();
-    return world.node.counters.syncLatency.count - before;
+    return syncs() - before;
   };
   await worker.produce('warm');
   await worker.settle(await worker.claim());
