@@ -3,19 +3,20 @@ import { Exit } from './cli/command.ts';
 import { endProcess } from './cli/interrupt.ts';
 import { runCli } from './cli/main.ts';
 import {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, LocalCode, NONE, Producer, RawProducer, SidelogError,
-  Subscription,
+  BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
+  SidelogError, Subscription,
 } from './client/client.ts';
 import { serve } from './start/embedded.ts';
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, LocalCode, NONE, Producer, RawProducer, serve,
-  SidelogError, Subscription,
+  BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
+  serve, SidelogError, Subscription,
 };
 
 // The bundler renames a class that refers to itself or shares its name, but loggers show that of an error's class.
-for (const [name, value] of Object.entries({ BatchBuilder, Client, Producer, RawProducer, SidelogError, Subscription })) {
+const CLASSES = { BatchBuilder, Client, JobError, Producer, RawProducer, SidelogError, Subscription };
+for (const [name, value] of Object.entries(CLASSES)) {
   Object.defineProperty(value, 'name', { value: name });
 }
 

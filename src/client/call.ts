@@ -6,12 +6,14 @@
 import { Reader } from '../wire/bytes.ts';
 import type { Writer } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
-import type { ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { FrameReader } from '../wire/frame.ts';
 import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
 import { Op, opName } from '../wire/ops.ts';
 import { forCaller, LocalCode, LocalError, tooLarge } from './errors.ts';
+import { lacksFeature } from './features.ts';
+import type { Feature } from './features.ts';
 import type { Link, LinkListener } from './link.ts';
 import type { ClientMachine } from './machine.ts';
 import { parseUid, TIMER_MS_MAX } from './options.ts';
@@ -55,7 +57,8 @@ export class LogPins {
   }
 
   /** A write to the log `uid` was acked. */
-  acked(log: string, uid: Buffer | undefined, { nextOffset, durability }: Receipt): void {
+  acked(log: string, uid: Buffer | undefined, receipt: Pick<Receipt, 'nextOffset' | 'durability'>): void {
+    const { nextOffset, durability } = receipt;
     const pin = this.#pins.get(log);
     // With less than fsync an acked record may be gone after a crash, and a read would wait for it in vain.
     if (pin === undefined || durability !== 'fsync' || uid?.equals(pin.uid) === false) return;
@@ -82,6 +85,8 @@ export interface Exchange<Q, A> {
   readonly retry: 'always' | 'certain';
   /** Time beyond requestTimeoutMs, for requests that wait on purpose. */
   readonly extraMs?: number;
+  readonly feature?: Feature | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** One request with an answer of one frame. The answer's ids must be copied in `read`: they are views. */
@@ -94,6 +99,8 @@ export async function exchange<Q, A>(context: ClientContext, how: Exchange<Q, A>
     read: (r) => how.answer.read(r),
     retry: how.retry,
     timeoutMs: context.requestTimeoutMs + (how.extraMs ?? 0),
+    feature: how.feature,
+    signal: how.signal,
   });
 }
 
@@ -130,7 +137,14 @@ export function uidFor(context: ClientContext, log: string, given: string | unde
 /** The requests that change nothing. */
 const READS: ReadonlySet<Op> = new Set([
   Op.PING, Op.FETCH, Op.FIND_OFFSET, Op.GET_POSITION, Op.LIST_POSITIONS, Op.LIST_LOGS, Op.DESCRIBE_LOG, Op.DESCRIBE_CLUSTER,
+  Op.DESCRIBE_GROUPS,
 ]);
+
+/** What they change is of no use once the client is closed, so close() does not wait for them. */
+const FOR_THIS_CLIENT: ReadonlySet<Op> = new Set([Op.INIT_PRODUCER, Op.CLAIM, Op.EXTEND]);
+
+/** How long the answer to a canceled request is waited for. */
+const CANCEL_MS = 2_000;
 
 export interface CallSpec<T> {
   readonly op: Op;
@@ -144,6 +158,10 @@ export interface CallSpec<T> {
   read(r: Reader, more: boolean): T;
   readonly retry: 'always' | 'certain';
   readonly timeoutMs: number;
+  /** What the server must have. */
+  readonly feature?: Feature | undefined;
+  /** Asks the server to cancel the request. It then fails with CANCELED, unless its answer was on the way. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Carries out a request. Rejects with a SidelogError. */
@@ -158,6 +176,7 @@ class Call<T> implements AnswerSink, LinkListener {
   readonly #reject: (error: ProtocolError) => void;
   readonly #deadline: NodeJS.Timeout;
   readonly #retry: Retry;
+  #cancelTimer: NodeJS.Timeout | null = null;
   #retryTimer: NodeJS.Timeout | null = null;
   /** Where the request is open, and under which id. */
   #machine: ClientMachine | null = null;
@@ -178,6 +197,7 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#retry = new Retry(link.random);
     this.#deadline = setTimeout(() => this.#expire(), Math.min(TIMER_MS_MAX, spec.timeoutMs));
     link.add(this);
+    spec.signal?.addEventListener('abort', this.#cancel);
     this.#attempt();
   }
 
@@ -193,7 +213,8 @@ class Call<T> implements AnswerSink, LinkListener {
   settled(): Promise<ProtocolError | null> {
     const { op } = this.#spec;
     // close() waits for what stores something.
-    return READS.has(op) || op === Op.INIT_PRODUCER ? Promise.resolve(null) : new Promise((resolve) => (this.#onDone = resolve));
+    if (READS.has(op) || FOR_THIS_CLIENT.has(op)) return Promise.resolve(null);
+    return new Promise((resolve) => (this.#onDone = resolve));
   }
 
   answer(_tag: number, frame: FrameReader, more: boolean): void {
@@ -220,12 +241,17 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#retryTimer = null;
     if (this.#isDone) return;
     if (this.#link.isClosed) return this.#fail(new LocalError(LocalCode.CLIENT_CLOSED, 'the client was closed', 'none'));
+    if (this.#spec.signal?.aborted) return this.#fail(new ProtocolError(ErrorCode.CANCELED));
     const machine = this.#link.machine;
     this.#isWaiting = machine === null;
     if (machine === null) return;
-    const { op, tail } = this.#spec;
+    const { op, tail, feature } = this.#spec;
+    const server = machine.server!;
+    if (feature !== undefined && !server.features[feature]) return this.#fail(lacksFeature(server, feature));
     // A frame that is too large would end the connection, and with it the requests of others.
-    if (tail !== undefined && tail.length > machine.server!.maxBatch) return this.#fail(tooLarge(tail.length, machine.server!.maxBatch));
+    if (tail !== undefined && tail.length > server.maxBatch) {
+      return this.#fail(tooLarge(tail.length, server.maxBatch));
+    }
     try {
       this.#id = machine.request(op, this, 0, (w) => this.#spec.write(w, machine.grease()), tail);
       this.#machine = machine;
@@ -240,6 +266,13 @@ class Call<T> implements AnswerSink, LinkListener {
     if (!mayRetry) return this.#fail(error);
     this.#retryTimer = setTimeout(() => this.#attempt(), this.#retry.nextMs(error, this.#link));
   }
+
+  readonly #cancel = (): void => {
+    const giveUp = (): void => this.#fail(new ProtocolError(ErrorCode.CANCELED));
+    if (this.#machine === null) return giveUp();
+    this.#machine.about(Op.CANCEL, this.#id, (w) => cancelRequest.write(w, {}));
+    this.#cancelTimer = setTimeout(giveUp, CANCEL_MS);
+  };
 
   #expire(): void {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
@@ -264,6 +297,8 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#onDone?.(error);
     clearTimeout(this.#deadline);
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
+    if (this.#cancelTimer !== null) clearTimeout(this.#cancelTimer);
+    this.#spec.signal?.removeEventListener('abort', this.#cancel);
     this.#link.remove(this);
   }
 }

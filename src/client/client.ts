@@ -23,12 +23,20 @@ import type { ClientContext } from './call.ts';
 import { closeInOrder } from './closing.ts';
 import { forCaller } from './errors.ts';
 import { fetchRecords } from './fetch.ts';
+import { GroupAdmin } from './groups/admin.ts';
+import { claim, extend, settle } from './groups/claims.ts';
+import { GroupRequests } from './groups/requests.ts';
+import type {
+  Claim, ClaimOptions, JobHandler, Settlement, TokenOutcome, WorkOptions,
+} from './groups/types.ts';
+import { Workers } from './groups/workers.ts';
 import { Link } from './link.ts';
 import { LogAdmin, Positions } from './logs.ts';
 import {
   callback, checkBatch, checkName, checkOptions, CLOSE, CONNECT, LOG_UID, parseUid, PRODUCE, PRODUCER, RAW_PRODUCER,
   REMOVE_NODE, SUBSCRIBE, text, viewOf,
 } from './options.ts';
+import { Origins } from './origins.ts';
 import { Producer } from './producer.ts';
 import { receiptOf } from './producer-batch.ts';
 import { RawProducer } from './raw-producer.ts';
@@ -45,6 +53,7 @@ export type { ErrorDetail } from '../wire/errors.ts';
 export { NONE } from '../wire/limits.ts';
 export { BatchBuilder, buildBatch } from '../wire/batch.ts';
 export { ErrorCode, LocalCode } from './errors.ts';
+export { JobError } from './groups/job-error.ts';
 export { Producer } from './producer.ts';
 export { RawProducer } from './raw-producer.ts';
 export { serve } from './serve.ts';
@@ -53,6 +62,9 @@ export { Subscription } from './subscription.ts';
 export type { LogAdmin } from './logs.ts';
 export type { PositionOptions, Positions } from './logs.ts';
 export type { RawProducerOptions } from './raw-producer.ts';
+export type { GroupAdmin } from './groups/admin.ts';
+export type { OriginCursor, OriginMove, OriginReceipt, Origins } from './origins.ts';
+export type * from './groups/types.ts';
 export type * from './types.ts';
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 10_000;
@@ -86,6 +98,11 @@ export class Client {
   readonly logs: LogAdmin;
   /** Named offsets stored with a log. */
   readonly positions: Positions;
+  /** Creating, listing, describing and deleting the groups in which workers share a log. */
+  readonly groups: GroupAdmin;
+  /** Appends that move a cursor of their sender, for copying records from elsewhere exactly once. */
+  readonly origins: Origins;
+  readonly #workers: Workers;
   readonly #link: Link;
   readonly #routes: Routes | undefined;
   readonly #context: ClientContext;
@@ -121,6 +138,9 @@ export class Client {
     this.#context = { link: this.#link, pins: new LogPins(), requestTimeoutMs };
     this.logs = new LogAdmin(this.#context);
     this.positions = new Positions(this.#context);
+    this.groups = new GroupAdmin(this.#context);
+    this.origins = new Origins(this.#context);
+    this.#workers = new Workers(this.#context);
     if (options.direct) {
       // With pins of its own: a look at who leads must not decide which log a name means.
       const logs = new LogAdmin({ ...this.#context, pins: new LogPins() });
@@ -144,15 +164,25 @@ export class Client {
   }
 
   /**
-   * Waits until the writes in progress are stored, then ends the client; later calls fail with CLIENT_CLOSED.
+   * Stops the workers and waits for their jobs, waits until the writes in progress are stored, then ends the
+   * client; later calls fail with CLIENT_CLOSED.
    * Rejects when records were lost and nothing else has reported it, or when the time is over; the client is ended in any
    * case. A second call waits for the first, and reports nothing.
    */
   async close(options?: CloseOptions): Promise<void> {
     const { timeoutMs = CLOSE_TIMEOUT_MS_DEFAULT } = checkOptions('options', options, CLOSE);
     if (this.#closing !== null) return this.#closing.catch(() => undefined);
-    this.#closing = closeInOrder(this.#link, timeoutMs, this.#connectTimeoutMs).finally(() => this.#routes?.close());
+    this.#closing = this.#close(timeoutMs).finally(() => this.#routes?.close());
     return forCaller(this.#closing);
+  }
+
+  async #close(timeoutMs: number): Promise<void> {
+    if (this.#workers.size === 0) return closeInOrder(this.#link, timeoutMs, this.#connectTimeoutMs);
+    const deadlineMs = performance.now() + timeoutMs;
+    const unfinished = await this.#workers.stop(timeoutMs);
+    const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));
+    await closeInOrder(this.#link, leftMs, this.#connectTimeoutMs);
+    if (unfinished !== null) throw unfinished;
   }
 
   /** `await using client = await connect()` closes the client at the end of the block. */
@@ -232,6 +262,37 @@ export class Client {
     const checked = checkOptions('options', options, SUBSCRIBE);
     this.#link.demandOpen();
     return new Subscription(this.#link, this.#context.pins, checkName('log', log), checked, this.#routes?.add(log, 'follower'));
+  }
+
+  /**
+   * Runs `handler` on the records that a group hands to this worker, each at least once. It extends their leases
+   * and outlasts lost connections and new leaders. Resolves when `signal` or `close` has stopped it and its jobs
+   * are settled. Rejects with what waiting cannot mend, such as GROUP_NOT_FOUND or FORBIDDEN.
+   */
+  work(log: string, group: string, handler: JobHandler, options?: WorkOptions): Promise<void> {
+    return this.#workers.run(log, group, handler, options);
+  }
+
+  /** Takes records of a group, perhaps none. Settle each, and extend its lease if the work takes longer. */
+  async claim(log: string, group: string, options?: ClaimOptions): Promise<Claim[]> {
+    return claim(new GroupRequests(this.#context, log, group), options);
+  }
+
+  /**
+   * Tells what became of claimed records; resolves when that is committed. It is safe to repeat. A single
+   * settlement whose token the group has not issued rejects with INVALID_ARGUMENT.
+   */
+  settle(log: string, group: string, settlement: Settlement): Promise<TokenOutcome>;
+  settle(log: string, group: string, settlements: readonly Settlement[]): Promise<TokenOutcome[]>;
+  async settle(log: string, group: string, given: Settlement | readonly Settlement[]): Promise<unknown> {
+    return settle(new GroupRequests(this.#context, log, group), given);
+  }
+
+  /** Starts leases anew. Any outcome but `ok` means that the lease is lost. */
+  extend(log: string, group: string, token: string): Promise<TokenOutcome>;
+  extend(log: string, group: string, tokens: readonly string[]): Promise<TokenOutcome[]>;
+  async extend(log: string, group: string, given: string | readonly string[]): Promise<unknown> {
+    return extend(new GroupRequests(this.#context, log, group), given);
   }
 
   /** Offset of the first record of the first batch appended at `time` (Unix ms) or later; else the log's end. */

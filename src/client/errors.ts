@@ -17,6 +17,8 @@ export const LocalCode = {
   BUFFER_FULL: 'BUFFER_FULL',
   /** The producer failed before; `cause` is the error that ended it. */
   PRODUCER_FAILED: 'PRODUCER_FAILED',
+  /** Another worker may have the record of this job now. */
+  LEASE_LOST: 'LEASE_LOST',
 } as const;
 export type LocalCode = (typeof LocalCode)[keyof typeof LocalCode];
 

@@ -7,12 +7,14 @@ import { Reader, Writer } from '../wire/bytes.ts';
 import { goAway, readErrorBody, writeErrorBody } from '../wire/error-body.ts';
 import type { GoAway } from '../wire/error-body.ts';
 import { CLASS_FATAL, ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
+import { FEATURES_KNOWN, FEATURES_MINOR } from '../wire/features.ts';
 import { beginFrame, endFrame, FrameReader } from '../wire/frame.ts';
 import { greaseType } from '../wire/layout.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX, FRAME_SIZE_MAX, ID_SIZE, IDLE_NEVER, PREFACE_SIZE } from '../wire/limits.ts';
 import { authRequest, authResponse, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../wire/messages.ts';
-import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, MINOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../wire/ops.ts';
+import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../wire/ops.ts';
 import { LocalCode, LocalError } from './errors.ts';
+import { featuresOf } from './features.ts';
 import { PendingTable } from './pending.ts';
 import type { AnswerSink } from './pending.ts';
 import type { ServerInfo } from './types.ts';
@@ -214,11 +216,11 @@ export class ClientMachine {
       helloRequest.write(
         w,
         {
-          minor: MINOR_VERSION,
+          minor: FEATURES_MINOR,
           // Enough for the batches of any server. Memory is taken for received bytes only.
           maxFrame: FRAME_SIZE_MAX,
           idleMs: 0,
-          features: Math.floor(config.random() * 16) * GREASE_FEATURE,
+          features: Math.floor(config.random() * 16) * GREASE_FEATURE + FEATURES_KNOWN,
           clusterId: config.clusterId,
           client: config.name,
         },
@@ -241,6 +243,7 @@ export class ClientMachine {
         maxBatch: hello.maxBatch,
         maxInflight: hello.maxInflight,
         idleMs: hello.idleMs,
+        features: featuresOf(hello.features),
       };
       this.#idleMs = Math.min(hello.idleMs, silenceMs);
       if (hello.authRequired === 0) return this.#becomeReady();

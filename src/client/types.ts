@@ -76,6 +76,13 @@ export interface ServerInfo {
   readonly maxBatch: number;
   readonly maxInflight: number;
   readonly idleMs: number;
+  readonly features: ServerFeatures;
+}
+
+/** What older servers lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
+export interface ServerFeatures {
+  readonly originCursor: boolean;
+  readonly groups: boolean;
 }
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';

@@ -1,0 +1,48 @@
+// `client.claim`, `settle` and `extend`, for applications that keep their leases themselves.
+import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { fenceOf, tokenText } from '../../wire/groups.ts';
+import { checkOptions } from '../options.ts';
+import { CLAIM, parseSettlement, parseToken } from './options.ts';
+import type { GroupRequests } from './requests.ts';
+import type { Claim, ClaimOptions, Settlement, TokenOutcome } from './types.ts';
+
+export async function claim(requests: GroupRequests, options: ClaimOptions | undefined): Promise<Claim[]> {
+  const answer = await requests.claim(checkOptions('options', options, CLAIM));
+  if (answer === null) return [];
+  const { claimed, leaseMs, maxAttempts } = answer;
+  return claimed.map(({ record, token, attempt, alone }) => ({
+    record,
+    token: tokenText(token),
+    fence: fenceOf(token),
+    attempt,
+    maxAttempts,
+    leaseMs,
+    alone,
+  }));
+}
+
+export async function settle(
+  requests: GroupRequests,
+  given: Settlement | readonly Settlement[],
+): Promise<TokenOutcome | TokenOutcome[]> {
+  if (Array.isArray(given)) return requests.settle(given.map(parseSettlement));
+  return only(await requests.settle([parseSettlement(given as Settlement)]));
+}
+
+export async function extend(
+  requests: GroupRequests,
+  given: string | readonly string[],
+): Promise<TokenOutcome | TokenOutcome[]> {
+  if (Array.isArray(given)) return requests.extend(given.map(parseToken));
+  return only(await requests.extend([parseToken(given)]));
+}
+
+/** The other outcomes happen to a correct program, but an unknown token is a mistake of its caller. */
+function only([outcome]: readonly TokenOutcome[]): TokenOutcome {
+  if (outcome !== 'unknown-token') return outcome!;
+  throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
+    message: OUTCOME_SENTENCES[outcome],
+    field: 'token',
+  });
+}

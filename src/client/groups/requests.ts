@@ -1,0 +1,136 @@
+// CLAIM, SETTLE and EXTEND for one group. Each is written to the connection before its method returns, so
+// requests of one turn leave together. All three are sent again after any failure that can pass: a claim
+// whose answer was lost ends with its lease.
+import { Reader } from '../../wire/bytes.ts';
+import { OUTCOME_NAMES } from '../../wire/described-groups.ts';
+import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import * as wire from '../../wire/groups.ts';
+import type { Layout } from '../../wire/layout.ts';
+import { Op } from '../../wire/ops.ts';
+import { exchange } from '../call.ts';
+import type { ClientContext } from '../call.ts';
+import { checkName } from '../options.ts';
+import type { LogRecord } from '../types.ts';
+import type { ClaimOptions, TokenOutcome } from './types.ts';
+
+/** Of a frame: room for its header, both names and the TLVs. */
+const FRAME_RESERVE_SIZE = 1_024;
+/** Bytes of a settlement besides its error text. */
+const SETTLEMENT_SIZE = wire.TOKEN_SIZE + 11;
+
+export interface Claimed {
+  readonly token: Buffer;
+  readonly record: LogRecord;
+  readonly attempt: number;
+  readonly alone: boolean;
+}
+
+export interface ClaimAnswer {
+  readonly claimed: readonly Claimed[];
+  readonly leaseMs: number;
+  readonly maxAttempts: number;
+  readonly backlog: number;
+}
+
+export class GroupRequests {
+  readonly log: string;
+  readonly group: string;
+  readonly #context: ClientContext;
+
+  /** @throws TypeError */
+  constructor(context: ClientContext, log: string, group: string) {
+    this.#context = context;
+    this.log = checkName('log', log);
+    this.group = checkName('group', group);
+  }
+
+  /** Resolves with null if `signal` has ended the wait. */
+  async claim(options: ClaimOptions): Promise<ClaimAnswer | null> {
+    const { limit = 1, maxBytes = 0, maxWaitMs = 0, leaseMs = 0, signal } = options;
+    const how = {
+      op: Op.CLAIM,
+      request: wire.claimRequest,
+      answer: { read: readClaim },
+      retry: 'always',
+      feature: 'groups',
+      extraMs: maxWaitMs,
+      signal,
+    } as const;
+    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs };
+    try {
+      return await exchange(this.#context, how, request);
+    } catch (error) {
+      if ((error as { status?: number }).status === ErrorCode.CANCELED) return null;
+      throw error;
+    }
+  }
+
+  async settle(all: readonly wire.Settlement[]): Promise<TokenOutcome[]> {
+    const sizeOf = ({ error }: wire.Settlement): number => SETTLEMENT_SIZE + Buffer.byteLength(error);
+    const answers = this.#inParts(all, sizeOf).map((settlements) =>
+      this.#outcomes(Op.SETTLE, wire.settleRequest, { ...this.#names(), settlements }, settlements.length),
+    );
+    return (await Promise.all(answers)).flat();
+  }
+
+  async extend(all: readonly Buffer[]): Promise<TokenOutcome[]> {
+    const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
+      this.#outcomes(Op.EXTEND, wire.extendRequest, { ...this.#names(), tokens }, tokens.length),
+    );
+    return (await Promise.all(answers)).flat();
+  }
+
+  #outcomes<Q>(op: Op, layout: Layout<Q>, request: NoInfer<Q>, count: number): Promise<TokenOutcome[]> {
+    const read = (r: Reader): TokenOutcome[] => {
+      const names = wire.outcomesResponse.read(r).outcomes.map((outcome) => OUTCOME_NAMES[outcome]);
+      if (names.length !== count || names.some((name) => name === undefined))
+        throw new FieldError('outcomes');
+      return names;
+    };
+    const how = { op, request: layout, answer: { read }, retry: 'always', feature: 'groups' } as const;
+    return exchange(this.#context, how, request);
+  }
+
+  /** Each part fits one request. A frame that is too large would end the connection. */
+  #inParts<T>(items: readonly T[], sizeOf: (item: T) => number): T[][] {
+    const sizeMax = (this.#context.link.server?.maxFrame ?? 0) - FRAME_RESERVE_SIZE;
+    const parts: T[][] = [];
+    let part: T[] | null = null;
+    let size = 0;
+    for (const item of items) {
+      const itemSize = sizeOf(item);
+      if (part === null || part.length === wire.CLAIM_RECORDS_MAX || size + itemSize > sizeMax) {
+        part = [];
+        parts.push(part);
+        size = 0;
+      }
+      part.push(item);
+      size += itemSize;
+    }
+    return parts;
+  }
+
+  #names(): { log: string; group: string; logUid: Buffer | undefined } {
+    return { log: this.log, group: this.group, logUid: this.#context.pins.get(this.log) };
+  }
+}
+
+function readClaim(r: Reader): ClaimAnswer {
+  // A copy, because the records outlive the frame.
+  const { records, leaseMs, maxAttempts, backlog } = wire.claimResponse.read(
+    new Reader(Buffer.from(r.rest())),
+  );
+  return { claimed: records.map(claimedOf), leaseMs, maxAttempts, backlog };
+}
+
+function claimedOf({ token, offset, appendTime, term, attempt, flags, record }: wire.ClaimedRecord): Claimed {
+  const content = wire.contentOf(record);
+  if (content === null) throw new FieldError('record');
+  const { value, key, headers, clientTime } = content;
+  return {
+    token,
+    record: { offset, value, key, headers, appendTime, clientTime, term },
+    attempt,
+    alone: (flags & wire.CLAIMED_ALONE) !== 0,
+  };
+}

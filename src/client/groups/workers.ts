@@ -1,0 +1,51 @@
+// The workers of one client. They stop before the client closes, because their handlers may still use it.
+import type { ProtocolError } from '../../wire/errors.ts';
+import type { ClientContext } from '../call.ts';
+import { forCaller, LocalCode, LocalError } from '../errors.ts';
+import { callback, checkOptions } from '../options.ts';
+import { WORK } from './options.ts';
+import { GroupRequests } from './requests.ts';
+import type { JobHandler, WorkOptions } from './types.ts';
+import { Worker } from './worker.ts';
+
+export class Workers {
+  readonly #context: ClientContext;
+  readonly #running = new Set<Worker>();
+  #isClosing = false;
+
+  constructor(context: ClientContext) {
+    this.#context = context;
+  }
+
+  get size(): number {
+    return this.#running.size;
+  }
+
+  async run(log: string, group: string, handler: JobHandler, given: WorkOptions | undefined): Promise<void> {
+    const { link } = this.#context;
+    const requests = new GroupRequests(this.#context, log, group);
+    callback('handler', handler);
+    const options = checkOptions('options', given, WORK);
+    link.demandOpen();
+    if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
+    const worker = new Worker(link, requests, handler, options);
+    this.#running.add(worker);
+    await forCaller(worker.ended).finally(() => this.#running.delete(worker));
+  }
+
+  /** Resolves with null if all have stopped in time, else with the error that the rest were ended with. */
+  async stop(timeoutMs: number): Promise<ProtocolError | null> {
+    this.#isClosing = true;
+    const workers = [...this.#running];
+    let error: ProtocolError | null = null;
+    const deadline = setTimeout(() => {
+      const message = `the client was closed, and its jobs were not finished and settled in ${timeoutMs} ms`;
+      error = new LocalError(LocalCode.CLIENT_CLOSED, message, 'none');
+      for (const worker of this.#running) worker.abandon(error);
+    }, timeoutMs);
+    for (const worker of workers) worker.stop();
+    await Promise.allSettled(workers.map(({ ended }) => ended));
+    clearTimeout(deadline);
+    return error;
+  }
+}
