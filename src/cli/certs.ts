@@ -45,43 +45,43 @@ const KINDS: OptionSpecs = {
   host: { type: 'string', multiple: true, hint: 'HOST', help: 'name or IP address at which the server is reached, besides this host (repeatable)' },
   cluster: { type: 'string', hint: 'ID', help: "the server's cluster_id, where several clusters share the authority" },
   key: { type: 'string', hint: 'ecdsa|ed25519', help: 'type of the keys (default ecdsa: P-256)' },
-  'valid-for': { type: 'string', hint: 'TIME', help: `how long the certificates hold (default ${exactDuration(OTHERS_MS)})` },
-  force: { type: 'boolean', help: 'overwrite what is there' },
+  'valid-for': { type: 'string', hint: 'TIME', help: `how long the certificates are valid (default ${exactDuration(OTHERS_MS)})` },
+  force: { type: 'boolean', help: 'overwrite existing files' },
 };
 
 export const certsCommands: readonly Command[] = [
   {
     name: 'certs init', run: init,
-    summary: 'make an authority, and certificates for a server and a client',
+    summary: 'create an authority, a server certificate and a client certificate',
     options: { ...DIR, name: { type: 'string', hint: 'NAME', help: 'name of the server, which becomes its --node-name (default the host name)' }, ...KINDS },
     details: `Then: sidelog serve --tls-dir certs. The client is called ${FIRST_CLIENT}; more are made by \`sidelog certs issue\`.`,
   },
   {
     name: 'certs issue', operands: 'server|client NAME', arity: [2, 2], run: issue,
-    summary: 'make a certificate for another server or client, in a folder of its own',
+    summary: 'issue a certificate for another server or client, into its own folder',
     options: { ...DIR, out: { type: 'string', hint: 'DIR', help: 'where to put it (default NAME in the folder of the authority)' }, ...KINDS },
-    details: 'The folder has all that --tls-dir needs there. Copy it to where it is used; the key of the authority stays.',
+    details: 'Copy the folder to its host and pass it as --tls-dir. It lacks the key of the authority.',
   },
   {
     name: 'certs show', operands: '[DIR|FILE]', arity: [0, 1], run: show,
-    summary: 'show certificates: whose they are, and how long they hold (default certs)',
+    summary: 'show the owners and expiry of certificates (default folder: certs)',
     options: { json: { type: 'boolean', help: 'a JSON object per certificate, as in a pipe' } },
-    details: 'Exits 1 when one does not hold now.',
+    details: 'Exits 1 if one is not valid now.',
   },
   {
     name: 'certs renew', run: renew,
-    summary: 'give certificates in the folder of the authority more time',
+    summary: 'extend the validity of the certificates in the folder of the authority',
     options: {
       ...DIR, 'valid-for': KINDS['valid-for']!,
-      authority: { type: 'boolean', help: 'the authority too; then copy ca.pem to all who have it' },
+      authority: { type: 'boolean', help: 'renew the authority too; then distribute ca.pem again' },
     },
-    details: 'Keys, names and uses stay. A running server takes the new files by itself; folders that were copied must be copied again.',
+    details: 'Keys and names stay. A running server reloads the files; copy them again to other hosts.',
   },
   {
     name: 'certs revoke', operands: 'NAME|FILE', arity: [1, 1], run: revoke,
-    summary: 'take a certificate back: servers refuse it, and end its connections',
+    summary: 'revoke a certificate and end its connections',
     options: DIR,
-    details: 'Servers with --tls-dir take the list, crl.pem, by themselves; folders that were copied need it again. For good: issue a new one.',
+    details: 'This cannot be undone. Servers with --tls-dir reload crl.pem; copy it to other hosts.',
   },
 ];
 

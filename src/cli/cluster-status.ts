@@ -33,15 +33,15 @@ type Shown = ClusterStatus | SingleNode;
 
 export const clusterStatusCommand: Command = {
   name: 'cluster status',
-  summary: 'show the nodes and logs of a cluster, and what it repairs',
+  summary: 'show the health of the nodes and logs of a cluster',
   options: {
     wait: {
       type: 'string',
       hint: '[DURATION]',
       implied: 'forever',
-      help: 'wait until all is well, so that the next node may go; at most so long, such as 10m',
+      help: 'wait until all is well and any one node may stop; optionally with a limit, such as 10m',
     },
-    watch: { type: 'boolean', short: 'w', help: 'show it anew every second' },
+    watch: { type: 'boolean', short: 'w', help: 'refresh every second' },
     json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },
     ...CONNECTION_OPTIONS,
   },

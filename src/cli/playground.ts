@@ -25,11 +25,11 @@ const LOOK_MS = 50;
 
 export const playgroundCommand: Command = {
   name: 'playground',
-  summary: 'run a cluster of three nodes in this terminal, to try it and to break it',
+  summary: 'run a throwaway cluster of three nodes in this terminal',
   options: {
-    port: { type: 'string', hint: 'PORT', help: `of the first node; the others have the next two (default ${PORT_DEFAULT})` },
+    port: { type: 'string', hint: 'PORT', help: `port of the first node; the others use the next two (default ${PORT_DEFAULT})` },
   },
-  details: 'A number and Enter kills a node, as a crash would, or starts it again. Ctrl-C ends all three; their data is removed.',
+  details: 'Type a number and Enter to kill or restart a node. Ctrl-C stops all and removes their data.',
   run,
 };
 

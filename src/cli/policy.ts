@@ -15,14 +15,15 @@ const USUAL = 'policy.csv';
 export const policyCommand: Command = {
   name: 'policy check', operands: 'SUBJECT ACTION OBJECT', arity: [3, 3], run: check,
   summary: 'say whether a policy allows something, and which line does',
-  options: { policy: { type: 'string', hint: 'FILE', help: `the file that serve has as --policy (default ${USUAL})` } },
-  details: `ACTION is ${ACTIONS.join(', ')}. OBJECT is a log, or "orders*" for all that begin so. Exits 1 when it is denied.
+  options: { policy: { type: 'string', hint: 'FILE', help: `the --policy file of the server (default ${USUAL})` } },
+  details: `ACTION is ${ACTIONS.join(', ')}. OBJECT is a log, or "orders*" for a prefix. Exits 1 when it is denied.
 
 A file has lines such as:
   p, orders-api, orders*, produce     the client orders-api may produce to every log whose name begins with orders
   p, staff, *, consume
   g, anna, staff                      anna is one of staff
-produce takes records, consume reads them and keeps positions, admin creates, changes, trims and deletes logs.`,
+produce appends records. consume reads them and stores positions. admin creates, changes, trims and
+deletes logs, and includes neither of the other two.`,
 };
 
 async function check({ values, operands }: CommandInput): Promise<ExitCode> {

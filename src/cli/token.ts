@@ -14,23 +14,23 @@ import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
 const USUAL = 'tokens.csv';
-const FILE: OptionSpecs = { tokens: { type: 'string', hint: 'FILE', help: `the file that serve has as --tokens (default ${USUAL})` } };
+const FILE: OptionSpecs = { tokens: { type: 'string', hint: 'FILE', help: `the --tokens file of the server (default ${USUAL})` } };
 
 export const tokenCommands: readonly Command[] = [
   {
     name: 'token create', operands: 'CLIENT', arity: [1, 1], run: create,
-    summary: 'make a token for a client, and print it this once',
-    options: { ...FILE, 'valid-for': { type: 'string', hint: 'TIME', help: 'how long it holds, such as 90d (default: until it is revoked)' } },
-    details: 'Only its hash is kept. Give it to the client as SIDELOG_TOKEN. A running server takes it within a second or two.',
+    summary: 'create a token for a client, and print it once',
+    options: { ...FILE, 'valid-for': { type: 'string', hint: 'TIME', help: 'how long it is valid, such as 90d (default: until it is revoked)' } },
+    details: 'Only its hash is kept. Give it to the client as SIDELOG_TOKEN. A running server reloads the file.',
   },
   {
     name: 'token list', run: list,
-    summary: 'show whose tokens there are, and how long they hold',
+    summary: 'list the owners and expiry of tokens',
     options: FILE,
   },
   {
     name: 'token revoke', operands: 'CLIENT|ID', arity: [1, 1], run: revoke,
-    summary: 'take a token back, or all of a client; its connections are ended',
+    summary: 'revoke a token, or all tokens of a client, and end their connections',
     options: FILE,
   },
 ];

@@ -1,5 +1,6 @@
 // Structured log lines: one JSON object per line, or a short form for a terminal. It never throws. Repeated
 // lines and long fields are cut: a client or disk that fails all the time must not fill the log.
+import { ALARMS } from './alarms.ts';
 
 const LEVELS = { debug: 10, info: 20, warn: 30, error: 40 } as const;
 export type LogLevel = keyof typeof LEVELS;
@@ -45,9 +46,14 @@ export function createLogger(write: (line: string) => boolean, format: 'json' | 
     log(level, event, fields = {}) {
       if (LEVELS[level] < LEVELS[least]) return;
       if (level !== 'debug' && !repeats.admits(level, event, fields)) return;
-      say(level, event, fields);
+      say(level, event, LEVELS[level] < LEVELS.warn ? fields : withAdvice(event, fields));
     },
   };
+}
+
+function withAdvice(event: string, fields: LogFields): LogFields {
+  const advice = ALARMS[event];
+  return { ...fields, effect: fields['effect'] ?? advice?.effect, remedy: fields['remedy'] ?? advice?.remedy };
 }
 
 type Say = (level: LogLevel, event: string, fields: LogFields) => void;
@@ -80,7 +86,7 @@ class Repeats {
     const ended = [...this.#counts.values()];
     this.#counts.clear();
     for (const { level, event, log, count } of ended) {
-      if (count > REPEATS_MAX) this.#say(level, event, { log, repeated: count - REPEATS_MAX, effect: 'as many more of these lines were left out' });
+      if (count > REPEATS_MAX) this.#say(level, event, { log, repeated: count - REPEATS_MAX, effect: 'this many similar lines were left out' });
     }
   }
 }

@@ -28,12 +28,12 @@ const KINDS: readonly { readonly pattern: RegExp; readonly dump: Dump }[] = [
 export const dumpCommand: Command = {
   name: 'dump',
   operands: 'FILE',
-  summary: 'show what is in a file of the data directory',
+  summary: 'print the content of a file of the data directory',
   arity: [1, 1],
   options: {},
   details: `FILE is a segment (*.seg), an index (*.idx), a snapshot (snapshot-*) or a raft-state file. Prints a JSON
-line for the head, the marks and each batch, entry or record, with its position in the file. Exits 1 where
-something does not hold. (node.json, log.json and CURRENT are text.)`,
+line for the head, the marks and each batch, entry or record, with its position in the file. Exits 1 if
+something is invalid. (node.json, log.json and CURRENT are text.)`,
   run: ({ operands }) => dump(operands[0]!),
 };
 

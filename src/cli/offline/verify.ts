@@ -23,13 +23,13 @@ export const verifyCommand: Command = {
   summary: 'check every checksum and index entry of a data directory',
   options: {
     'data-dir': DATA_DIR_OPTION,
-    'repair-index': { type: 'boolean', help: 'build index files anew that do not agree with their segment' },
-    'accept-loss': { type: 'boolean', help: 'let logs take records again that refuse them because of damage' },
+    'repair-index': { type: 'boolean', help: 'rebuild index files that disagree with their segment' },
+    'accept-loss': { type: 'boolean', help: 'let logs that damage has stopped accept records again' },
     json: { type: 'boolean', help: 'the whole report as one JSON object' },
   },
-  details: `No server may run on the directory. Exits 0 when everything holds (or was mended, or its loss accepted),
-1 when something does not: each finding names the file, the position in it and the offsets concerned.
-Damage is never cut away: what is damaged stays unreadable, what lies behind it stays readable.`,
+  details: `Stop the server first. Exits 0 if everything is valid, was repaired, or had its loss
+accepted, and 1 otherwise. Each finding names the file, the position in it and the offsets concerned.
+Damage is never cut away: damaged records stay unreadable, and later ones stay readable.`,
   run: ({ values }) => withDataDirectory(values, (disk) => verify(disk, values)),
 };
 

@@ -1,0 +1,249 @@
+// What each warning and error of the server's log means for writes, and what to do about it. The logger adds
+// these sentences to a line unless its caller gives them. Event names are matched by programs, so they stay.
+
+export interface Advice {
+  /** Absent where the caller says it. */
+  readonly effect?: string;
+  readonly remedy: string;
+}
+
+export const ALARMS: Readonly<Record<string, Advice>> = {
+  // Disks
+  'records are refused': {
+    effect: 'writes are refused on this node; reads, trims and deletions continue',
+    remedy: 'free what ran out, or trim or delete logs; writes resume by themselves',
+  },
+  'budget used up': {
+    effect: 'writes to this log are refused until its consumers catch up',
+    remedy: 'check its consumers with "sidelog position list", or raise it with "sidelog log buffer"',
+  },
+  'disk full at start': {
+    remedy: 'writes begin as soon as there is room',
+  },
+  'disk space unknown': {
+    effect: 'writes continue, but a disk that fills up is not noticed in time',
+    remedy: 'check the file system of the data directory',
+  },
+  'no room for a snapshot': {
+    effect: 'nothing is lost, but trimmed records may keep their space',
+    remedy: 'free some disk space',
+  },
+  'log upkeep failed': {
+    effect: 'snapshots and retention of this log are delayed; nothing is lost',
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  'log stopped': {
+    effect: 'this replica takes no writes; other logs continue',
+    remedy: 'check the disk; restart the node unless "sidelog cluster status" shows a repair',
+  },
+  'log cannot be opened': {
+    effect: 'this replica serves no reads or writes; other logs continue',
+    remedy: 'check the disk and restart the node; after a shortage it is retried by itself',
+  },
+  'log left out': {
+    effect: 'this replica is not served; other logs continue',
+    remedy: 'stop the node and run "sidelog verify"',
+  },
+  'log closed badly': {
+    effect: 'the log is recovered when it is next opened',
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  'read failed': {
+    effect: 'this read was refused; writes continue',
+    remedy: 'check the disk',
+  },
+  'data directory lost': {
+    remedy: 'make sure that the original directory is mounted and that no other server uses it',
+  },
+  'expired log not deleted': {
+    effect: 'writes continue; the deletion is retried',
+    remedy: 'if this repeats, run "sidelog status"',
+  },
+  'deleted log left in place': {
+    effect: 'writes continue; the deleted log keeps its disk space',
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  'trash could not be removed': {
+    effect: 'writes continue; the deleted log keeps its disk space',
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  'trash left alone': {
+    effect: 'writes continue; this deleted log can neither be undeleted nor expire',
+    remedy: 'repair the folder, or stop the node and remove it',
+  },
+
+  // Damage
+  'damage found': {
+    effect: 'damaged records are never served; "sidelog status" shows whether writes continue',
+    remedy: 'other replicas repair it; without them, stop the node and run "sidelog verify"',
+  },
+  'snapshot damaged': {
+    effect: 'writes continue if an older snapshot or the entries can stand in',
+    remedy: 'check the disk; if the log has stopped, stop the node and run "sidelog verify"',
+  },
+  'scrub failed': {
+    effect: 'writes continue; the background check of this log is incomplete',
+    remedy: 'check the disk',
+  },
+  'repair has failed': {
+    effect: 'the replica stays damaged; writes continue while the log has a majority',
+    remedy: 'it is retried; if this repeats, check the disk',
+  },
+  'catching up has failed': {
+    effect: 'the replica stays behind; writes continue while the log has a majority',
+    remedy: 'it is retried; if this repeats, check the disk and the network',
+  },
+  'replica lost': {
+    effect: 'writes continue while the other replicas are a majority',
+    remedy: 'it is rebuilt from them; check why this disk lost data',
+  },
+  'replica differs from the leader': {
+    effect: 'writes continue on the other replicas, which lack acknowledged records',
+    remedy: 'see "A host was rolled back" in docs/operating/damage.md',
+  },
+  'replica set aside': {
+    effect: 'writes continue, without the records that were set aside',
+    remedy: 'see "A host was rolled back" in docs/operating/damage.md',
+  },
+  'recovered with loss': {
+    remedy: 'restart its clients, and start the other nodes with empty directories',
+  },
+
+  // The cluster
+  'still in no cluster': {
+    effect: 'this node serves no clients yet',
+    remedy: 'start the missing nodes, or check --join and the firewall',
+  },
+  'node not heard': {
+    effect: 'writes continue on logs that still have a majority',
+    remedy: 'check that node; "sidelog cluster status" shows what is affected',
+  },
+  'member: fail': {
+    effect: 'writes continue on logs that still have a majority',
+    remedy: 'restart that node, or start an empty node under its name',
+  },
+  'member: deaf': {
+    effect: 'writes continue; news of failures spreads more slowly',
+    remedy: 'open the port for UDP',
+  },
+  'no datagrams between nodes': {
+    remedy: 'make the port available for UDP',
+  },
+  'no connection between nodes': {
+    effect: 'writes continue on logs that still have a majority',
+    remedy: 'if this lasts, see docs/operating/troubleshooting.md',
+  },
+  'not reachable from other hosts': {
+    effect: 'nodes and clients on other hosts cannot connect',
+    remedy: 'check --listen and --advertise',
+  },
+  'the cluster does not take what this node says of itself': {
+    effect: 'the other nodes keep its former name, address and zone',
+    remedy: 'check --node-name, --advertise and --data-dir',
+  },
+  'the catalog was lost here, and is copied anew': {
+    effect: 'writes continue while the other nodes are a majority',
+    remedy: 'it is rebuilt from them; check why this disk lost data',
+  },
+  'a setting differs between nodes': {
+    remedy: 'none during a rolling change; otherwise correct the setting and restart',
+  },
+  'called by a node with another history': {
+    remedy: 'see docs/operating/history.md',
+  },
+  'node is out of service': {
+    effect: 'this node takes no writes and keeps its files',
+    remedy: 'see docs/operating/history.md to rejoin, or to read its records',
+  },
+  'standing not stored yet': {
+    effect: 'this node is out of service, but would forget that at a restart',
+    remedy: 'do not restart it until its disk takes writes again',
+  },
+  'cannot leave the cluster': {
+    remedy: 'add a server before you take this one away',
+  },
+  'gossip keys not stored': {
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  '--on-member-event failed': {
+    effect: 'writes continue',
+    remedy: 'fix the command; it is not run again for this event',
+  },
+
+  // Clocks
+  'wall clock jumped': {
+    remedy: 'correct the clock if it is wrong; writes continue',
+  },
+  'wall clock differs from the other nodes': {
+    remedy: 'check the time service of this host; writes continue',
+  },
+  'time not stored': {
+    effect: 'writes continue; after a restart, retention may keep records longer',
+    remedy: 'check the disk and the permissions of the data directory',
+  },
+  'time file damaged': {
+    remedy: 'check the disk; writes continue',
+  },
+  'time file unreadable': {
+    remedy: 'check the disk; writes continue',
+  },
+
+  // Access
+  refused: {
+    effect: 'the request was not carried out',
+    remedy: 'if this client should be allowed, check its credentials and the policy',
+  },
+  'audit log not written': {
+    effect: 'writes continue, but these audit lines are lost',
+    remedy: 'check the disk and the permissions of the file',
+  },
+  'certificate expires soon': {
+    effect: 'writes continue until then',
+    remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
+  },
+  'certificate expired': {
+    effect: 'new TLS connections fail',
+    remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
+  },
+  'cluster secret includes formatting': {
+    remedy: 'copy this file to every node unchanged',
+  },
+  'peers are taken without proof': {
+    remedy: 'replace --insecure-peers with --cluster-secret-file or --tls-dir',
+  },
+
+  // The process
+  'check this setting': {
+    effect: 'the server starts with it',
+    remedy: 'correct it before the next start',
+  },
+  'unknown environment variable': {
+    remedy: 'correct or unset it',
+  },
+  'small thread pool': {
+    remedy: 'restart with the default pool size',
+  },
+  'fewer connections than --max-connections': {
+    effect: 'connections beyond this number are refused',
+    remedy: 'raise the limit of open files (ulimit -n, LimitNOFILE)',
+  },
+  'fewer logs open at once than --max-logs': {
+    effect: 'writes continue; beyond this number, logs take turns and are slower',
+    remedy: 'raise the limit of open files (ulimit -n, LimitNOFILE)',
+  },
+  'connection not accepted': {
+    effect: 'open connections continue',
+    remedy: 'if this repeats, raise the limit of open files',
+  },
+  'runtime warning': {
+    effect: 'writes continue',
+    remedy: 'report it if it repeats',
+  },
+  'not stopped in time': {
+    remedy: 'check the disk, or raise --shutdown-grace',
+  },
+  crash: {
+    effect: 'the process ends; acknowledged records are safe',
+    remedy: 'start it again, and report this line',
+  },
+};
