@@ -29,7 +29,7 @@ export function audit(markdown: string, lock: Readonly<Record<string, string>>, 
     }
     for (const id of it.reqs) {
       covered.add(id);
-      if (!byId.has(id)) problems.push(`the case ${it.id} names ${id}, which docs/protocol.md does not have`);
+      if (!byId.has(id)) problems.push(`the case ${it.id} names ${id}, which the specification does not have`);
     }
     if (it.kills.length === 0) problems.push(`the case ${it.id} names no mutant that it must catch`);
   }

@@ -1,5 +1,5 @@
 // Builds dist/conformance.mjs, the suite as one file. First it checks the suite against the norm:
-// requirements are read from docs/protocol.md, and the build fails when an id comes twice, a case
+// requirements are read from docs/protocol*.md, and the build fails when an id comes twice, a case
 // names an unknown requirement, a MUST has neither case nor waiver, too much is waived, or a
 // sentence changed since its cases were last looked at (requirements.lock.json, renewed with
 // `node conformance/build.mjs --accept`).
@@ -7,6 +7,7 @@ import { build } from 'esbuild';
 import { readFileSync, writeFileSync, chmodSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { join } from 'node:path';
+import { readSpecification } from './specification.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const COMMON = { bundle: true, platform: 'node', target: 'node20.19', format: 'esm', absWorkingDir: ROOT, logLevel: 'warning', external: ['esbuild'] };
@@ -14,7 +15,7 @@ const COMMON = { bundle: true, platform: 'node', target: 'node20.19', format: 'e
 /** @param {{accept?: boolean, lenient?: boolean}} options */
 export async function buildConformance(options = {}) {
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const markdown = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8');
+  const markdown = readSpecification(ROOT);
   const checker = join(ROOT, 'build/conformance/audit.mjs');
   await build({ ...COMMON, entryPoints: ['conformance/audit.ts'], outfile: checker });
   const { audit } = await import(`${pathToFileURL(checker).href}?${Date.now()}`);

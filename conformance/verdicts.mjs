@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const OUT = 'build/conformance';
-const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal';
+const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal, origin, groups';
 /** A run begins with its busiest part, and has cases there whose limits the protocol sets. So the next one begins this much later. */
 const APART_MS = 20_000;
 const cleanups = [];
@@ -76,7 +76,7 @@ async function verdict(name, file, wanted, ...argv) {
   const { cases, verdict: got, seconds } = made.code === 2 ? { cases: [], verdict: '', seconds: 0 } : JSON.parse(readFileSync(`${OUT}/${file}.json`, 'utf8'));
   const passed = cases.filter(({ status }) => status === 'pass' || status === 'info').length;
   const bad = cases.filter(({ status }) => ['fail', 'flaky', 'error', 'xpass', 'warn'].includes(status));
-  const isRight = made.code === 0 && (wanted === null || got.startsWith(`sidelog 1.0: ${wanted}; suite `));
+  const isRight = made.code === 0 && (wanted === null || got.startsWith(`sidelog 1.1: ${wanted}; suite `));
   console.log(`${name}: ${got || (isRight ? 'conformant' : 'no verdict')} (${passed} cases, ${seconds.toFixed(0)} s)`);
   if (!isRight) console.log(`  wanted: ${wanted ?? 'conformant'}\n${made.output.replace(/^/gm, '  ')}`);
   return { passed, failed: Math.max(bad.length, isRight ? 0 : 1) };

@@ -7,12 +7,15 @@ import { clusterCases } from './cluster.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
 import { frameCases } from './frames.ts';
+import { groupCases } from './groups.ts';
 import { helloCases } from './hello.ts';
 import { httpCases } from './http.ts';
 import { idempotenceCases } from './idempotence.ts';
 import { idleCases, stopCases } from './idle.ts';
+import { leaseCases } from './leases.ts';
 import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
+import { originCases } from './origin.ts';
 import { extCases, payloadCases } from './payload.ts';
 import { prefaceCases } from './preface.ts';
 import { pressureCases } from './pressure.ts';
@@ -29,5 +32,6 @@ export const allCases: readonly Case[] = [
   ...payloadCases, ...extCases, ...vectorCases, ...logCases, ...trimCases, ...alterCases, ...trashCases, ...retentionCases, ...nodeCases,
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
+  ...originCases, ...groupCases, ...leaseCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases, ...alwaysCases,
 ];

@@ -6,7 +6,7 @@ import type { Client } from '../net/client.ts';
 import { batchOf } from '../wire/batch.ts';
 import type { ErrorTlvs } from '../wire/errors.ts';
 import { buildFrame, buildPreface } from '../wire/frame.ts';
-import { U64_MAX } from '../wire/layouts.ts';
+import { FEATURE_BITS, LAYOUTS, OP_NAMES, U64_MAX, featureBitOf } from '../wire/layouts.ts';
 import type { InputOf } from '../wire/layouts.ts';
 import { holds, put } from './help.ts';
 
@@ -48,7 +48,7 @@ export const helloCases = [
       await client.endedWith('OP_NOT_ALLOWED');
     }),
 
-  define('minor', 'Any minor of the client is accepted; the answer is the lower of both.', 'HELLO-3 TYPE-28',
+  define('minor', 'Any minor of the client is accepted; without a feature the answer is 0.', 'HELLO-3 TYPE-28',
     { modes: true, kills: ['answer:HELLO.minor', 'srv:minor-refused'] }, async (t) => {
       for (const minor of [0, 1, 9_999, 0xffff]) {
         const client = await t.client();
@@ -58,12 +58,35 @@ export const helloCases = [
       }
     }),
 
-  define('features', 'Unknown feature bits, GREASE included, are ignored: the active ones are 0 in 1.0.', 'HELLO-4 HELLO-5',
+  define('features', 'Unknown feature bits, GREASE included, are ignored: for minor 0 none is active.', 'HELLO-4 HELLO-5',
     { kills: ['answer:HELLO.features', 'srv:features-refused'] }, async (t) => {
       for (const features of [1n, 1n << 20n, 0xfn << 48n, (1n << 53n) - 1n]) {
         const client = await t.ready({ hello: { features } });
         t.equal(client.hello.features, 0n, `the active features for ${features}`);
         await client.barrier();
+      }
+    }),
+
+  define('features-offered', 'A feature is active, with minor 1, if the server has it and the client offers it.', 'HELLO-3 HELLO-4 HELLO-5',
+    { kills: ['answer:HELLO.features', 'answer:HELLO.minor'] }, async (t) => {
+      const all = FEATURE_BITS.origin | FEATURE_BITS.groups;
+      const known = (await t.ready({ hello: { minor: 1, features: all } })).hello.features & all;
+      for (const [name, bit] of Object.entries(FEATURE_BITS)) {
+        if (t.has(name)) t.equal(known & bit, bit, `the bit of ${name}`);
+      }
+      for (const features of [0n, 1n, 2n, 3n, (0xfn << 48n) | 2n, 1n << 20n]) {
+        const { hello } = await t.ready({ hello: { minor: 1, features } });
+        const active = features & known;
+        t.equal([hello.minor, hello.features], [active === 0n ? 0 : 1, active], `the answer to ${features}`);
+      }
+    }),
+
+  define('features-inactive', 'An op whose feature bit is not active is an unknown op.', 'HELLO-23 TYPE-28',
+    { kills: ['status:UNKNOWN_OP', 'srv:features-always'] }, async (t) => {
+      for (const [minor, features] of [[0, 3n], [1, 0n], [1, 1n], [1, 2n]] as const) {
+        const client = await t.ready({ hello: { minor, features } });
+        const inactive = OP_NAMES.filter((name) => (featureBitOf(name) & ~client.hello.features) !== 0n);
+        for (const name of inactive) await client.refusedAnswer(name, client.sendOp(LAYOUTS[name].op, Buffer.alloc(2)), 'UNKNOWN_OP');
       }
     }),
 

@@ -8,7 +8,8 @@ import type { Client } from '../net/client.ts';
 import { decodeAnswerError } from '../net/client.ts';
 import { errorByName } from '../wire/errors.ts';
 import { buildPreface } from '../wire/frame.ts';
-import { layoutOf, opName } from '../wire/layouts.ts';
+import { featureBitOf, layoutOf, opName } from '../wire/layouts.ts';
+import type { Profile } from '../wire/layouts.ts';
 import { committedEnd } from './help.ts';
 import { prefaced } from './hello.ts';
 
@@ -37,6 +38,8 @@ function chosen(t: Context, state: string, how: readonly string[]): Row[] {
     if (state !== 'ready' || kind !== 'request') return true;
     const name = opName(parseInt(hex.slice(8, 10), 16));
     if (name === undefined || layoutOf(name).profile === 'core' || name === 'DELIVER') return true;
+    // Without its feature bit an op is unknown to every server.
+    if (featureBitOf(name) !== 0n) return true;
     const feature = name === 'TRANSFER_LEADER' ? 'transfer-leader' : name === 'REMOVE_NODE' ? 'remove-node' : layoutOf(name).profile;
     return t.has(feature);
   });
@@ -61,6 +64,15 @@ async function answered(t: Context, client: Client, row: Row): Promise<void> {
 function decodeAnswerErrorOr<T>(t: Context, isOk: boolean, row: Row, decode: () => T): T {
   if (isOk) t.fail(`the answer to ${row.id}`, String(row.expect.error), 'OK');
   return decode();
+}
+
+/** Plays the rows of a profile's ops, on a connection where its feature bit is active. */
+export async function playFeatureRows(t: Context, client: Client, profile: Profile): Promise<void> {
+  client.rules!.strictIds = false;
+  for (const row of chosen(t, 'features', ['answer'])) {
+    const name = opName(parseInt(row.hex.slice(8, 10), 16))!;
+    if (layoutOf(name).profile === profile) await answered(t, client, row);
+  }
 }
 
 export const vectorCases = [

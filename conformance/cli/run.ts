@@ -24,7 +24,8 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   const where = args.text('target') ?? args.words[0];
   if (args.text('target') !== null && args.words.length > 0) throw new UsageError(`${args.words[0]}: nothing is expected here`);
   if (where === undefined) throw new UsageError('run wants --target HOST:PORT or --target target.json');
-  if ((args.text('spec') ?? '1.0') !== '1.0') throw new UsageError(`--spec ${args.text('spec')}: this suite knows 1.0`);
+  const spec = args.text('spec') ?? '1.1';
+  if (spec !== '1.0' && spec !== '1.1') throw new UsageError(`--spec ${spec}: this suite knows 1.0 and 1.1`);
   for (const name of ['case', 'skip', 'known-failing', 'known-flaky']) for (const pattern of patterns(args.list(name))) known(name, pattern);
   const target = loadTarget(where);
   const reports = args.list('report').map(reportFile);

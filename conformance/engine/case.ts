@@ -52,6 +52,7 @@ export function area(name: string, profile: Profile, always: readonly Need[] = [
 
 function featureOf(profile: Profile): Need[] {
   if (profile === 'idempotence' || profile === 'conditional' || profile === 'streaming' || profile === 'http') return [`feature:${profile}`];
+  if (profile === 'origin' || profile === 'groups') return [`feature:${profile}`];
   if (profile === 'auth') return ['auth'];
   return profile === 'tls' ? ['tls'] : [];
 }
@@ -60,6 +61,7 @@ export type Status = 'pass' | 'fail' | 'warn' | 'info' | 'skip' | 'disabled' | '
 export type Level = 'must' | 'should' | 'may';
 export const PROFILES: readonly Profile[] = [
   'core', 'tls', 'idempotence', 'conditional', 'streaming', 'durability', 'http', 'peer-refusal', 'auth', 'cluster',
+  'origin', 'groups',
 ];
 
 /** `*` is one component, `**` any number of them. */

@@ -4,7 +4,7 @@ import type { Need } from './case.ts';
 import { Context } from './context.ts';
 import type { RunState } from './context.ts';
 import type { Client } from '../net/client.ts';
-import { CRITICAL } from '../wire/layouts.ts';
+import { CRITICAL, FEATURE_BITS } from '../wire/layouts.ts';
 import type { OpName } from '../wire/layouts.ts';
 import { Prng } from './prng.ts';
 
@@ -22,6 +22,9 @@ export async function findFeatures(run: RunState): Promise<string> {
   try {
     const client = await t.ready({ label: 'first contact' });
     for (const [feature, op] of Object.entries(PROBES)) if (unknown(feature)) run.features.set(feature, await offered(client, op));
+    for (const feature of ['origin', 'groups'] as const) {
+      if (unknown(feature)) run.features.set(feature, await hasFeatureBit(t, feature));
+    }
     if (unknown('trash')) run.features.set('trash', await hasTrash(client));
     if (unknown('http')) run.features.set('http', await servesHttp(t));
     return client.hello.server;
@@ -34,6 +37,14 @@ async function offered(client: Client, op: OpName): Promise<boolean> {
   const input = op === 'REMOVE_NODE' ? { node: 'no-such-node' } : { log: NO_LOG, name: 'n' };
   const answer = await client.call(op, input as never);
   return answer.status !== 'UNKNOWN_OP';
+}
+
+/** A server that has not switched the feature on yet counts as one without it. */
+async function hasFeatureBit(t: Context, feature: keyof typeof FEATURE_BITS): Promise<boolean> {
+  const client = await t.ready({ label: feature, hello: { minor: 1, features: FEATURE_BITS[feature] } });
+  if (client.hello.features !== FEATURE_BITS[feature]) return false;
+  const op = feature === 'origin' ? 'APPEND_ORIGIN' : 'DESCRIBE_GROUPS';
+  return (await client.call(op, { log: NO_LOG, origin: 'o' } as never)).status !== 'UNSUPPORTED_FEATURE';
 }
 
 async function hasTrash(client: Client): Promise<boolean> {

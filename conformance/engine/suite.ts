@@ -1,20 +1,20 @@
 // The suite as a whole: all cases, all requirements, and which covers which. The requirements are
 // put in by the build; run from source (tests), they are read from docs/protocol.md.
-import { readFileSync } from 'node:fs';
 import { allCases } from '../cases/all.ts';
 import waiverList from '../waivers.json';
 import { parseRequirements } from '../requirements.ts';
+import { readSpecification } from '../specification.mjs';
 import type { Requirement } from '../requirements.ts';
 import type { Case, Level } from './case.ts';
 
 declare const __REQUIREMENTS__: Requirement[] | undefined;
 declare const __SUITE_VERSION__: string | undefined;
 
-export const PROTOCOL_VERSION = '1.0';
+export const PROTOCOL_VERSION = '1.1';
 export const SUITE_VERSION = typeof __SUITE_VERSION__ === 'string' ? __SUITE_VERSION__ : `${PROTOCOL_VERSION}.0-source`;
 
 export const requirements: readonly Requirement[] =
-  typeof __REQUIREMENTS__ === 'object' ? __REQUIREMENTS__ : parseRequirements(readFileSync('docs/protocol.md', 'utf8'));
+  typeof __REQUIREMENTS__ === 'object' ? __REQUIREMENTS__ : parseRequirements(readSpecification());
 /** Requirement id → why no case can show it. */
 export const waivers: Readonly<Record<string, string>> = waiverList;
 

@@ -52,7 +52,10 @@ const KEYS = {
   endpoint: ['node', 'host', 'port', 'pid', 'localAddress'],
   tls: ['ca', 'cert', 'key', 'servername'],
   auth: ['token', 'guest_token'],
-  features: ['idempotence', 'conditional', 'streaming', 'http', 'trash', 'tls', 'transfer-leader', 'remove-node', 'peers'],
+  features: [
+    'idempotence', 'conditional', 'streaming', 'http', 'trash', 'tls', 'transfer-leader', 'remove-node', 'peers',
+    'origin', 'groups',
+  ],
   limits: ['logs'],
   timing: ['restart_ms', 'election_ms'],
   hooks: HOOK_NAMES,
@@ -89,7 +92,9 @@ type Json = Record<string, unknown>;
 export function parseTarget(json: unknown, folder: string, hooks?: Hooks): Target {
   const root = keyed(json, 'the target file', 'the target file');
   if (root.schema !== 'sidelog-target/1') throw new ManifestError('schema: must be "sidelog-target/1"');
-  if (root.spec !== undefined && root.spec !== '1.0') throw new ManifestError('spec: must be "1.0"');
+  if (root.spec !== undefined && root.spec !== '1.0' && root.spec !== '1.1') {
+    throw new ManifestError('spec: must be "1.0" or "1.1"');
+  }
   const secrets: string[] = [];
   const filled = fill(root, secrets) as Json;
   text(filled.$schema, '$schema');

@@ -4,7 +4,7 @@ import * as net from 'node:net';
 import { DecodeError, decodeRequest } from '../wire/codec.ts';
 import { FLAG_MORE, FLAG_RESPONSE, FrameSplitter } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
-import { opName } from '../wire/layouts.ts';
+import { featureBitOf, opName } from '../wire/layouts.ts';
 import type { OpName } from '../wire/layouts.ts';
 import { answerFields, errorFrame, goawayFrame, okFrame, printable } from './answers.ts';
 import { MockRead } from './read.ts';
@@ -120,7 +120,9 @@ class MockConnection {
     const name = opName(frame.op);
     if ((frame.flags & FLAG_RESPONSE) !== 0) return; // the mock asks nothing, so it answers nothing
     this.judge(frame, name);
-    if (name === undefined || name === 'DELIVER') return this.send([errorFrame(frame.op, frame.id, 'UNKNOWN_OP', {})]);
+    // The mock speaks 1.0, so no feature bit is active.
+    const isUnknown = name === undefined || name === 'DELIVER' || featureBitOf(name) !== 0n;
+    if (isUnknown) return this.send([errorFrame(frame.op, frame.id, 'UNKNOWN_OP', {})]);
     let fields: Fields;
     try {
       fields = decodeRequest(name, frame.payload);

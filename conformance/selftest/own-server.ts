@@ -46,6 +46,7 @@ interface State {
 /** Declared, so that a mutant which answers wrongly is not taken for one that offers less. */
 const ALL_FEATURES = {
   idempotence: true, conditional: true, streaming: true, http: true, trash: true, tls: true, 'transfer-leader': true, 'remove-node': true, peers: false,
+  origin: true, groups: true,
 };
 /** Of a guarded server: its clients, one of whom may do nothing. */
 export const TOKENS = { token: `sl_0123456789ab_${'a'.repeat(43)}`, guest_token: `sl_0123456789ac_${'b'.repeat(43)}` };
@@ -107,7 +108,7 @@ export class OwnServer implements Hooks {
     const { port, pid } = this.state();
     const { tls, isTestBuild, isGuarded = false, limits = {} } = this.options;
     return {
-      schema: 'sidelog-target/1', name: isTestBuild ? 'sidelog (test build)' : 'sidelog', spec: '1.0',
+      schema: 'sidelog-target/1', name: isTestBuild ? 'sidelog (test build)' : 'sidelog', spec: '1.1',
       endpoints: [{ node: 1, host: '127.0.0.1', port, pid }], plaintext: true,
       ...(tls ? { tls: { ca: this.path('cert.pem'), servername: 'localhost' } } : {}),
       ...(isTestBuild && tls ? { far: { host: '127.0.0.1', port, localAddress: FAR_ADDRESS } } : {}),

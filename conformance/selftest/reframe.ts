@@ -77,7 +77,7 @@ export function altered(value: unknown): unknown {
     copy[copy.length - 1]! ^= 1;
     return copy;
   }
-  if (Array.isArray(value)) return value.length > 0 && !('type' in (value[0] as object)) ? value.slice(0, -1) : [...value, { type: 0x0a0a, value: Buffer.from('x') }];
+  if (Array.isArray(value)) return value.length > 0 && !('type' in Object(value[0])) ? value.slice(0, -1) : [...value, { type: 0x0a0a, value: Buffer.from('x') }];
   return value;
 }
 

@@ -4,6 +4,7 @@
 import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
+import { originMutants } from './mutants-origins.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
@@ -13,7 +14,7 @@ export interface Fault extends Patch {
   readonly faults: Readonly<Record<string, string>>;
 }
 
-export const patches: readonly Fault[] = [...wireMutants, ...sessionMutants, ...replicaMutants];
+export const patches: readonly Fault[] = [...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */
 export function patchedFaults(): Set<string> {

@@ -23,7 +23,10 @@ export function fakeCase(slug: string, run: (t: Context) => Promise<void>, optio
 export function targetAt(port: number): Target {
   return parseTarget({
     schema: 'sidelog-target/1', name: 'a mock', endpoints: [{ host: '127.0.0.1', port }],
-    features: { idempotence: true, conditional: true, streaming: true, http: false, trash: false, 'transfer-leader': false, 'remove-node': false },
+    features: {
+      idempotence: true, conditional: true, streaming: true, http: false, trash: false, 'transfer-leader': false,
+      'remove-node': false, origin: false, groups: false,
+    },
   }, process.cwd(), new NoHooks());
 }
 

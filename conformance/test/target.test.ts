@@ -65,7 +65,7 @@ const WHOLE: Json = {
   limits: { logs: 700 }, timing: { restart_ms: 10_000, election_ms: 3_000 }, far: { ...endpoint },
   hooks: Object.fromEntries(HOOK_NAMES.map((name) => [name, ['./target.sh', name]])),
 };
-const OTHERS: readonly unknown[] = [null, true, false, -1, 0, 1, 1.5, 70_000, 1e9, 2 ** 60, '', 'text', '1.0', [], [''], ['a', 1], [null], {}, { other: 1 }];
+const OTHERS: readonly unknown[] = [null, true, false, -1, 0, 1, 1.5, 70_000, 1e9, 2 ** 60, '', 'text', '1.0', '1.1', [], [''], ['a', 1], [null], {}, { other: 1 }];
 
 /** Every file that differs from `value` in one place. */
 function* changed(value: unknown): Generator<unknown> {

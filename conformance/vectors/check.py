@@ -28,6 +28,7 @@ CODES = """
 210 0 LOG_CHANGED  300 0 OFFSET_MISMATCH  301 0 FENCED  302 2 PRODUCER_FENCED  303 1 SEQ_GAP  304 2 UNKNOWN_PRODUCER
 305 1 STORAGE_FULL  306 0 SEQ_REUSED  307 0 POSITION_MISMATCH  308 0 LOG_STOPPED  400 9 NOT_LEADER  401 1 NO_LEADER
 402 3 TIMEOUT  403 3 LEADERSHIP_LOST  404 1 OVERLOADED  405 1 BEHIND  500 2 INTERNAL
+211 0 GROUP_NOT_FOUND  212 0 GROUP_EXISTS  309 0 CURSOR_MISMATCH
 """.split()
 NAME_OF = {int(code): name for code, name in zip(CODES[::3], CODES[2::3])}
 CLASS_OF = {int(code): int(bits) for code, bits in zip(CODES[::3], CODES[1::3])}
@@ -35,6 +36,7 @@ CLASS_OF = {int(code): int(bits) for code, bits in zip(CODES[::3], CODES[1::3])}
 # Types of the layouts below, besides the plain ones: u64n = NONE allowed; name = a name; str<n, bytes<n = at most n
 # bytes; u8=a,b = one of these; u8&m = no bit outside m; value, posname = used or not, by `from`; ext(n=name.type) = an
 # ext with these TLVs; 0 = a reserved zero byte. List elements are between [ and ], inner lists between { and }.
+# u32~a-b = 0, or a to b; name0 = a name or empty; token = 40 bytes; +kind = a list of 1 to 1,000 elements.
 LOG = ("log:str log_uid:id16 log_start:u64 committed_end:u64 fence:u64 bytes:u64 created:u64 term:u64 leader:str "
        "replicas:{node:str;role:u8} durability:u8 replication:u8 interval_ms:u32 retain_bytes:u64 retain_ms:u64 "
        "segment_bytes:u64 compressions:u8")
@@ -42,6 +44,14 @@ UID = "ext:ext(2=log_uid.id16)"
 NAMED = "log:name " + UID
 READ_EXT = "ext:ext(1=after.u64,2=log_uid.id16,3=prev_term.u64)"
 START = "start_offset:u64 log_start:u64 committed_end:u64 ext:ext()"
+OF_GROUP = "log:name group:name "
+LEASE = "lease_ms:u32~100-43200000 "
+WEEK = 604800000
+GROUP = ("group:str,flags:u8,lease_ms:u32,max_attempts:u16,delay_ms:u32,max_delay_ms:u32,dead_log:str,"
+         "lowest_offset:u64,next_offset:u64,backlog:u64,waiting:u32,held:u32,delayed:u32,dying:u32,"
+         "waiting_claims:u32,oldest_age_ms:u64,attempts:u64,redeliveries:u64,expired_leases:u64,done:u64,dead:u64,"
+         "lost:u64,retried:u64,blocked:u8,blocked_reason:str,"
+         "open:{offset:u64;state:u8;attempts:u16;left_ms:u32;blocks:u32;error:str}")
 
 # op name: (number, request layout, response layout)
 LAYOUTS = {
@@ -77,12 +87,26 @@ LAYOUTS = {
     "PUT_POSITION": (53, "log:name name:name offset:u64n expected:u64n " + UID, "offset:u64n ext:ext()"),
     "GET_POSITION": (54, "log:name name:name " + UID, "offset:u64 ext:ext()"),
     "LIST_POSITIONS": (55, NAMED, "positions:[name:str,offset:u64,updated:u64] ext:ext()"),
+    "APPEND_ORIGIN": (35, "log:name origin:origin expected:u64n next:u64n check:bytes<64 "
+                      "ext:ext(2=log_uid.id16,4=fence.u64) batch:batch0",
+                      "cursor:u64n check:bytes base_offset:u64 next_offset:u64 log_uid:id16 ext:ext()"),
+    "CREATE_GROUP": (64, OF_GROUP + "flags:u8&1 from:u8=0,1,2,3 value:value " + LEASE + "max_attempts:u16~1-10000 "
+                     f"delay_ms:u32~1-{WEEK} max_delay_ms:u32~1-{WEEK} dead_log:name0 " + UID, "created:u8 ext:ext()"),
+    "DELETE_GROUP": (65, OF_GROUP + UID, "ext:ext()"),
+    "DESCRIBE_GROUPS": (66, "log:name group:name0 " + UID, f"log_uid:id16 groups:[{GROUP}] ext:ext()"),
+    "CLAIM": (67, OF_GROUP + "max_records:u16~1-1000 max_bytes:u32 wait_ms:u32 " + LEASE + UID,
+              "lease_ms:u32 max_attempts:u16 backlog:u64 records:[token:token,offset:u64,append_time:u64,term:u64,"
+              "attempt:u16,flags:u8,record:bytes] ext:ext()"),
+    "SETTLE": (68, OF_GROUP + "settlements:+{token:token;action:u8=1,2,3,4;delay_ms:delay;error:str} " + UID,
+               "outcomes:u8s ext:ext()"),
+    "EXTEND": (69, OF_GROUP + "tokens:+tokens " + UID, "outcomes:u8s ext:ext()"),
+    "RETRY_DEAD": (70, OF_GROUP + "max_records:u32 " + UID, "retried:u32 skipped:u32 left:u64 ext:ext()"),
 }
 OP_NAME = {number: name for name, (number, _, _) in LAYOUTS.items()}
 ERROR_BODY = "class:u8 0 retry_after_ms:u32 message:str ext:errext"
 ERROR_TLV = {1: ("leader", "node:str term:u64 address:str"), 2: ("log_uid", "id16"), 3: ("fence", "u64"),
              4: ("range", "log_start:u64 committed_end:u64"), 5: ("expected_seq", "u64"), 6: ("limit", "u64"),
-             7: ("field", "rest"), 8: ("supported", "u64"), 9: ("next_offset", "u64")}
+             7: ("field", "rest"), 8: ("supported", "u64"), 9: ("next_offset", "u64"), 10: ("check", "raw")}
 
 CRC_TABLE = []
 for _n in range(256):
@@ -164,6 +188,29 @@ class Cursor:
         if kind[0] in "[{":
             parts = kind[1:-1].split("," if kind[0] == "[" else ";")
             return [self.layout(parts) for _ in range(self.int(2, field))]
+        return self.feature_value(kind, field)
+
+    def feature_value(self, kind, field):
+        """The types that only the layouts of version 1.1 have."""
+        def within(value, is_right):
+            if not is_right(value):
+                raise Bad(field, "out of range")
+            return value
+        if kind[0] == "+":
+            return within(self.value(kind[1:], field), lambda items: 1 <= len(items) <= 1000)
+        if "~" in kind:
+            plain, low, high = re.split("[~-]", kind)
+            return within(self.value(plain, field), lambda v: v == 0 or int(low) <= v <= int(high))
+        if kind == "delay":
+            return within(self.value("u64n", field), lambda v: v == "NONE" or int(v) <= WEEK)
+        if kind == "origin":
+            return within(self.value("str", field), lambda v: re.fullmatch("[!-~]{1,256}", v))
+        if kind == "name0":
+            return self.value("str", field) if self.data[self.at:self.at + 2] == b"\0\0" else self.name(field)
+        if kind in ("tokens", "u8s"):
+            return [self.value(kind[:-1], field) for _ in range(self.int(2, field))]
+        if kind in ("token", "raw"):
+            return self.take(40 if kind == "token" else self.left(), field).hex()
         raise AssertionError(kind)
 
     def u64(self, field, none_allowed, used):
@@ -202,6 +249,9 @@ class Cursor:
                 out["ext"] = self.ext(kind[4:-1])
             elif kind == "batch":
                 out["batch"] = batch(self.rest())
+            elif kind == "batch0":
+                if self.left():
+                    out["batch"] = batch(self.rest())
             elif kind == "batches":
                 out["batches"] = batches(self.rest())
             else:

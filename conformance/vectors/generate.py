@@ -30,7 +30,7 @@ def render(name, about, rows, seen):
         assert r["id"] not in seen, f"{name}: {r['id']} twice"
         seen.add(r["id"])
     lines = ",\n".join("  " + json.dumps(r, ensure_ascii=False) for r in rows)
-    return (f'{{"schema": "sidelog-vectors/1", "protocol": "1.0", "file": "{name}", "about": "{about}", "rows": [\n'
+    return (f'{{"schema": "sidelog-vectors/1", "protocol": "1.1", "file": "{name}", "about": "{about}", "rows": [\n'
             f"{lines}\n]}}\n")
 
 

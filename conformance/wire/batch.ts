@@ -132,24 +132,32 @@ export function parseBatches(all: Buffer): Batch[] {
   return batches;
 }
 
-/** The values of an uncompressed batch's records, null for NULL_VALUE. */
-export function recordValues(batch: Batch): (Buffer | null)[] {
+export interface ParsedRecord {
+  readonly key: Buffer | null;
+  readonly headers: readonly (readonly [string, Buffer])[];
+  /** Null for NULL_VALUE. */
+  readonly value: Buffer | null;
+}
+
+/** The records of an uncompressed batch. */
+export function parseRecords(batch: Batch): ParsedRecord[] {
   const body = batch.bytes.subarray(BATCH_HEADER_SIZE);
-  const values: (Buffer | null)[] = [];
+  const records: ParsedRecord[] = [];
   for (let at = 0; at < body.length; ) {
     const end = at + 4 + body.readUInt32BE(at);
     const flags = body[at + 4]!;
     let from = at + 13;
-    if (flags & 1) from += 2 + body.readUInt16BE(from);
-    if (flags & 2) {
-      let headers = body.readUInt16BE(from);
-      for (from += 2; headers > 0; headers--) {
-        from += 2 + body.readUInt16BE(from);
-        from += 2 + body.readUInt16BE(from);
-      }
-    }
-    values.push(flags & 4 ? null : body.subarray(from, end));
+    const takeCount = (): number => body.readUInt16BE((from += 2) - 2);
+    const take = (size: number): Buffer => body.subarray(from, (from += size));
+    const key = flags & 1 ? take(takeCount()) : null;
+    const length = flags & 2 ? takeCount() : 0;
+    const headers = Array.from({ length }, () => [take(takeCount()).toString(), take(takeCount())] as const);
+    records.push({ key, headers, value: flags & 4 ? null : body.subarray(from, end) });
     at = end;
   }
-  return values;
+  return records;
+}
+
+export function recordValues(batch: Batch): (Buffer | null)[] {
+  return parseRecords(batch).map(({ value }) => value);
 }

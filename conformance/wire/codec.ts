@@ -2,7 +2,8 @@
 // not have its layout byte for byte is a DecodeError that names the field. Shares no code with any
 // server or client under test.
 import {
-  ERROR_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, POSITION_FIELDS, REPLICA_FIELDS, U64_MAX, layoutOf,
+  CLAIMED_FIELDS, ERROR_FIELDS, GROUP_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, OPEN_FIELDS, POSITION_FIELDS,
+  REPLICA_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
 } from './layouts.ts';
 import type { Field, FieldType, FieldsOf, InputOf, OpName, ResponseOf, Tlv } from './layouts.ts';
 
@@ -19,7 +20,10 @@ export class DecodeError extends Error {
 type Input = Record<string, unknown>;
 const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   logs: LOG_FIELDS, nodes: NODE_FIELDS, replicas: REPLICA_FIELDS, positions: POSITION_FIELDS,
+  groups: GROUP_FIELDS, open: OPEN_FIELDS, claimed: CLAIMED_FIELDS, settlements: SETTLEMENT_FIELDS,
 };
+/** Lists of plain values. */
+const ELEMENTS = { strings: 'str', tokens: 'token', outcomes: 'u8' } as const;
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function u16(value: number): Buffer {
@@ -66,9 +70,10 @@ export function encodeField(type: FieldType, value: unknown): Buffer {
     }
     case 'ext': return encodeExt((value as Tlv[] | undefined) ?? []);
     case 'batch': case 'batches': return (value as Buffer | undefined) ?? Buffer.alloc(0);
-    case 'strings': {
-      const items = (value as string[] | undefined) ?? [];
-      return Buffer.concat([u16(items.length), ...items.map((item) => str(item))]);
+    case 'token': return (value as Buffer | undefined) ?? Buffer.alloc(TOKEN_SIZE);
+    case 'strings': case 'tokens': case 'outcomes': {
+      const items = (value as unknown[] | undefined) ?? [];
+      return Buffer.concat([u16(items.length), ...items.map((item) => encodeField(ELEMENTS[type], item))]);
     }
     default: {
       const items = (value as Input[] | undefined) ?? [];
@@ -163,9 +168,10 @@ function decodeField(cursor: Cursor, field: string, type: FieldType): unknown {
     case 'bytes': return cursor.take(cursor.take(4, field).readUInt32BE(), field);
     case 'ext': return decodeExt(cursor, field);
     case 'batch': case 'batches': return cursor.take(cursor.bytes.length - cursor.at, field);
-    case 'strings': {
+    case 'token': return cursor.take(TOKEN_SIZE, field);
+    case 'strings': case 'tokens': case 'outcomes': {
       const count = cursor.take(2, field).readUInt16BE();
-      return Array.from({ length: count }, () => decodeStr(cursor, field));
+      return Array.from({ length: count }, () => decodeField(cursor, field, ELEMENTS[type]));
     }
     default: {
       const count = cursor.take(2, field).readUInt16BE();

@@ -18,10 +18,12 @@ export interface ErrorRow {
 }
 
 export type TlvName =
-  | 'leader' | 'log_uid' | 'fence' | 'range' | 'expected_seq' | 'limit' | 'field' | 'supported' | 'next_offset';
+  | 'leader' | 'log_uid' | 'fence' | 'range' | 'expected_seq' | 'limit' | 'field' | 'supported' | 'next_offset'
+  | 'check';
 
 const TLV_TYPES: Readonly<Record<number, TlvName>> = {
   1: 'leader', 2: 'log_uid', 3: 'fence', 4: 'range', 5: 'expected_seq', 6: 'limit', 7: 'field', 8: 'supported', 9: 'next_offset',
+  10: 'check',
 };
 export const TLV_NUMBER = Object.fromEntries(Object.entries(TLV_TYPES).map(([type, name]) => [name, Number(type)])) as Record<TlvName, number>;
 
@@ -40,6 +42,7 @@ export const ERRORS = [
   row(305, 'STORAGE_FULL', 1), row(306, 'SEQ_REUSED', 0, 'expected_seq'), row(307, 'POSITION_MISMATCH', 0, 'next_offset'),
   row(308, 'LOG_STOPPED', 0), row(400, 'NOT_LEADER', 9), row(401, 'NO_LEADER', 1), row(402, 'TIMEOUT', 3), row(403, 'LEADERSHIP_LOST', 3),
   row(404, 'OVERLOADED', 1), row(405, 'BEHIND', 1, 'range'), row(500, 'INTERNAL', 2),
+  row(211, 'GROUP_NOT_FOUND', 0), row(212, 'GROUP_EXISTS', 0), row(309, 'CURSOR_MISMATCH', 0),
 ] as const;
 
 const BY_CODE = new Map<number, ErrorRow>(ERRORS.map((entry) => [entry.code, entry]));
@@ -68,6 +71,7 @@ export interface ErrorTlvs {
   field?: string;
   supported?: bigint;
   next_offset?: bigint;
+  check?: Buffer;
 }
 
 function exact(value: Buffer, size: number, name: string): Buffer {
@@ -103,6 +107,7 @@ export function errorTlvs(tlvs: readonly Tlv[]): ErrorTlvs {
       exact(value, 16, name);
       out.range = { log_start: number(value, 0, name), committed_end: number(value, 8, name) };
     } else if (name === 'field') out.field = value.toString('utf8');
+    else if (name === 'check') out.check = value;
     else out[name] = number(exact(value, 8, name), 0, name);
   }
   return out;

@@ -2,12 +2,19 @@
 // One table drives the encoder, the strict decoder, the trace, the generic cases and the proxy, so
 // that no layout is written twice. Knows nothing of sockets or of what a field means.
 
-export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'bytes' | 'reserved';
+export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'bytes' | 'reserved' | 'token';
 /** `u64n` is "u64 or NONE"; `batch` and `batches` run to the end of the frame; `strings` is a list of str. */
-export type FieldType = Scalar | 'strings' | 'ext' | 'batch' | 'batches' | 'logs' | 'nodes' | 'replicas' | 'positions';
+export type FieldType =
+  | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ext' | 'batch' | 'batches'
+  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements';
 export type Field = readonly [name: string, type: FieldType];
 export type Profile =
-  | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster';
+  | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster'
+  | 'origin' | 'groups';
+
+/** The profiles of version 1.1, with the feature bit that makes their ops known. */
+export const FEATURE_BITS = { origin: 1n, groups: 2n } as const;
+export const TOKEN_SIZE = 40;
 
 export interface OpLayout {
   readonly op: number;
@@ -24,6 +31,7 @@ const UID = { 2: ['log_uid', 'id16'] } as const;
 const READ_TLVS = { 1: ['after', 'u64'], 2: ['log_uid', 'id16'], 3: ['prev_term', 'u64'] } as const;
 const EXT = ['ext', 'ext'] as const;
 const LOG = ['log', 'str'] as const;
+const GROUP = ['group', 'str'] as const;
 
 /** The entry LOG of DESCRIBE_LOG and LIST_LOGS. */
 export const LOG_FIELDS = [
@@ -37,6 +45,25 @@ export const NODE_FIELDS = [
 ] as const;
 export const REPLICA_FIELDS = [['node', 'str'], ['role', 'u8']] as const;
 export const POSITION_FIELDS = [['name', 'str'], ['offset', 'u64'], ['updated', 'u64']] as const;
+export const GROUP_FIELDS = [
+  ['group', 'str'], ['flags', 'u8'], ['lease_ms', 'u32'], ['max_attempts', 'u16'], ['delay_ms', 'u32'],
+  ['max_delay_ms', 'u32'], ['dead_log', 'str'], ['lowest_offset', 'u64'], ['next_offset', 'u64'],
+  ['backlog', 'u64'], ['waiting', 'u32'], ['held', 'u32'], ['delayed', 'u32'], ['dying', 'u32'],
+  ['waiting_claims', 'u32'], ['oldest_age_ms', 'u64'], ['attempts', 'u64'], ['redeliveries', 'u64'],
+  ['expired_leases', 'u64'], ['done', 'u64'], ['dead', 'u64'], ['lost', 'u64'], ['retried', 'u64'],
+  ['blocked', 'u8'], ['blocked_reason', 'str'], ['open', 'open'],
+] as const;
+export const OPEN_FIELDS = [
+  ['offset', 'u64'], ['state', 'u8'], ['attempts', 'u16'], ['left_ms', 'u32'], ['blocks', 'u32'],
+  ['error', 'str'],
+] as const;
+export const CLAIMED_FIELDS = [
+  ['token', 'token'], ['offset', 'u64'], ['append_time', 'u64'], ['term', 'u64'], ['attempt', 'u16'],
+  ['flags', 'u8'], ['record', 'bytes'],
+] as const;
+export const SETTLEMENT_FIELDS = [
+  ['token', 'token'], ['action', 'u8'], ['delay_ms', 'u64n'], ['error', 'str'],
+] as const;
 /** The payload of every answer whose status is not 0 (§11). */
 export const ERROR_FIELDS = [
   ['class', 'u8'], ['reserved', 'reserved'], ['retry_after_ms', 'u32'], ['message', 'str'], EXT,
@@ -127,6 +154,42 @@ export const LAYOUTS = {
   LIST_POSITIONS: {
     op: 0x37, profile: 'conditional', tlvs: UID, request: [LOG, EXT], response: [['positions', 'positions'], EXT],
   },
+  APPEND_ORIGIN: {
+    op: 0x23, profile: 'origin', tlvs: { ...UID, 4: ['fence', 'u64'] },
+    request: [LOG, ['origin', 'str'], ['expected', 'u64n'], ['next', 'u64n'], ['check', 'bytes'], EXT,
+      ['batch', 'batch']],
+    response: [['cursor', 'u64n'], ['check', 'bytes'], ['base_offset', 'u64'], ['next_offset', 'u64'],
+      ['log_uid', 'id16'], EXT],
+  },
+  CREATE_GROUP: {
+    op: 0x40, profile: 'groups', tlvs: UID,
+    request: [LOG, GROUP, ['flags', 'u8'], ['from', 'u8'], ['value', 'u64'], ['lease_ms', 'u32'],
+      ['max_attempts', 'u16'], ['delay_ms', 'u32'], ['max_delay_ms', 'u32'], ['dead_log', 'str'], EXT],
+    response: [['created', 'u8'], EXT],
+  },
+  DELETE_GROUP: { op: 0x41, profile: 'groups', tlvs: UID, request: [LOG, GROUP, EXT], response: [EXT] },
+  DESCRIBE_GROUPS: {
+    op: 0x42, profile: 'groups', tlvs: UID, request: [LOG, GROUP, EXT],
+    response: [['log_uid', 'id16'], ['groups', 'groups'], EXT],
+  },
+  CLAIM: {
+    op: 0x43, profile: 'groups', tlvs: UID,
+    request: [LOG, GROUP, ['max_records', 'u16'], ['max_bytes', 'u32'], ['wait_ms', 'u32'],
+      ['lease_ms', 'u32'], EXT],
+    response: [['lease_ms', 'u32'], ['max_attempts', 'u16'], ['backlog', 'u64'], ['records', 'claimed'], EXT],
+  },
+  SETTLE: {
+    op: 0x44, profile: 'groups', tlvs: UID, request: [LOG, GROUP, ['settlements', 'settlements'], EXT],
+    response: [['outcomes', 'outcomes'], EXT],
+  },
+  EXTEND: {
+    op: 0x45, profile: 'groups', tlvs: UID, request: [LOG, GROUP, ['tokens', 'tokens'], EXT],
+    response: [['outcomes', 'outcomes'], EXT],
+  },
+  RETRY_DEAD: {
+    op: 0x46, profile: 'groups', tlvs: UID, request: [LOG, GROUP, ['max_records', 'u32'], EXT],
+    response: [['retried', 'u32'], ['skipped', 'u32'], ['left', 'u64'], EXT],
+  },
 } as const satisfies Record<string, OpLayout>;
 
 export type OpName = keyof typeof LAYOUTS;
@@ -142,10 +205,16 @@ export function layoutOf(name: OpName): OpLayout {
   return LAYOUTS[name];
 }
 
+/** The feature bit that an op belongs to; 0 = none. */
+export function featureBitOf(name: OpName): bigint {
+  const { profile } = layoutOf(name);
+  return profile === 'origin' || profile === 'groups' ? FEATURE_BITS[profile] : 0n;
+}
+
 type ValueOf<T> =
   T extends 'u8' | 'u16' | 'u32' | 'reserved' ? number
   : T extends 'u64' | 'u64n' ? bigint
-  : T extends 'id16' | 'bytes' | 'batch' ? Buffer
+  : T extends 'id16' | 'bytes' | 'batch' | 'token' ? Buffer
   : T extends 'str' ? string
   : T extends 'strings' ? string[]
   : T extends 'ext' ? Tlv[]
@@ -154,6 +223,12 @@ type ValueOf<T> =
   : T extends 'nodes' ? FieldsOf<typeof NODE_FIELDS>[]
   : T extends 'replicas' ? FieldsOf<typeof REPLICA_FIELDS>[]
   : T extends 'positions' ? FieldsOf<typeof POSITION_FIELDS>[]
+  : T extends 'tokens' ? Buffer[]
+  : T extends 'outcomes' ? number[]
+  : T extends 'groups' ? GroupEntry[]
+  : T extends 'open' ? FieldsOf<typeof OPEN_FIELDS>[]
+  : T extends 'claimed' ? ClaimedEntry[]
+  : T extends 'settlements' ? Partial<FieldsOf<typeof SETTLEMENT_FIELDS>>[]
   : never;
 
 export type FieldsOf<L extends readonly Field[]> = { [F in L[number] as F[0]]: ValueOf<F[1]> };
@@ -164,6 +239,8 @@ export type InputOf<K extends OpName> = { [F in keyof RequestOf<K>]?: RequestOf<
 export type LogEntry = FieldsOf<typeof LOG_FIELDS>;
 export type NodeEntry = FieldsOf<typeof NODE_FIELDS>;
 export type PositionEntry = FieldsOf<typeof POSITION_FIELDS>;
+export type GroupEntry = FieldsOf<typeof GROUP_FIELDS>;
+export type ClaimedEntry = FieldsOf<typeof CLAIMED_FIELDS>;
 
 export interface Tlv {
   /** As on the wire, bit 15 (critical) included. */

@@ -1,8 +1,10 @@
 // Which codec reads the payload of which frame: for tests that go over every op.
 import type { Reader } from '../../src/wire/bytes.ts';
 import { goAway } from '../../src/wire/error-body.ts';
+import * as groups from '../../src/wire/groups.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
 import * as wire from '../../src/wire/messages.ts';
 
 export type AnyCodec = { write: Layout<any>['write']; read(r: Reader): any };
@@ -32,6 +34,14 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.PUT_POSITION]: wire.putPositionRequest,
   [Op.GET_POSITION]: wire.getPositionRequest,
   [Op.LIST_POSITIONS]: wire.listPositionsRequest,
+  [Op.APPEND_ORIGIN]: appendOriginRequest,
+  [Op.CREATE_GROUP]: groups.createGroupRequest,
+  [Op.DELETE_GROUP]: groups.deleteGroupRequest,
+  [Op.DESCRIBE_GROUPS]: groups.describeGroupsRequest,
+  [Op.CLAIM]: groups.claimRequest,
+  [Op.SETTLE]: groups.settleRequest,
+  [Op.EXTEND]: groups.extendRequest,
+  [Op.RETRY_DEAD]: groups.retryDeadRequest,
 };
 
 export const RESPONSE_CODECS: Record<number, AnyCodec> = {
@@ -57,4 +67,12 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.PUT_POSITION]: wire.putPositionResponse,
   [Op.GET_POSITION]: wire.getPositionResponse,
   [Op.LIST_POSITIONS]: wire.listPositionsResponse,
+  [Op.APPEND_ORIGIN]: appendOriginResponse,
+  [Op.CREATE_GROUP]: groups.createGroupResponse,
+  [Op.DELETE_GROUP]: wire.emptyResponse,
+  [Op.DESCRIBE_GROUPS]: groups.describeGroupsResponse,
+  [Op.CLAIM]: groups.claimResponse,
+  [Op.SETTLE]: groups.outcomesResponse,
+  [Op.EXTEND]: groups.outcomesResponse,
+  [Op.RETRY_DEAD]: groups.retryDeadResponse,
 };

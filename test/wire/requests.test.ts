@@ -42,7 +42,7 @@ for (const row of rowsOf('frames.json')) {
 }
 /** Ops whose payload goes on with batches: what is cut off or added there is not the layout's. */
 const hasTail = ({ isRequest, op }: Sample) =>
-  isRequest ? op === Op.PRODUCE : op === Op.FETCH || op === Op.DELIVER;
+  isRequest ? op === Op.PRODUCE || op === Op.APPEND_ORIGIN : op === Op.FETCH || op === Op.DELIVER;
 
 function encode<T>(codec: { write(w: Writer, value: T): void }, value: T): Buffer {
   const w = new Writer();

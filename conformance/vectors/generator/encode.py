@@ -9,9 +9,11 @@ OPS = {
     "HELLO": 0x01, "AUTH": 0x02, "PING": 0x03, "GOAWAY": 0x04, "CANCEL": 0x05,
     "DESCRIBE_CLUSTER": 0x10, "CREATE_LOG": 0x11, "DELETE_LOG": 0x12, "DESCRIBE_LOG": 0x13,
     "LIST_LOGS": 0x14, "TRIM": 0x15, "ALTER_LOG": 0x16, "TRANSFER_LEADER": 0x17, "REMOVE_NODE": 0x18,
-    "PRODUCE": 0x20, "INIT_PRODUCER": 0x21, "FENCE": 0x22,
+    "PRODUCE": 0x20, "INIT_PRODUCER": 0x21, "FENCE": 0x22, "APPEND_ORIGIN": 0x23,
     "FETCH": 0x30, "SUBSCRIBE": 0x31, "CREDIT": 0x32, "DELIVER": 0x33, "FIND_OFFSET": 0x34,
     "PUT_POSITION": 0x35, "GET_POSITION": 0x36, "LIST_POSITIONS": 0x37,
+    "CREATE_GROUP": 0x40, "DELETE_GROUP": 0x41, "DESCRIBE_GROUPS": 0x42, "CLAIM": 0x43, "SETTLE": 0x44,
+    "EXTEND": 0x45, "RETRY_DEAD": 0x46,
 }
 
 # name: (code, class bits, TLVs that belong to it)
@@ -24,10 +26,10 @@ ERRORS = {
     "LOG_NOT_FOUND": (200, 0), "LOG_EXISTS": (201, 0), "INVALID_ARGUMENT": (202, 0),
     "OFFSET_OUT_OF_RANGE": (203, 0), "CORRUPT_BATCH": (204, 0), "BATCH_TOO_LARGE": (205, 0),
     "UNSUPPORTED_COMPRESSION": (206, 0), "DATA_LOSS": (207, 8), "CANCELED": (208, 0),
-    "POSITION_NOT_FOUND": (209, 0), "LOG_CHANGED": (210, 0),
+    "POSITION_NOT_FOUND": (209, 0), "LOG_CHANGED": (210, 0), "GROUP_NOT_FOUND": (211, 0), "GROUP_EXISTS": (212, 0),
     "OFFSET_MISMATCH": (300, 0), "FENCED": (301, 0), "PRODUCER_FENCED": (302, 2), "SEQ_GAP": (303, 1),
     "UNKNOWN_PRODUCER": (304, 2), "STORAGE_FULL": (305, 1), "SEQ_REUSED": (306, 0),
-    "POSITION_MISMATCH": (307, 0), "LOG_STOPPED": (308, 0),
+    "POSITION_MISMATCH": (307, 0), "LOG_STOPPED": (308, 0), "CURSOR_MISMATCH": (309, 0),
     "NOT_LEADER": (400, 9), "NO_LEADER": (401, 1), "TIMEOUT": (402, 3), "LEADERSHIP_LOST": (403, 3),
     "OVERLOADED": (404, 1), "BEHIND": (405, 1), "INTERNAL": (500, 2),
 }
@@ -80,11 +82,14 @@ class Payload:
     def id16(self, name, v): return self._put(v, name, v.hex())
     def zero(self, n=1): return self._put(bytes(n), None, None)
     def strs(self, name, vs): return self._put(u16(len(vs)) + b"".join(map(text, vs)), name, list(vs))
+    def token(self, name, v): return self._put(v, name, v.hex())
+    def tokens(self, name, vs): return self._put(u16(len(vs)) + b"".join(vs), name, [v.hex() for v in vs])
+    def u8s(self, name, vs): return self._put(u16(len(vs)) + b"".join(map(u8, vs)), name, vs)
 
     def list(self, name, items):
         """items: Payloads, one per element."""
         raw = u16(len(items)) + b"".join(bytes(i.raw) for i in items)
-        return self._put(raw, name, [i.fields for i in items])
+        return self._put(raw, name, [i.fields for i in items], "list")
 
     def ext(self, *tlvs):
         body = b"".join(tlv(k, v) for k, v in tlvs)

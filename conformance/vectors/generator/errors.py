@@ -1,7 +1,7 @@
 """errors.json: every code, every TLV."""
 from .encode import P, RESPONSE
 from .rows import (
-    MIB, OLD_UID, UID, error, frame, request, row, t_fence, t_field, t_leader, t_limit, t_next, t_range, t_seq,
+    MIB, OLD_UID, UID, error, frame, request, row, t_check, t_fence, t_field, t_leader, t_limit, t_next, t_range, t_seq,
     t_supported, t_uid)
 from .layouts import goaway, preface_answer
 
@@ -50,6 +50,8 @@ def rows_errors():
     yield answer("POSITION_NOT_FOUND", "GET_POSITION", "no position billing")
     yield answer("LOG_CHANGED", "PRODUCE", "another log of the same name", t_uid(OLD_UID))
     yield answer("LOG_CHANGED", "FETCH", "another history", t_range(5, 43), suffix="-term")
+    yield answer("GROUP_NOT_FOUND", "CLAIM", "no group mail")
+    yield answer("GROUP_EXISTS", "CREATE_GROUP", "mail has other settings")
     yield answer("OFFSET_MISMATCH", "PRODUCE", "next offset is 43", t_next(43))
     yield answer("FENCED", "PRODUCE", "the log's token is 9", t_fence(9))
     yield answer("PRODUCER_FENCED", "PRODUCE", "epoch 3 is current")
@@ -59,6 +61,8 @@ def rows_errors():
     yield answer("SEQ_REUSED", "PRODUCE", "seq 6 was another batch", t_seq(7))
     yield answer("POSITION_MISMATCH", "PUT_POSITION", "the position is 41", t_next(41))
     yield answer("LOG_STOPPED", "PRODUCE", "sync failed; see sidelog verify", leader)
+    yield answer("CURSOR_MISMATCH", "APPEND_ORIGIN", "the cursor is 7", t_next(7), t_check(b"\x00\xff"))
+    yield answer("CURSOR_MISMATCH", "APPEND_ORIGIN", "there is no cursor", suffix="-no-cursor")
     yield answer("NOT_LEADER", "PRODUCE", "not leader", nowhere)
     yield answer("NOT_LEADER", "PRODUCE", "not leader", suffix="-unknown")
     yield answer("NO_LEADER", "PRODUCE", "no leader", retry_after_ms=400)

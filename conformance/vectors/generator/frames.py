@@ -1,6 +1,7 @@
 """frames.json: every request and response layout."""
 from .encode import NONE, P, u64
 from .batch import APPEND_TIME, GZIP, IDEMPOTENT, NEXT, PRODUCER, STAMPED
+from .features import rows_features
 from .rows import (
     CLUSTER, GREASE, MIB, NODE_ID, OLD_UID, UID, UID_ANSWER, UID_ASK, error, request, response, t_field,
     t_leader, t_limit, t_range)
@@ -25,7 +26,7 @@ def rows_session():
     yield request("golden-hello-request", "HELLO", 1, hello())
     yield request("hello-request-full", "HELLO", 0xFFFFFFFF,
                   hello(9999, 16 * MIB, 0xFFFFFFFF, (0xF << 48) | 1, CLUSTER, "żółw/2", (GREASE, (0x0001, b""))),
-                  note="minor negotiated down to 0; GREASE feature bits, an unassigned feature bit, GREASE and unknown TLVs are ignored")
+                  note="any minor is accepted; GREASE feature bits, GREASE and unknown TLVs are ignored")
     yield response("hello-response", "HELLO", 1, hello_answer())
     yield response("hello-response-auth", "HELLO", 1, hello_answer(1, ("token", "later"), (GREASE,)))
     yield error("hello-error-wrong-cluster", "HELLO", 1, "WRONG_CLUSTER", "another cluster")
@@ -168,3 +169,4 @@ def rows_frames():
     yield from rows_admin()
     yield from rows_write()
     yield from rows_read()
+    yield from rows_features()

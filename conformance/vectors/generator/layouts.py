@@ -19,8 +19,8 @@ def hello(minor=0, max_frame=4 * MIB, idle_ms=30000, features=0, cluster=ANY, cl
             .u64("features", features).id16("cluster_id", cluster).str("client", client).ext(*ext))
 
 
-def hello_answer(auth_required=0, mechs=(), ext=()):
-    return (P().u16("minor", 0).u32("max_frame", 4 * MIB).u32("idle_ms", 30000).u64("features", 0)
+def hello_answer(auth_required=0, mechs=(), ext=(), minor=0, features=0):
+    return (P().u16("minor", minor).u32("max_frame", 4 * MIB).u32("idle_ms", 30000).u64("features", features)
             .id16("cluster_id", CLUSTER).str("node", "n1").u32("max_batch", MIB).u16("max_inflight", 1024)
             .u8("auth_required", auth_required).str("server", "sidelog/1.0.0").strs("auth_mechs", mechs).ext(*ext))
 

@@ -1,6 +1,7 @@
 """negatives.json: prefaces and frames that are refused, ignored or end the connection."""
 from .encode import NONE, RESPONSE, blob, tlv, u16, u32, u64, u8
 from .rows import MARKS, MIB, UID, edited
+from . import features
 from .frames import rows_frames
 
 INVALID, FEATURE = "INVALID_ARGUMENT", "UNSUPPORTED_FEATURE"
@@ -111,19 +112,22 @@ PLAIN = {
 
 def bad_payloads(n):
     """Mechanical ones: every field cut, every u64 out of range, one byte too many."""
-    for op, base in PLAIN.items():
+    for op, base in {**PLAIN, **features.PLAIN}.items():
         # An error answer to HELLO ends the connection, whatever its code.
         more = {"state": "preface", "fatal": True} if op == "hello" else {}
+        if op in features.PLAIN:
+            more = {"state": "features"}
         size = len(n.base[base])
         for field, kind, a, b in MARKS[base]:
-            if kind == "batch":
+            # The end of a list is that of a field of its last element, and either may be named.
+            if kind in ("batch", "list") or field == "tokens":
                 continue
             n.add(f"short-{op}-{field}", base, b - 1, size - b + 1, b"", INVALID, field=field, **more)
             if kind in ("u64", "u64n"):
                 n.add(f"above-2-53-{op}-{field}", base, a, 8, u64(1 << 53), INVALID, field=field, **more)
             if kind == "u64":
                 n.add(f"none-{op}-{field}", base, a, 8, u64(NONE), INVALID, field=field, **more)
-        if op != "produce":
+        if op not in ("produce", "append-origin"):
             n.add(f"trailing-{op}", base, size, 0, b"\x00", INVALID, field="end", **more)
         ext = n.at(base, "ext")
         if ext[1] - ext[0] == 2:
@@ -243,6 +247,7 @@ def bad_answers(n):
 
 def rows_negatives():
     n = Negatives(list(rows_frames()))
-    for part in (bad_prefaces, bad_headers, bad_payloads, bad_values, bad_exts, bad_answers):
+    for part in (bad_prefaces, bad_headers, bad_payloads, bad_values, bad_exts, bad_answers,
+                 features.bad_feature_values):
         part(n)
     return n.rows

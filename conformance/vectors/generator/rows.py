@@ -87,6 +87,7 @@ def t_limit(v): return (6, u64(v), "limit", str(v))
 def t_field(v): return (7, v.encode(), "field", v)
 def t_supported(v): return (8, u64(v), "supported", str(v))
 def t_next(v): return (9, u64(v), "next_offset", str(v))
+def t_check(v): return (10, v, "check", v.hex())
 
 
 UID = bytes.fromhex("00112233445566778899aabbccddeeff")

@@ -1,0 +1,1 @@
+export function readSpecification(root?: string): string;

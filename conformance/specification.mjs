@@ -1,0 +1,9 @@
+// The pages that have requirements, as one text.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const PAGES = ['docs/protocol.md', 'docs/protocol-origin.md', 'docs/protocol-groups.md'];
+
+export function readSpecification(root = '.') {
+  return PAGES.map((page) => readFileSync(join(root, page), 'utf8')).join('\n');
+}
