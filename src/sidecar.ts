@@ -14,6 +14,10 @@ import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
 import type { Settings } from './start/config.ts';
 import { httpPorts, nodeConfig, POOL_RESERVED, quotasOf, sessionConfig, transportOf } from './start/from-settings.ts';
+import type { Forwards } from './forward/forwards.ts';
+import type { Forward } from './forward/upstream.ts';
+import { attachForwards } from './start/forwarding.ts';
+import { forwardsOf } from './start/forwards/build.ts';
 import { Api } from './http/api.ts';
 import type { ApiPorts } from './http/call.ts';
 import { HttpDeadlines } from './http/deadlines.ts';
@@ -70,6 +74,10 @@ const DRAIN_SHARE = 0.75;
 const HAND_OVER_STEP_MS = 5;
 /** Time to sync and close the logs, however short the grace is. */
 const CLOSE_MS_MIN = 500;
+/** How long the start waits for the logs of forwards. A cluster without a majority must not hold it up. */
+const FORWARDS_BEGIN_MS = 5_000;
+/** Part of the grace in which forwards may get their last answers, which saves repeating those requests. */
+const FORWARDS_SHARE = 0.2;
 
 /** The ready line. */
 export interface ReadyInfo {
@@ -88,6 +96,7 @@ export interface ReadyInfo {
 export interface Sidecar {
   readonly ready: ReadyInfo;
   readonly node: Node;
+  readonly forwards: Forwards;
   /** The other nodes of the cluster; null when this one takes no peers. */
   readonly peers: Peers | null;
   /** Clients that are connected now; probes and scrapes are none. */
@@ -116,6 +125,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   checkCluster(settings, reach);
   const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
   checkAddresses(settings, takesPeers(settings, trust), logger);
+  const forwards = forwardsOf(settings);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -127,7 +137,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   const probes = new ProbePort();
   try {
     await openProbes(probes, settings);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch);
+    return await bringUp(settings, logger, trust, access, probes, lock, watch, forwards);
   } catch (error) {
     probes.close();
     await watch.close();
@@ -136,7 +146,16 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   }
 }
 
-async function bringUp(settings: Settings, logger: Logger, trust: PeerTrust, access: Access, probes: ProbePort, lock: Lock, watch: LockWatch): Promise<Sidecar> {
+async function bringUp(
+  settings: Settings,
+  logger: Logger,
+  trust: PeerTrust,
+  access: Access,
+  probes: ProbePort,
+  lock: Lock,
+  watch: LockWatch,
+  configuredForwards: readonly Forward[],
+): Promise<Sidecar> {
   let running: RunningSidecar | null = null;
   const room = shareDescriptors(settings, logger);
   const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.listener.connectionCount ?? 0));
@@ -169,10 +188,15 @@ async function bringUp(settings: Settings, logger: Logger, trust: PeerTrust, acc
     config,
   );
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
-  running = new RunningSidecar({ settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch, disk: nodeDisk, identity, turn, threadPool, config, node, service, room });
+  const forwards = await attachForwards(node, service, configuredForwards);
+  running = new RunningSidecar({
+    settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
+    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, forwards,
+  });
   await running.listen();
   await node.settleIn(config);
   if (identity.fresh) await settleIdentity(disk, identity);
+  await within(FORWARDS_BEGIN_MS, forwards.begin());
   return running;
 }
 
@@ -236,6 +260,7 @@ interface Parts {
   readonly room: DescriptorShares;
   readonly node: Node;
   readonly service: NodeService;
+  readonly forwards: Forwards;
 }
 
 class RunningSidecar implements Sidecar {
@@ -260,6 +285,7 @@ class RunningSidecar implements Sidecar {
     const { tls } = trust;
     const streamPorts: ApiPorts = {
       service, logger,
+      forwards: parts.forwards,
       isAdmin: (request) => access.mayUsePages(request, transportOf(request.socket), 'admin'),
       identify: (request) => access.identify(request, transportOf(request.socket)),
       whenWithdrawn: (request, response, end) => access.whenWithdrawn(request, transportOf(request.socket), response, end),
@@ -342,6 +368,10 @@ class RunningSidecar implements Sidecar {
     return this.#parts.node;
   }
 
+  get forwards(): Forwards {
+    return this.#parts.forwards;
+  }
+
   get peers(): Peers | null {
     return this.#parts.peers;
   }
@@ -381,10 +411,12 @@ class RunningSidecar implements Sidecar {
     const { settings, node, lock, watch } = this.#parts;
     if (settings.leaveOnTerm) await node.cluster?.leave();
     const startedMs = monotonicMs();
+    await within(settings.shutdownGrace * FORWARDS_SHARE, this.forwards.finish());
     while (node.cluster?.leads.handOver(settings.shutdownGrace / 2) === false && monotonicMs() - startedMs < settings.shutdownGrace / 2) await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
     const drained = Promise.all([this.listener.drain('the node is shutting down'), this.#streams.drain()]);
     await within(settings.shutdownGrace * DRAIN_SHARE - (monotonicMs() - startedMs), drained);
     this.listener.close();
+    this.forwards.stop();
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
     const stopped = await within(closeMs, node.stop(closeMs));

@@ -33,9 +33,23 @@ export function watchForEnd(sidecar: Sidecar, { exitWhenIdleAfter, exitWithParen
 
 /** Stops it, and says what it has done and which readers have not seen all of it. Ends the process if the disk hangs. */
 export async function stopWell(sidecar: Sidecar, logger: Logger): Promise<void> {
+  const forwardsBefore = sidecar.forwards.local();
   if (!(await sidecar.stop())) {
     logger.log('error', 'not stopped in time', { reason: 'the disk does not answer, or needs more than --shutdown-grace', effect: 'what was acked is safe: the next start recovers it' });
     endAtOnce('SIGKILL');
+  }
+  for (const { name, log, behind: records } of sidecar.forwards.local()) {
+    // A follower's logs are sent on by their leaders.
+    const before = forwardsBefore.find((status) => status.name === name && status.log === log);
+    if (before === undefined || records === 0) continue;
+    logger.log('warn', 'forward has unsent records', {
+      forward: name,
+      log,
+      records,
+      reason: before.lastError || 'they were not sent in time',
+      effect: 'they stay in the data directory',
+      remedy: 'start sidelog again with this directory and this forward',
+    });
   }
   const behind = nodeLags(sidecar.node, READERS_SHOWN).filter(({ lag }) => lag > 0);
   logger.log('info', 'stopped', { records: sidecar.node.counters.recordsProduced, behind });

@@ -29,7 +29,7 @@ export const runCommand: Command = {
   summary: 'run an app with a sidecar beside it, which ends with it',
   arity: [1, Infinity],
   options: {
-    drain: { type: 'string', hint: 'DURATION', help: 'how long readers may go on after the app has ended, until all named positions are at the end (default 10s)' },
+    drain: { type: 'string', hint: 'DURATION', help: 'how long readers may go on after the app has ended, until all named positions and forwards are at the end (default 10s)' },
     ...Object.fromEntries(Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
   },
   details: `All options of sidelog serve are taken, too. The app finds the sidecar by SIDELOG_TO; signals are passed on to it, and its exit
@@ -53,6 +53,7 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   process.once('exit', () => app.kill());
   watchForEnd(sidecar, settings, () => app.kill());
   const ended = await endOf(app);
+  sidecar.forwards.hurry();
   const untilMs = performance.now() + drainMs;
   while (!isHurried && isBehind(sidecar) && performance.now() < untilMs) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
   await stopWell(sidecar, logger);
@@ -62,7 +63,10 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
 
 const isAtTerminal = (): boolean => [0, 1, 2].some((descriptor) => isatty(descriptor));
 
-const isBehind = ({ node }: Sidecar): boolean => (nodeLags(node, 1)[0]?.lag ?? 0) > 0;
+function isBehind({ node, forwards }: Sidecar): boolean {
+  // A forward that cannot be set up has no position, and is behind all the same.
+  return (nodeLags(node, 1)[0]?.lag ?? 0) > 0 || forwards.local().some(({ behind }) => behind > 0);
+}
 
 /** The exit code as a shell has it, or why the app did not start. */
 function endOf(app: ChildProcess): Promise<number | Error> {

@@ -32,7 +32,7 @@ const LOG_PATIENCE_MS = 1000;
 /** The groups of the help, each by its first setting. */
 const HEADINGS: Partial<Record<keyof Settings, string>> = {
   dataDir: 'this node', bootstrapExpect: 'a cluster', tlsCert: 'who may do what', httpHost: 'HTTP', indexBackend: 'storage and limits',
-  shutdownGrace: 'how it ends', logFormat: 'its own log',
+  forward: 'forwards', shutdownGrace: 'how it ends', logFormat: 'its own log',
 };
 
 export const serveCommand: Command = {

@@ -35,8 +35,9 @@ function bytesKeptForOthers({ log, logStart, group: { neededFromIndex } }: LogRe
 }
 
 /** For a leader: the offset below which records may go because they were read. The end of the log or of a segment; 0 = none. */
-export function passedOffset({ state, overlay, log, committedEnd }: LogReplica): number {
-  if (!overlay.stream.rules.dropRead) return 0;
+export function passedOffset(replica: LogReplica): number {
+  const { context, state, overlay, log, committedEnd } = replica;
+  if (!overlay.stream.rules.dropRead || context.awaitsPosition?.(replica) === true) return 0;
   const committedLowest = state.modules.lowestOffset;
   // Without a committed reader nothing counts as read.
   if (state.positions.size === 0 && committedLowest === Infinity) return 0;

@@ -11,6 +11,7 @@ import type { CatchUpPace } from './catch-up/pace.ts';
 import type { CommandMachine } from './commands.ts';
 import type { Counters } from './counters.ts';
 import type { IdleWatch } from './group/ports.ts';
+import type { LogReplica } from './replica.ts';
 import type { LogDescriptor } from './settings.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -104,6 +105,8 @@ export interface ReplicaContext {
   readonly machineOf: (descriptor: LogDescriptor) => CommandMachine | null;
   /** Called when a log has another leader, or this node takes writes for it. */
   readonly ledAnew: () => void;
+  /** Whether a reader of this log is known to come, and has no position yet. Drop-read waits for it. */
+  awaitsPosition?: (replica: LogReplica) => boolean;
 }
 
 /**

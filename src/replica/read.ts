@@ -14,6 +14,7 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
 import { From } from '../wire/ops.ts';
+import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
 
 /** Where a request wants to start. */
@@ -397,7 +398,7 @@ export interface ReaderLag {
   readonly lag: number;
 }
 
-/** The readers of an open log that are furthest behind, in any order; at most `most`. */
+/** In any order: the `most` named positions of a log that are furthest behind, and those of its modules. */
 export function readerLags(
   { descriptor, state, committedEnd }: Pick<LogReplica, 'descriptor' | 'state' | 'committedEnd'>, most: number,
 ): ReaderLag[] {
@@ -410,7 +411,10 @@ export function readerLags(
     if (offset > limit || (offset === limit && at.length === most)) continue;
     (offset === limit ? at : before).push({ log: descriptor.name, position: name, offset, lag: Math.max(0, committedEnd - offset) });
   }
-  return [...before, ...at].slice(0, most);
+  const ofModules = moduleReaders(state.modules).map(({ name, offset }) => {
+    return { log: descriptor.name, position: name, offset, lag: Math.max(0, committedEnd - offset) };
+  });
+  return [...before, ...at].slice(0, most).concat(ofModules);
 }
 
 /** Furthest behind first; at most `most`. */

@@ -1,0 +1,127 @@
+// Runs the forwards of this node's settings on the logs that it leads, and knows how they are doing.
+import { MODULES_VERSION } from '../node/active-version.ts';
+import type { Duty, LeaderTask } from '../node/leader-work.ts';
+import type { Node } from '../node/node.ts';
+import type { LogSlot } from '../node/opener.ts';
+import { FORWARDS } from '../replica/modules/forwards.ts';
+import type { ForwardRow } from '../replica/modules/forwards.ts';
+import type { LogReplica } from '../replica/replica.ts';
+import { BacklogAges } from './ages.ts';
+import type { ForwardStatus } from './control.ts';
+import { Runner } from './runner.ts';
+import type { RunnerPorts } from './runner.ts';
+import { leaderStatus } from './status.ts';
+import type { Forward } from './upstream.ts';
+
+/** The forwards of one log, for one term. */
+class LogTask implements LeaderTask {
+  readonly runners: readonly Runner[];
+  readonly #ended: () => void;
+
+  constructor(runners: readonly Runner[], ended: () => void) {
+    this.runners = runners;
+    this.#ended = ended;
+  }
+
+  tick(): void {
+    for (const runner of this.runners) runner.tick();
+  }
+
+  stop(): void {
+    for (const runner of this.runners) runner.stop();
+    this.#ended();
+  }
+}
+
+export class ForwardDuty implements Duty<LogTask> {
+  readonly #node: Node;
+  readonly #ports: RunnerPorts;
+  readonly #byLog = new Map<string, Forward[]>();
+  readonly #tasks = new Map<LogReplica, LogTask>();
+  readonly #ages = new BacklogAges();
+  #isFinishing = false;
+
+  constructor(node: Node, forwards: readonly Forward[], ports: RunnerPorts) {
+    this.#node = node;
+    this.#ports = ports;
+    for (const forward of forwards) {
+      const { log } = forward.settings;
+      this.#byLog.set(log, [...this.forwardsOf(log), forward]);
+    }
+  }
+
+  get logs(): string[] {
+    return [...this.#byLog.keys()];
+  }
+
+  get runners(): Runner[] {
+    return [...this.#tasks.values()].flatMap(({ runners }) => runners);
+  }
+
+  forwardsOf(log: string): readonly Forward[] {
+    return this.#byLog.get(log) ?? [];
+  }
+
+  start(replica: LogReplica): LogTask | null {
+    const forwards = this.#byLog.get(replica.name);
+    if (forwards === undefined || this.#isFinishing) return null;
+    if (this.#node.directory.activeVersion.current < MODULES_VERSION) return null;
+    replica.pin();
+    const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));
+    const task = new LogTask(runners, () => {
+      this.#tasks.delete(replica);
+      replica.unpin();
+    });
+    this.#tasks.set(replica, task);
+    return task;
+  }
+
+  /** Logs open at first use, so without this a backlog would lie for ever. */
+  needsOpen({ name }: LogSlot): boolean {
+    return this.#byLog.has(name);
+  }
+
+  watch(replica: LogReplica): void {
+    if (replica.group.office === 'leading' && replica.state.modules.has(FORWARDS))
+      void this.renewAges(replica);
+  }
+
+  /** A forward of the settings has no position in this log yet, so drop-read must not act. */
+  awaitsPosition({ name, state }: LogReplica): boolean {
+    const table = state.modules.of(FORWARDS);
+    return this.forwardsOf(name).some(({ settings }) => table.get(settings.name) === undefined);
+  }
+
+  /** Starts it if it is due. Missing where this node does not run it. */
+  runnerOf(replica: LogReplica, forward: string): Runner | undefined {
+    const slot = this.#node.directory.find(replica.name)?.here;
+    const task = slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
+    return task?.runners.find((runner) => runner.forward.settings.name === forward);
+  }
+
+  async renewAges(replica: LogReplica): Promise<void> {
+    await Promise.all(rowsOf(replica).map((row) => this.#ages.renew(replica, row)));
+  }
+
+  /** Of all positions in the log. */
+  statusesOf(replica: LogReplica): ForwardStatus[] {
+    return rowsOf(replica).map((row) => {
+      const forward = this.forwardsOf(replica.name).find(({ settings }) => settings.name === row.name);
+      const runner = this.#tasks.get(replica)?.runners.find((running) => running.forward === forward);
+      const oldestAgeMs = this.#ages.of(replica, row);
+      return leaderStatus({ replica, row, settings: forward?.settings, runner, oldestAgeMs });
+    });
+  }
+
+  /** Resolves when the answers under way have moved their positions. Nothing is sent after the call. */
+  async finish(): Promise<void> {
+    this.#isFinishing = true;
+    const { runners } = this;
+    for (const runner of runners) runner.finish();
+    await Promise.all(runners.map(({ ended }) => ended));
+  }
+}
+
+function rowsOf({ state: { modules } }: LogReplica): ForwardRow[] {
+  return modules.has(FORWARDS) ? modules.of(FORWARDS).list() : [];
+}

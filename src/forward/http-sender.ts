@@ -1,0 +1,194 @@
+// Sends a log's records to an HTTP endpoint, at least once.
+//
+// Invariants: the requests cover the records from the committed position on, in order and without a gap, and
+// only the first `parallel` of them are sent. So a crash repeats at most that many. A request that is tried
+// again has the same records, and therefore the same idempotency key.
+import type { ForwardRow } from '../replica/modules/forwards.ts';
+import { ProtocolError } from '../wire/errors.ts';
+import { decodeRecords, UnreadableError } from './batches.ts';
+import type { Failure } from './retries.ts';
+import type { Idle, Sender, SenderParts } from './sender.ts';
+import { readRuns, TRIMMED } from './source.ts';
+import { UNSENDABLE } from './upstream.ts';
+import type { HttpAnswer, HttpUpstream, SourceRecord } from './upstream.ts';
+
+/** Only these say something about the record. A wrong password or path must not destroy data. */
+const REFUSALS: ReadonlySet<number> = new Set([UNSENDABLE, 400, 413, 422]);
+const READ_SIZE = 256 * 1024;
+
+class Request {
+  readonly records: readonly SourceRecord[];
+  state: 'unsent' | 'sent' | 'delivered' | 'refused' = 'unsent';
+  answer: HttpAnswer | null = null;
+
+  constructor(records: readonly SourceRecord[]) {
+    this.records = records;
+  }
+
+  get first(): number {
+    return this.records[0]!.offset;
+  }
+
+  get next(): number {
+    return this.first + this.records.length;
+  }
+}
+
+export class HttpSender implements Sender {
+  readonly #parts: SenderParts;
+  readonly #upstream: HttpUpstream;
+  #requests: Request[] = [];
+  /** Read ahead; those before `#taken` are in requests. */
+  #records: readonly SourceRecord[] = [];
+  #taken = 0;
+  /** Counts dropped requests, too. */
+  #underWay = 0;
+  /** Reading ahead has failed. It is tried again when the position gets there. */
+  #isReadBlocked = false;
+
+  constructor(parts: SenderParts, upstream: HttpUpstream) {
+    this.#parts = parts;
+    this.#upstream = upstream;
+  }
+
+  get isBusy(): boolean {
+    return this.#underWay > 0 || this.#requests[0]?.state === 'delivered';
+  }
+
+  async step(row: ForwardRow): Promise<Idle | null> {
+    const { position, replica, backoff, settings } = this.#parts;
+    this.#follow(row.position);
+    if (this.#settleFirst(row)) return null;
+    if (row.position < replica.logStart && this.#requests[0]?.state !== 'sent') {
+      throw new UnreadableError(replica.logStart, TRIMMED);
+    }
+    if (backoff.isPausing) return { untilMs: backoff.untilMs, wantsRecords: false };
+    await this.#fill(row.position);
+    if (!position.isAt(row)) return null;
+    if (backoff.isPausing) return null;
+    this.#launch();
+    const hasRoom = this.#requests.length < settings.parallel && !this.#isReadBlocked;
+    if (hasRoom && this.#nextToTake(row.position) < replica.committedEnd) return null;
+    return { untilMs: Infinity, wantsRecords: hasRoom };
+  }
+
+  /** Drops what the position has passed, and everything if an administrator has moved it elsewhere. */
+  #follow(position: number): void {
+    const at = this.#requests.findIndex(({ first }) => first === position);
+    if (at !== 0) this.#requests = at < 0 ? [] : this.#requests.slice(at);
+    if (at < 0) this.#isReadBlocked = false;
+  }
+
+  /** Acts on the answers at the position. Returns whether there were any. */
+  #settleFirst(row: ForwardRow): boolean {
+    const { position } = this.#parts;
+    const [request] = this.#requests;
+    if (request?.state === 'delivered') {
+      const open = this.#requests.find(({ state }) => state !== 'delivered');
+      position.advance(row, open?.first ?? this.#requests.at(-1)!.next);
+      return true;
+    }
+    if (request?.state !== 'refused') return false;
+    const { records, next, answer } = request;
+    if (records.length > 1) {
+      const half = Math.ceil(records.length / 2);
+      this.#requests.splice(0, 1, new Request(records.slice(0, half)), new Request(records.slice(half)));
+    } else if (answer!.status === UNSENDABLE) {
+      position.giveUp(row, { next, reason: 'unsendable', status: '', answer: answer!.text });
+    } else {
+      position.giveUp(row, { next, reason: 'refused', status: String(answer!.status), answer: answer!.text });
+    }
+    return true;
+  }
+
+  #nextToTake(position: number): number {
+    return this.#requests.at(-1)?.next ?? position;
+  }
+
+  async #fill(position: number): Promise<void> {
+    const { replica, settings } = this.#parts;
+    while (this.#requests.length < settings.parallel && !this.#isReadBlocked) {
+      const from = this.#nextToTake(position);
+      if (from >= replica.committedEnd) return;
+      try {
+        this.#requests.push(new Request(await this.#take(from)));
+      } catch (error) {
+        if (from === position || !isReadFailure(error)) throw error;
+        this.#isReadBlocked = true;
+      }
+    }
+  }
+
+  /** The records of one request. */
+  async #take(from: number): Promise<SourceRecord[]> {
+    const { replica, settings } = this.#parts;
+    const taken: SourceRecord[] = [];
+    let size = 0;
+    for (let offset = from; taken.length < settings.joinRecords && offset < replica.committedEnd; offset++) {
+      try {
+        if (this.#records[this.#taken]?.offset !== offset) await this.#read(offset);
+      } catch (error) {
+        if (offset === from || !isReadFailure(error)) throw error;
+        break;
+      }
+      const record = this.#records[this.#taken]!;
+      size += record.value?.length ?? 0;
+      if (offset > from && (size > settings.joinBytes || !this.#upstream.canJoin(taken[0]!, record))) break;
+      taken.push(record);
+      this.#taken++;
+    }
+    if (this.#taken === this.#records.length) this.#records = [];
+    return taken;
+  }
+
+  async #read(from: number): Promise<void> {
+    this.#records = decodeRecords(await readRuns(this.#parts.replica, from, READ_SIZE), from, READ_SIZE);
+    this.#taken = 0;
+  }
+
+  #launch(): void {
+    const { settings, backoff, maySend } = this.#parts;
+    // While the upstream fails, one request is enough to find out when it is back.
+    const underWayMax = backoff.failure === null ? settings.parallel : 1;
+    for (const request of this.#requests.slice(0, settings.parallel)) {
+      if (this.#underWay >= underWayMax || !maySend()) return;
+      if (request.state === 'unsent') void this.#send(request);
+    }
+  }
+
+  async #send(request: Request): Promise<void> {
+    const { settings, replica, backoff, position, wake } = this.#parts;
+    const delivery = { forward: settings.name, logUid: replica.descriptor.uid, records: request.records };
+    request.state = 'sent';
+    this.#underWay++;
+    let failure: Failure | null;
+    try {
+      request.answer = await this.#upstream.send(delivery);
+      failure = failureOf(request.answer);
+    } catch (error) {
+      failure = { kind: 'retrying', message: (error as Error).message };
+    }
+    this.#underWay--;
+    if (failure === null) {
+      request.state = REFUSALS.has(request.answer!.status) ? 'refused' : 'delivered';
+      backoff.succeeded();
+    } else {
+      request.state = 'unsent';
+      if (position.isLeading && this.#requests.includes(request)) backoff.failed(failure);
+    }
+    wake();
+  }
+}
+
+/** Null if the answer is final. */
+function failureOf({ status, text, retryAfterMs }: HttpAnswer): Failure | null {
+  if ((status >= 200 && status < 300) || REFUSALS.has(status)) return null;
+  const isRedirect = status >= 300 && status < 400;
+  const note = isRedirect ? ' (redirects are not followed: name the final URL as the target)' : '';
+  const message = `the upstream answered ${status}${note}${text === '' ? '' : `: ${text}`}`;
+  return { kind: 'retrying', message, pauseMsMin: retryAfterMs };
+}
+
+function isReadFailure(error: unknown): boolean {
+  return error instanceof UnreadableError || error instanceof ProtocolError;
+}

@@ -1,0 +1,54 @@
+// Asks the leader of a log about its forwards, wherever that is.
+import type { NodeService } from '../serve/service.ts';
+import type { Writer } from '../wire/bytes.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { Op } from '../wire/ops.ts';
+import { Exchange } from '../wire/session/exchange.ts';
+import type { Identity } from '../wire/session/ports.ts';
+import { Alarm } from './alarm.ts';
+import { changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
+import type { ChangeRequest, Report } from './messages.ts';
+
+/** Rejects with ProtocolError; with NO_LEADER if there is no answer within `patienceMs`. */
+export async function describeAtLeader(
+  service: NodeService,
+  identity: Identity,
+  log: string,
+  patienceMs: number,
+): Promise<Report> {
+  const alarm = new Alarm(service.parts.deadlines);
+  const asking = ask(service, identity, Op.DESCRIBE_FORWARDS, (w) =>
+    describeForwardsRequest.write(w, { log }),
+  );
+  try {
+    const report = await Promise.race([asking, alarm.sleep(service.clockMs + patienceMs)]);
+    if (report !== undefined) return report;
+  } finally {
+    alarm.ring();
+  }
+  throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the leader of ${log} does not answer` });
+}
+
+/** Rejects with ProtocolError. */
+export function changeAtLeader(
+  service: NodeService,
+  identity: Identity,
+  request: ChangeRequest,
+): Promise<Report> {
+  return ask(service, identity, Op.CHANGE_FORWARD, (w) => changeForwardRequest.write(w, request));
+}
+
+async function ask(
+  service: NodeService,
+  identity: Identity,
+  op: Op,
+  write: (w: Writer) => void,
+): Promise<Report> {
+  const session = new Exchange(service, identity);
+  try {
+    const { payload } = await session.ask(op, write);
+    return reportResponse.read(payload).report;
+  } finally {
+    session.end();
+  }
+}

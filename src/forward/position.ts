@@ -1,0 +1,158 @@
+// One forward's position on the log's leader, for one term. Every change is staged here.
+//
+// Invariants: the position passes a record only as sent, dead, lost or discarded, and each is counted. A change
+// names the row that it was decided on, and is dropped if another change came first.
+import { FORWARDS, ForwardChangeKind, originOf } from '../replica/modules/forwards.ts';
+import type { DyingRange, ForwardChange, ForwardRow } from '../replica/modules/forwards.ts';
+import type { LogReplica } from '../replica/replica.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ID_SIZE, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
+
+/** The `reason` of a range whose records are gone. */
+export const LOST = 'lost';
+
+const ORIGIN_SUFFIX_SIZE = 8;
+
+/** Its methods throw ProtocolError once the term is over, or while the log takes no writes. */
+export class ForwardPosition {
+  readonly #replica: LogReplica;
+  readonly #name: string;
+  readonly #term: number;
+
+  constructor(replica: LogReplica, name: string) {
+    this.#replica = replica;
+    this.#name = name;
+    this.#term = replica.group.term;
+  }
+
+  get isLeading(): boolean {
+    const { group } = this.#replica;
+    return group.office === 'leading' && group.term === this.#term;
+  }
+
+  /** With the changes that are not committed yet. */
+  get row(): ForwardRow {
+    const row = this.#find();
+    if (row !== undefined) return row;
+    const message = `${this.#replica.name} has no forward ${this.#name}`;
+    throw new ProtocolError(ErrorCode.POSITION_NOT_FOUND, { message });
+  }
+
+  /** Makes the position at the log's start, unless it exists. */
+  create(): void {
+    if (this.#find() !== undefined) return;
+    const { logStart, descriptor, context } = this.#replica;
+    const row: ForwardRow = {
+      name: this.#name,
+      series: context.randomBytes(ID_SIZE).toString('hex'),
+      revision: 0,
+      position: logStart,
+      confirmed: logStart,
+      sent: 0,
+      dead: 0,
+      lost: 0,
+      discarded: 0,
+      letters: 0,
+      origin: originOf(descriptor.uid, this.#name),
+      formerOrigins: [],
+      dying: null,
+    };
+    this.#stage({ kind: ForwardChangeKind.PUT, row });
+  }
+
+  /** Resolves with the row once all its changes are committed. */
+  async committed(): Promise<ForwardRow> {
+    const { state, modules } = this.#replica;
+    while (this.#find()?.revision !== state.modules.of(FORWARDS).get(this.#name)?.revision) {
+      await modules.committed(this.#deadlineMs());
+    }
+    return this.row;
+  }
+
+  /** Resolves if this node still leads the log. */
+  async confirm(): Promise<void> {
+    this.#find();
+    await this.#replica.modules.confirmed(this.#deadlineMs());
+  }
+
+  /** Nothing has changed since `seen`. */
+  isAt(seen: ForwardRow): boolean {
+    return this.#find()?.revision === seen.revision;
+  }
+
+  /** The upstream has all records below `position`. */
+  advance(seen: ForwardRow, position: number): void {
+    if (this.isAt(seen)) this.#stage({ kind: ForwardChangeKind.ADVANCE, name: this.#name, position });
+  }
+
+  /** Numbers a dead letter. The position stays until `buried`. */
+  giveUp(seen: ForwardRow, dying: DyingRange): void {
+    this.#change(seen, { dying });
+  }
+
+  /** Gives up the records below `next`, which cannot be read. */
+  lose(seen: ForwardRow, next: number, why: string): void {
+    this.giveUp(seen, { next, reason: LOST, status: '', answer: why });
+  }
+
+  /** The dead letter is written. `isStub`: it lacks the record. */
+  buried(seen: ForwardRow, isStub: boolean): void {
+    const { next } = seen.dying!;
+    const count = next - seen.position;
+    const counted = isStub ? { lost: seen.lost + count } : { dead: seen.dead + count };
+    this.#change(seen, { ...counted, position: next, letters: seen.letters + 1, dying: null });
+  }
+
+  /** Moves the position without a delivery or a dead letter. */
+  move(seen: ForwardRow, position: number): void {
+    const passed = Math.max(0, position - seen.position);
+    const lost = Math.min(passed, Math.max(0, this.#replica.logStart - seen.position));
+    this.#change(seen, {
+      position,
+      confirmed: Math.min(seen.confirmed, position),
+      lost: seen.lost + lost,
+      discarded: seen.discarded + passed - lost,
+      // The letter may have been written, so its number is not used again.
+      letters: seen.letters + Number(seen.dying !== null),
+      dying: null,
+    });
+  }
+
+  /** The suffix is random, because every clone of a directory may need an origin of its own. */
+  renewOrigin(seen: ForwardRow): void {
+    const { context, descriptor } = this.#replica;
+    const suffix = context.randomBytes(ORIGIN_SUFFIX_SIZE).toString('hex');
+    const origin = `${originOf(descriptor.uid, this.#name)}/${suffix}`;
+    this.#change(seen, { origin, formerOrigins: [], confirmed: seen.position });
+  }
+
+  async forget(): Promise<void> {
+    this.#stage({ kind: ForwardChangeKind.FORGET, name: this.row.name });
+    await this.#replica.modules.committed(this.#deadlineMs());
+  }
+
+  #find(): ForwardRow | undefined {
+    if (!this.isLeading) throw this.#refusal();
+    return this.#replica.modules.view(FORWARDS).get(this.#name);
+  }
+
+  #change(seen: ForwardRow, fields: Partial<ForwardRow>): void {
+    if (!this.isAt(seen)) return;
+    this.#stage({ kind: ForwardChangeKind.PUT, row: { ...seen, ...fields, revision: seen.revision + 1 } });
+  }
+
+  #stage(change: ForwardChange): void {
+    if (this.#replica.condition.writes !== 0) throw this.#refusal();
+    this.#replica.modules.stage(FORWARDS, change);
+  }
+
+  #refusal(): ProtocolError {
+    const { writes, message } = this.#replica.condition;
+    if (writes !== 0) return new ProtocolError(writes, { message });
+    return new ProtocolError(ErrorCode.NO_LEADER, { message: 'the leadership of the log has changed' });
+  }
+
+  #deadlineMs(): number {
+    return this.#replica.context.clock.monotonicMs() + TIMEOUT_MS_DEFAULT;
+  }
+}

@@ -1,0 +1,43 @@
+// Where a forward goes on, given what an upstream sidelog remembers of it. A pure rule.
+import type { ForwardRow } from '../replica/modules/forwards.ts';
+
+/** The cursor of the forward's origin or, if it has none, of its newest former origin that has one. */
+export interface FoundCursor {
+  readonly next: number;
+  /** The end of what this log had under that origin: its end now, or its end when it was restored. */
+  readonly end: number;
+  readonly isFormer: boolean;
+}
+
+/** Whether the cursor's check is that of this log's batch before it. `gone`: that batch cannot be read. */
+export type Fit = 'fits' | 'differs' | 'gone';
+
+export type Resumption =
+  /** At the position. */
+  | { readonly kind: 'stay' }
+  /** The upstream has got records whose answer never moved the position. */
+  | { readonly kind: 'advance'; readonly offset: number }
+  /** The upstream has lost records that it had confirmed, as by a restore of its own. */
+  | { readonly kind: 'rewind'; readonly offset: number }
+  /** The upstream has some records up to there, and nothing is left to prove that they are ours. */
+  | { readonly kind: 'lose'; readonly offset: number }
+  /** Another log sends under the same origin. */
+  | { readonly kind: 'cloned' };
+
+type Row = Pick<ForwardRow, 'position' | 'confirmed'>;
+
+/** Whether `resume` looks at the fit, which costs a read. */
+export function needsFit(row: Row, { next, end }: FoundCursor): boolean {
+  return next !== row.confirmed && next > 0 && next <= end;
+}
+
+export function resume(row: Row, cursor: FoundCursor, fit: Fit): Resumption {
+  // The log that a backup was taken of went on. Our own origin cannot be ahead of our own log.
+  if (cursor.next > cursor.end && !cursor.isFormer) return { kind: 'cloned' };
+  const isChecked = needsFit(row, cursor);
+  if (isChecked && fit === 'differs') return { kind: 'cloned' };
+  const offset = Math.min(cursor.next, cursor.end);
+  if (offset > row.position) return { kind: isChecked && fit === 'gone' ? 'lose' : 'advance', offset };
+  // What lies between `confirmed` and the position was given up, and is not sent again.
+  return offset < row.confirmed ? { kind: 'rewind', offset } : { kind: 'stay' };
+}

@@ -1,0 +1,213 @@
+// Sends a log's records to another sidelog, exactly once. Each append names the cursor that it expects there,
+// so nothing is doubled or skipped. After any doubt the upstream is asked where to go on (resume.ts).
+//
+// Invariant: records that are given up are passed here first, and upstream after that. So a cursor that is
+// ahead of the position stands for records that really arrived.
+import type { ForwardRow } from '../replica/modules/forwards.ts';
+import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
+import { joinBatches, UnreadableError } from './batches.ts';
+import type { Joined } from './batches.ts';
+import { needsFit, resume } from './resume.ts';
+import type { Fit, FoundCursor } from './resume.ts';
+import { ForwardError } from './retries.ts';
+import type { Idle, Sender, SenderParts } from './sender.ts';
+import { batchAt, readRuns, TRIMMED } from './source.ts';
+import type { SidelogUpstream, UpstreamCursor } from './upstream.ts';
+
+/** An idle forward asks this often whether the upstream still has everything. */
+const RECHECK_EVERY_MS = 30_000;
+/** Batches shrink to this size while they get no answer, so that a slow link gets them through in time. */
+const SLOW_LINK_SIZE = 16 * 1024;
+const NO_BYTES = Buffer.alloc(0);
+
+/** The upstream's cursor, as of the last answer. */
+interface Known {
+  readonly origin: string;
+  readonly next: number | null;
+  readonly atMs: number;
+}
+
+export class SidelogSender implements Sender {
+  /** Requests are awaited within a step. */
+  readonly isBusy = false;
+  readonly #parts: SenderParts;
+  readonly #upstream: SidelogUpstream;
+  #known: Known | null = null;
+  /** The upstream's limit, as far as its refusals have shown it. */
+  #sizeLimit = BATCH_SIZE_DEFAULT;
+  #sizeMax = BATCH_SIZE_DEFAULT;
+  #keepsCompressed = true;
+  /** The next batch, which is read while the last one is under way. */
+  #ahead: { readonly from: number; readonly joined: Promise<Joined | null> } | null = null;
+
+  constructor(parts: SenderParts, upstream: SidelogUpstream) {
+    this.#parts = parts;
+    this.#upstream = upstream;
+  }
+
+  async step(row: ForwardRow): Promise<Idle | null> {
+    const { replica, backoff } = this.#parts;
+    const mustAsk = this.#mustAsk(row);
+    // If the upstream can be asked, it may turn out to have the trimmed records.
+    if (row.position < replica.logStart && (!mustAsk || backoff.isPausing)) {
+      throw new UnreadableError(replica.logStart, TRIMMED);
+    }
+    if (backoff.isPausing) return { untilMs: backoff.untilMs, wantsRecords: false };
+    try {
+      if (mustAsk) await this.#findResumption(row);
+      else if (row.position < replica.committedEnd) await this.#sendRecords(row);
+      else if ((this.#known!.next ?? 0) < row.position) await this.#moveCursor(row);
+      else return this.#idle();
+    } catch (error) {
+      if (!(error instanceof ForwardError)) throw error;
+      this.#known = null;
+      this.#ahead = null;
+      if (this.#parts.maySend()) backoff.failed(error);
+    }
+    return null;
+  }
+
+  #idle(): Idle {
+    this.#parts.backoff.succeeded();
+    return { untilMs: this.#known!.atMs + RECHECK_EVERY_MS, wantsRecords: true };
+  }
+
+  #mustAsk({ origin, position }: ForwardRow): boolean {
+    const known = this.#known;
+    if (known === null || known.origin !== origin || (known.next ?? 0) > position) return true;
+    return this.#clockMs() - known.atMs >= RECHECK_EVERY_MS;
+  }
+
+  async #findResumption(row: ForwardRow): Promise<void> {
+    const { replica, position } = this.#parts;
+    this.#known = null;
+    if ((await this.#call(() => this.#upstream.identify())) === replica.descriptor.uid) {
+      const remedy = 'name another log as the target';
+      throw new ForwardError('held', `the target is ${replica.name} itself, or a clone of it: ${remedy}`);
+    }
+    const own = await this.#call(() => this.#upstream.cursor(row.origin));
+    const found =
+      own === null ? await this.#formerCursor(row) : { ...own, end: replica.committedEnd, isFormer: false };
+    if (found !== null) await this.#resumeAt(row, found);
+    // A former origin's verdict must be applied before the new origin gets a cursor.
+    if (position.isAt(row)) this.#know(row, own?.next ?? null);
+  }
+
+  async #formerCursor({ formerOrigins }: ForwardRow): Promise<(FoundCursor & UpstreamCursor) | null> {
+    for (const { origin, end } of formerOrigins) {
+      const cursor = await this.#call(() => this.#upstream.cursor(origin));
+      if (cursor !== null) return { ...cursor, end, isFormer: true };
+    }
+    return null;
+  }
+
+  async #resumeAt(row: ForwardRow, cursor: FoundCursor & UpstreamCursor): Promise<void> {
+    const { position, replica, settings } = this.#parts;
+    const verdict = resume(row, cursor, needsFit(row, cursor) ? await this.#fitOf(cursor) : 'fits');
+    if (verdict.kind === 'advance') {
+      position.advance(row, verdict.offset);
+    } else if (verdict.kind === 'lose') {
+      const why = 'the records are gone, and the upstream may or may not have them';
+      position.lose(row, Math.max(verdict.offset, replica.logStart), why);
+    } else if (verdict.kind === 'rewind') {
+      position.move(row, verdict.offset);
+      const fields = { forward: settings.name, from: row.position, to: verdict.offset };
+      replica.context.logEvent('warn', 'forward goes back: the upstream has lost records', fields);
+    } else if (verdict.kind === 'cloned') {
+      // A leader that was replaced sees the same.
+      await position.confirm();
+      throw new ForwardError('cloned', twoLogs(settings.name, cursor.next));
+    }
+  }
+
+  async #fitOf({ next, check }: UpstreamCursor): Promise<Fit> {
+    const batch = await batchAt(this.#parts.replica, next - 1);
+    if (batch === null) return 'gone';
+    return batch.check.equals(check) ? 'fits' : 'differs';
+  }
+
+  async #sendRecords(row: ForwardRow): Promise<void> {
+    const { replica, position } = this.#parts;
+    const ahead = this.#ahead?.from === row.position ? this.#ahead.joined : null;
+    this.#ahead = null;
+    const joined = (await ahead) ?? (await this.#join(row.position));
+    if (!position.isAt(row)) return;
+    const sizeMax = this.#sizeMax;
+    if (joined.batch.length * 2 > sizeMax && joined.next < replica.committedEnd) {
+      // Its failure is met again when the position gets there.
+      this.#ahead = { from: joined.next, joined: this.#join(joined.next).catch(() => null) };
+    }
+    this.#sizeMax = Math.min(this.#sizeLimit, Math.max(SLOW_LINK_SIZE, Math.floor(sizeMax / 2)));
+    const refusal = await this.#append(row, joined);
+    this.#sizeMax = Math.min(this.#sizeLimit, sizeMax * 2);
+    if (refusal !== null) this.#refused(row, joined, refusal);
+  }
+
+  async #join(from: number): Promise<Joined> {
+    const limits = { sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed };
+    return joinBatches(await readRuns(this.#parts.replica, from, limits.sizeMax), from, limits);
+  }
+
+  #refused(row: ForwardRow, { batch, next, isCompressed }: Joined, answer: string): void {
+    this.#ahead = null;
+    if (isCompressed) {
+      this.#keepsCompressed = false;
+    } else if (next - row.position > 1) {
+      this.#sizeLimit = Math.floor(batch.length / 2);
+      this.#sizeMax = this.#sizeLimit;
+    } else {
+      this.#parts.position.giveUp(row, { next, reason: 'refused', status: '', answer });
+    }
+  }
+
+  /** Takes the cursor past records that were given up, or gives a new origin its cursor. */
+  async #moveCursor(row: ForwardRow): Promise<void> {
+    const check = (await batchAt(this.#parts.replica, row.position - 1))?.check ?? NO_BYTES;
+    const refusal = await this.#append(row, { batch: NO_BYTES, next: row.position, check });
+    if (refusal !== null) throw new ForwardError('retrying', refusal);
+  }
+
+  /** Resolves with the reason if the batch was refused. */
+  async #append(
+    row: ForwardRow,
+    { batch, next, check }: Omit<Joined, 'isCompressed'>,
+  ): Promise<string | null> {
+    const { position, backoff } = this.#parts;
+    const request = { origin: row.origin, expected: this.#known!.next, next, check, batch };
+    const answer = await this.#call(() => this.#upstream.append(request));
+    if (answer.outcome === 'refused') return answer.reason;
+    if (answer.outcome === 'mismatch') {
+      const cursor = answer.cursor?.next ?? 'gone';
+      throw new ForwardError('retrying', `the upstream's cursor has changed, and is ${cursor} now`);
+    }
+    backoff.succeeded();
+    this.#know(row, next);
+    position.advance(row, next);
+    return null;
+  }
+
+  #know({ origin }: ForwardRow, next: number | null): void {
+    this.#known = { origin, next, atMs: this.#clockMs() };
+  }
+
+  /** Rejects with ForwardError. */
+  async #call<T>(request: () => Promise<T>): Promise<T> {
+    if (!this.#parts.maySend()) throw new ForwardError('retrying', 'this node has stopped sending');
+    try {
+      return await request();
+    } catch (error) {
+      throw error instanceof ForwardError ? error : new ForwardError('retrying', (error as Error).message);
+    }
+  }
+
+  #clockMs(): number {
+    return this.#parts.replica.context.clock.monotonicMs();
+  }
+}
+
+function twoLogs(forward: string, cursor: number): string {
+  return (
+    `two logs share one identity: the upstream has other records up to offset ${cursor} under this origin, ` +
+    `as when a data directory was copied. To go on from here, run "sidelog forward new-origin ${forward}"`
+  );
+}

@@ -1,0 +1,84 @@
+// The status of a forward, from its committed row and from what its loop has met.
+import type { ForwardRow } from '../replica/modules/forwards.ts';
+import type { LogReplica } from '../replica/replica.ts';
+import type { ForwardState, ForwardStatus } from './control.ts';
+import { oneLine } from './retries.ts';
+import type { Runner } from './runner.ts';
+import type { ForwardSettings } from './settings.ts';
+
+type Names = Pick<ForwardSettings, 'name' | 'log'> &
+  Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
+
+export interface Figures {
+  readonly position: number;
+  readonly end: number;
+}
+
+/** For a forward of which no leader has told: it has no position yet, or its log is out of reach. */
+export function bareStatus(names: Names, state: ForwardState, why: string, figures?: Figures): ForwardStatus {
+  const { name, log, target = '', deadLetterLog = '' } = names;
+  const { position = 0, end = 0 } = figures ?? {};
+  return {
+    name,
+    log,
+    target,
+    deadLetterLog,
+    state,
+    leader: '',
+    position,
+    end,
+    behind: Math.max(0, end - position),
+    oldestAgeMs: 0,
+    sent: 0,
+    dead: 0,
+    lost: 0,
+    discarded: 0,
+    failures: 0,
+    lastError: oneLine(why),
+    lastErrorAt: 0,
+  };
+}
+
+export interface LeaderFacts {
+  readonly replica: LogReplica;
+  readonly row: ForwardRow;
+  /** Missing if this node has no such forward. */
+  readonly settings: ForwardSettings | undefined;
+  /** Missing also while the log takes no writes. */
+  readonly runner: Runner | undefined;
+  readonly oldestAgeMs: number;
+}
+
+export function leaderStatus(facts: LeaderFacts): ForwardStatus {
+  const { replica, row, settings, runner, oldestAgeMs } = facts;
+  const { name, position, sent, dead, lost, discarded } = row;
+  const [state, why] = stateOf(facts);
+  const names = settings ?? { name, log: replica.name };
+  return {
+    ...bareStatus(names, state, why, { position, end: replica.committedEnd }),
+    leader: replica.context.nodeName,
+    oldestAgeMs,
+    sent,
+    dead,
+    lost,
+    discarded,
+    failures: runner?.failures.count ?? 0,
+    lastErrorAt: runner?.failures.lastAtMs ?? 0,
+  };
+}
+
+function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState, string] {
+  const { condition, context, committedEnd } = replica;
+  if (settings === undefined) return ['unconfigured', notInSettings(context.nodeName, row.name)];
+  if (runner === undefined) return condition.writes === 0 ? ['starting', ''] : ['held', condition.message];
+  const { failure, failures } = runner;
+  if (failure !== null) return [failure.kind === 'retrying' ? 'retrying' : 'held', failure.message];
+  return [row.position < committedEnd ? 'sending' : 'idle', failures.lastMessage];
+}
+
+export function notInSettings(node: string, forward: string): string {
+  return (
+    `${node} leads the log and has no forward ${forward} in its settings, so nothing is sent. ` +
+    `Add it there, or give up its backlog with "sidelog forward forget ${forward}"`
+  );
+}

@@ -1,0 +1,172 @@
+// Finds out how the forwards are doing: those of this node's settings, and positions that have outlived theirs.
+import { MODULES_VERSION } from '../node/active-version.ts';
+import type { Place } from '../node/directory.ts';
+import type { LogSlot } from '../node/opener.ts';
+import { FORWARD_POSITION_PREFIX, FORWARDS } from '../replica/modules/forwards.ts';
+import { SERVER_IDENTITY } from '../serve/policy.ts';
+import type { NodeService } from '../serve/service.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import type { Logs } from '../wire/session/logs.ts';
+import type { Identity } from '../wire/session/ports.ts';
+import type { ForwardStatus } from './control.ts';
+import type { ForwardDuty } from './duty.ts';
+import { describeAtLeader } from './leaders.ts';
+import type { ForwardSettings } from './settings.ts';
+import type { LogSetup } from './setup.ts';
+import { bareStatus, notInSettings } from './status.ts';
+import type { Figures } from './status.ts';
+
+/** Longer than an election takes. */
+export const LEADER_PATIENCE_MS = 5_000;
+const LOGS_AT_ONCE = 16;
+
+export interface LogForwards {
+  /** In hex. */
+  readonly logUid: string;
+  readonly forwards: readonly ForwardStatus[];
+}
+
+export class Survey {
+  readonly #service: NodeService;
+  readonly #logs: Logs;
+  readonly #duty: ForwardDuty;
+  readonly #setups: ReadonlyMap<string, LogSetup>;
+
+  constructor(service: NodeService, logs: Logs, duty: ForwardDuty, setups: ReadonlyMap<string, LogSetup>) {
+    this.#service = service;
+    this.#logs = logs;
+    this.#duty = duty;
+    this.#setups = setups;
+  }
+
+  get #hasPositions(): boolean {
+    return this.#service.parts.directory.activeVersion.current >= MODULES_VERSION;
+  }
+
+  /** Without asking anybody. */
+  local(slots: readonly LogSlot[]): ForwardStatus[] {
+    const found = slots.flatMap((slot) => this.#statusesIn(slot));
+    for (const [log, setup] of this.#setups) {
+      const place = this.#service.parts.directory.find(log);
+      if (place !== null && setup.wasDone) continue;
+      found.push(...this.#missingIn(log, found, figuresOf(place)));
+    }
+    return sorted(found);
+  }
+
+  /** As the leader has them. Rejects with ProtocolError. */
+  async ofLog(log: string, patienceMs = LEADER_PATIENCE_MS): Promise<LogForwards> {
+    if (this.#hasPositions) {
+      const { logUid, forwards } = await describeAtLeader(this.#service, SERVER_IDENTITY, log, patienceMs);
+      const figures = figuresOf(this.#service.parts.directory.find(log));
+      const isComplete = this.#missingIn(log, forwards, figures).length === 0;
+      if (isComplete) return { logUid, forwards: forwards.map((status) => this.#withTarget(status)) };
+      return this.#withMissing(log, forwards);
+    }
+    return this.#withMissing(log, []);
+  }
+
+  /** The same, but a log that is out of reach has a status that says so. */
+  async ofLogOrUnknown(log: string): Promise<readonly ForwardStatus[]> {
+    try {
+      return (await this.ofLog(log)).forwards;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      if (error.status === ErrorCode.LOG_NOT_FOUND) return this.#missingIn(log, [], undefined);
+      const place = this.#service.parts.directory.find(log);
+      const replica = place?.here?.replica;
+      const known = replica == null ? [] : this.#duty.statusesOf(replica);
+      const all = [...known, ...this.#missingIn(log, known, figuresOf(place))];
+      return all.map((status) => ({ ...status, state: 'unknown', leader: '', lastError: error.message }));
+    }
+  }
+
+  async list(identity: Identity): Promise<ForwardStatus[]> {
+    const { policy } = this.#service.parts;
+    const all = new Set([...this.#setups.keys(), ...(await this.#logsThatMayHavePositions())]);
+    const logs = [...all].filter((log) => policy.allows(identity, 'describe', log));
+    const found: ForwardStatus[] = [];
+    const lane = async (): Promise<void> => {
+      for (let log = logs.pop(); log !== undefined; log = logs.pop()) {
+        found.push(...(await this.ofLogOrUnknown(log)));
+      }
+    };
+    await Promise.all(Array.from({ length: LOGS_AT_ONCE }, lane));
+    return sorted(found);
+  }
+
+  /** No log is opened for this. Of one that has no replica here, only its leader knows. */
+  async #logsThatMayHavePositions(): Promise<string[]> {
+    const { directory, opener } = this.#service.parts;
+    if (!this.#hasPositions) return [];
+    const places = directory.list('').filter(({ log }) => !log.name.startsWith('$'));
+    await opener.makeKnown(places.flatMap(({ here }) => here ?? []));
+    const mayHave = ({ here }: Place): boolean =>
+      here === null || (here.replica?.state.modules.has(FORWARDS) ?? closedPositions(here).length > 0);
+    return places.filter(mayHave).map(({ log }) => log.name);
+  }
+
+  #statusesIn(slot: LogSlot): ForwardStatus[] {
+    const { replica, name: log, sleep } = slot;
+    if (replica !== null) {
+      const { office, core } = replica.group;
+      return office === 'leading' || core.isSoleVoter ? this.#duty.statusesOf(replica) : [];
+    }
+    if (sleep !== null) return [];
+    return closedPositions(slot).map(({ name, ...figures }) => {
+      const settings = this.#settingsOf(log).find((forward) => forward.name === name);
+      if (settings !== undefined) return bareStatus(settings, 'starting', '', figures);
+      const why = notInSettings(this.#service.parts.context.nodeName, name);
+      return bareStatus({ name, log }, 'unconfigured', why, figures);
+    });
+  }
+
+  async #withMissing(log: string, found: readonly ForwardStatus[]): Promise<LogForwards> {
+    const { logUid, logStart: position, nextOffset: end } = await this.#logs.confirmedState({ log });
+    const forwards = [...found, ...this.#missingIn(log, found, { position, end })];
+    return { logUid: logUid.toString('hex'), forwards };
+  }
+
+  /** The forwards of the settings that have no position. `figures` is missing if the log is. */
+  #missingIn(log: string, found: readonly ForwardStatus[], figures: Figures | undefined): ForwardStatus[] {
+    const setup = this.#setups.get(log);
+    if (setup === undefined) return [];
+    const isDeleted = figures === undefined && setup.wasDone;
+    const why = isDeleted ? `${log} was deleted: undelete it, create it again, or restart` : setup.problem;
+    return this.#settingsOf(log)
+      .filter(({ name }) => !found.some((status) => status.log === log && status.name === name))
+      .map((settings) => bareStatus(settings, why === '' ? 'starting' : 'held', why, figures));
+  }
+
+  /** A leader that lacks the forward does not know them. */
+  #withTarget(status: ForwardStatus): ForwardStatus {
+    const settings = this.#settingsOf(status.log).find(({ name }) => name === status.name);
+    if (settings === undefined || status.state !== 'unconfigured') return status;
+    return { ...status, target: settings.target, deadLetterLog: settings.deadLetterLog };
+  }
+
+  #settingsOf(log: string): ForwardSettings[] {
+    return this.#duty.forwardsOf(log).map(({ settings }) => settings);
+  }
+}
+
+/** For a forward without a position, everything in the log is unsent. */
+function figuresOf(place: Place | null): Figures | undefined {
+  if (place === null) return undefined;
+  const { logStart = 0, committedEnd = 0 } = place.here?.replica ?? place.here?.figures ?? {};
+  return { position: logStart, end: committedEnd };
+}
+
+function closedPositions({ lags }: LogSlot): (Figures & { name: string })[] {
+  return lags
+    .filter(({ position }) => position.startsWith(FORWARD_POSITION_PREFIX))
+    .map(({ position, offset, lag }) => ({
+      name: position.slice(FORWARD_POSITION_PREFIX.length),
+      position: offset,
+      end: offset + lag,
+    }));
+}
+
+function sorted(statuses: ForwardStatus[]): ForwardStatus[] {
+  return statuses.sort((a, b) => (`${a.name} ${a.log}` < `${b.name} ${b.log}` ? -1 : 1));
+}

@@ -1,0 +1,70 @@
+// Makes a node's forwards from its settings. Targets and secrets come from nowhere else: no client can aim
+// the server at an address. Nothing is connected yet.
+import type { Forward, Upstream } from '../../forward/upstream.ts';
+import { type Address, formatAddress, isLoopback } from '../../text/units.ts';
+import { NodeHttpUpstream } from '../../upstream/http.ts';
+import { SidelogClientUpstream } from '../../upstream/sidelog.ts';
+import { SettingError, type Settings } from '../config.ts';
+import { httpCredentialsOf, tlsOf, tokenOf } from './credentials.ts';
+import { checkedForward, type ForwardOptions } from './options.ts';
+
+/** Throws SettingError. */
+export function forwardsOf(settings: Settings): Forward[] {
+  const all = settings.forward.map(checkedForward);
+  return all.map((options) => {
+    try {
+      checkDeadLetters(options, all);
+      checkLoop(options, all, settings);
+      return { settings: options.settings, upstream: upstreamOf(options) };
+    } catch (error) {
+      throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
+    }
+  });
+}
+
+function upstreamOf(options: ForwardOptions): Upstream {
+  const { target, timeoutMs, join, contentType, usesTls } = options;
+  const tls = tlsOf(options);
+  if (target.kind === 'http') {
+    const credentials = httpCredentialsOf(options, target.url);
+    return new NodeHttpUpstream({ url: target.url, timeoutMs, join, contentType, credentials, tls });
+  }
+  const token = tokenOf(options);
+  const address = target.addresses.map(formatAddress);
+  const connect = () => ({ address, token: token(), tls: usesTls ? tls() : undefined });
+  return new SidelogClientUpstream({ log: target.log, timeoutMs, connect });
+}
+
+function checkDeadLetters({ settings }: ForwardOptions, all: readonly ForwardOptions[]): void {
+  const { name, deadLetterLog } = settings;
+  const other = all.find((one) => one.settings.name !== name && one.settings.deadLetterLog === deadLetterLog);
+  if (other === undefined) return;
+  throw new RangeError(`forward ${other.settings.name} has the same deadLetterLog; give each its own`);
+}
+
+/** Follows the forwards that lead back into this node. Under other names, a loop shows once it sends. */
+function checkLoop(first: ForwardOptions, all: readonly ForwardOptions[], settings: Settings): void {
+  const reached = new Set([ownLogOf(first, settings)]);
+  for (const log of reached) {
+    if (log === first.settings.log) {
+      throw new RangeError(`its target leads back to log ${log} of this node; choose another target`);
+    }
+    for (const next of all) if (next.settings.log === log) reached.add(ownLogOf(next, settings));
+  }
+}
+
+/** The log of this node that a forward appends to; null if its target lies elsewhere. */
+function ownLogOf({ target }: ForwardOptions, settings: Settings): string | null {
+  if (!target.addresses.some((address) => isOwn(address, settings))) return null;
+  if (target.kind === 'sidelog') return target.log;
+  return /^\/v1\/(?:spool|stream|logs)\/([^/]+)/.exec(target.url.pathname)?.[1] ?? null;
+}
+
+function isOwn({ host, port }: Address, { listen, advertise }: Settings): boolean {
+  if (host === advertise?.host && port === advertise.port) return true;
+  const plain = (name: string): string => (name === 'localhost' ? '127.0.0.1' : name);
+  const listensEverywhere = ['0.0.0.0', '::'].includes(listen.host);
+  return (
+    port === listen.port && (plain(host) === plain(listen.host) || (listensEverywhere && isLoopback(host)))
+  );
+}

@@ -1,0 +1,187 @@
+// The way to another sidelog (forward/upstream.ts), over the project's client. After any failure the
+// connection is given up, so the next try looks up the name and reads token and certificates again.
+import { isIP } from 'node:net';
+import { parseAddresses, type Target } from '../client/address.ts';
+import { Client } from '../client/client.ts';
+import type { ConnectOptions } from '../client/types.ts';
+import type { CursorAnswer, CursorAppend, SidelogUpstream, UpstreamCursor } from '../forward/upstream.ts';
+import { formatAddress } from '../text/units.ts';
+import { resolveHost } from '../tls/dial.ts';
+import { batchCompression } from '../wire/batch.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { Compression } from '../wire/ops.ts';
+
+const CONNECT_MS_MAX = 10_000;
+
+export interface SidelogTarget {
+  /** The log at the upstream. */
+  readonly log: string;
+  /** For one request. */
+  readonly timeoutMs: number;
+  /** Called for each new connection. May throw an Error whose message holds no secret. */
+  readonly connect: () => ConnectOptions;
+}
+
+/** A client that does not dial again: the forward has pauses of its own, and shows why it waits. */
+class Attempt {
+  readonly client: Client;
+  /** Why it has ended. */
+  failure: Error | null = null;
+
+  constructor(options: ConnectOptions & { address: readonly string[] }, timeoutMs: number) {
+    this.client = new Client({
+      ...options,
+      connectTimeoutMs: Math.min(timeoutMs, CONNECT_MS_MAX),
+      requestTimeoutMs: timeoutMs,
+      onState: (state) => {
+        if (state.event === 'failed' && state.attempt >= options.address.length) this.end(state.error);
+      },
+    });
+  }
+
+  end(why: Error): void {
+    this.failure ??= why;
+    // What was under way has its own caller, who is told.
+    this.client.close({ timeoutMs: 0 }).catch(() => {});
+  }
+}
+
+export class SidelogClientUpstream implements SidelogUpstream {
+  readonly kind = 'sidelog';
+  readonly #target: SidelogTarget;
+  #attempt: Attempt | null = null;
+  #connecting: Promise<Attempt> | null = null;
+  #logUid: string | undefined;
+  /** Each connection begins at another address, so that one bad node cannot stop the forward. */
+  #turn = 0;
+  #isClosed = false;
+
+  constructor(target: SidelogTarget) {
+    this.#target = target;
+  }
+
+  identify(): Promise<string> {
+    const { log } = this.#target;
+    return this.#use(async (client) => {
+      client.forget(log);
+      const { logUid } = await client.logs.describe(log);
+      this.#logUid = logUid;
+      return logUid;
+    });
+  }
+
+  cursor(origin: string): Promise<UpstreamCursor | null> {
+    return this.#use((client) => client.origins.get(this.#target.log, origin, { logUid: this.#logUid }));
+  }
+
+  append({ batch, ...move }: CursorAppend): Promise<CursorAnswer> {
+    const records = batch.length === 0 ? null : batch;
+    return this.#use(async (client) => {
+      try {
+        const options = { ...move, logUid: this.#logUid, retry: false };
+        await client.origins.appendBatch(this.#target.log, records, options);
+        return { outcome: 'appended' };
+      } catch (error) {
+        if (!(error instanceof ProtocolError)) throw error;
+        if (isAboutBatch(error, batch)) return { outcome: 'refused', reason: error.message };
+        if (error.status !== ErrorCode.CURSOR_MISMATCH) throw error;
+        const { nextOffset: next, check = Buffer.alloc(0) } = error.detail;
+        return { outcome: 'mismatch', cursor: next === undefined ? null : { next, check } };
+      }
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#attempt?.end(stopping());
+  }
+
+  async #use<T>(work: (client: Client) => Promise<T>): Promise<T> {
+    const attempt = await this.#connected();
+    try {
+      return await work(attempt.client);
+    } catch (error) {
+      attempt.end(error as Error);
+      throw new Error(explain(attempt.failure!, this.#target.log));
+    }
+  }
+
+  async #connected(): Promise<Attempt> {
+    if (this.#connecting === null && this.#attempt?.failure === null) return this.#attempt;
+    this.#connecting ??= this.#connect().finally(() => {
+      this.#connecting = null;
+    });
+    return this.#connecting;
+  }
+
+  async #connect(): Promise<Attempt> {
+    const options = this.#target.connect();
+    const turn = this.#turn++;
+    const reasons = new Set<string>();
+    for (const target of rotated(parseAddresses(options.address), turn)) {
+      try {
+        return await this.#open(await aimedAt(target, options, turn));
+      } catch (error) {
+        reasons.add((error as Error).message);
+      }
+    }
+    throw new Error(`no connection to the upstream: ${[...reasons].join('; ')}`);
+  }
+
+  async #open(options: ConnectOptions & { address: readonly string[] }): Promise<Attempt> {
+    if (this.#isClosed) throw stopping();
+    const attempt = new Attempt(options, this.#target.timeoutMs);
+    this.#attempt = attempt;
+    try {
+      await attempt.client.opened();
+      return attempt;
+    } catch (error) {
+      attempt.end(error as Error);
+      throw attempt.failure;
+    }
+  }
+}
+
+/** The name is looked up here: the client would use the thread pool, where a hung resolver delays syncs. */
+async function aimedAt(
+  target: Target,
+  options: ConnectOptions,
+  turn: number,
+): Promise<ConnectOptions & { address: readonly string[] }> {
+  if (target.kind === 'unix') return { ...options, address: [`unix:${target.path}`] };
+  const { host, port } = target;
+  const found = [...new Set(await resolveHost(host))];
+  if (found.length === 0) throw new Error(`the name ${host} is not known`);
+  const address = rotated(found, turn).map((ip) => formatAddress({ host: ip, port }));
+  if (options.tls === undefined || isIP(host) !== 0) return { ...options, address };
+  const given = options.tls === true ? {} : options.tls;
+  return { ...options, address, tls: { ...given, servername: given.servername ?? host } };
+}
+
+function rotated<T>(items: readonly T[], turn: number): T[] {
+  const first = turn % items.length;
+  return [...items.slice(first), ...items.slice(0, first)];
+}
+
+/** A log that refuses uncompressed batches would refuse every record, which says nothing about these. */
+function isAboutBatch({ status }: ProtocolError, batch: Buffer): boolean {
+  if (status === ErrorCode.BATCH_TOO_LARGE) return true;
+  return status === ErrorCode.UNSUPPORTED_COMPRESSION && batchCompression(batch, 0) !== Compression.NONE;
+}
+
+function explain(error: Error, log: string): string {
+  switch (error instanceof ProtocolError ? error.status : 0) {
+    case 0:
+      return `no answer from the upstream: ${error.message}`;
+    case ErrorCode.LOG_NOT_FOUND:
+      return `the upstream has no log ${log}: run "sidelog log create ${log}" there`;
+    case ErrorCode.UNSUPPORTED_FEATURE:
+      return `the upstream cannot take records exactly once, so none is sent: ${error.message}`;
+    default:
+      return `the upstream answered ${(error as ProtocolError).code}: ${error.message}`;
+  }
+}
+
+function stopping(): Error {
+  return new Error('this node is stopping');
+}
