@@ -156,7 +156,8 @@ export interface CallSpec<T> {
   readonly tail?: Buffer | undefined;
   /** Reads one frame of the answer. The call resolves with the result of the last. */
   read(r: Reader, more: boolean): T;
-  readonly retry: 'always' | 'certain';
+  /** 'never' does not wait for a connection either. */
+  readonly retry: 'always' | 'certain' | 'never';
   readonly timeoutMs: number;
   /** What the server must have. */
   readonly feature?: Feature | undefined;
@@ -244,6 +245,10 @@ class Call<T> implements AnswerSink, LinkListener {
     if (this.#spec.signal?.aborted) return this.#fail(new ProtocolError(ErrorCode.CANCELED));
     const machine = this.#link.machine;
     this.#isWaiting = machine === null;
+    if (machine === null && this.#spec.retry === 'never') {
+      const why = this.#link.whyDown();
+      return this.#fail(new LocalError(LocalCode.CONNECT_FAILED, why.message, 'none', why));
+    }
     if (machine === null) return;
     const { op, tail, feature } = this.#spec;
     const server = machine.server!;
@@ -263,7 +268,7 @@ class Call<T> implements AnswerSink, LinkListener {
   #refused(error: ProtocolError): void {
     this.#lastError = error;
     const mayRetry = error.retriable && (this.#spec.retry === 'always' || !error.outcomeUnknown);
-    if (!mayRetry) return this.#fail(error);
+    if (!mayRetry || this.#spec.retry === 'never') return this.#fail(error);
     this.#retryTimer = setTimeout(() => this.#attempt(), this.#retry.nextMs(error, this.#link));
   }
 

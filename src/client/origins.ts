@@ -9,8 +9,8 @@ import { isServerOrigin, ORIGIN_SIZE_MAX } from '../wire/origin.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.ts';
 import { bytesOf, checkNumber, refused } from '../wire/record.ts';
 import { call, uidFor } from './call.ts';
-import type { ClientContext } from './call.ts';
-import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole } from './options.ts';
+import type { CallSpec, ClientContext } from './call.ts';
+import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole, yesOrNo } from './options.ts';
 import type { Checks } from './options.ts';
 import type { RecordInput } from './types.ts';
 
@@ -27,6 +27,8 @@ export interface OriginMove {
   fence?: number | undefined;
   /** Uid (hex) of the log that is meant. Default: the one this client has seen under the name. */
   logUid?: string | undefined;
+  /** False: fail at the first refusal, and at once without a connection. For senders that retry themselves. */
+  retry?: boolean | undefined;
 }
 
 export interface OriginCursor {
@@ -55,6 +57,7 @@ const MOVE: Checks<OriginMove> = {
       throw new RangeError(`${field} has ${length} bytes; at most ${CHECK_SIZE_MAX}`);
   },
   fence: whole(),
+  retry: yesOrNo,
   ...LOG_UID,
 };
 
@@ -70,7 +73,7 @@ export class Origins {
   async get(log: string, origin: string, options?: Pick<OriginMove, 'logUid'>): Promise<OriginCursor | null> {
     const { logUid } = checkOptions('options', options, LOG_UID);
     const question = { origin: checkOrigin(origin), expected: NONE, next: NONE, check: EMPTY };
-    const { cursor, check } = await this.#send(log, logUid, question, undefined);
+    const { cursor, check } = await this.#send(log, logUid, question, undefined, 'always');
     return cursor === NONE ? null : { next: cursor, check };
   }
 
@@ -93,7 +96,7 @@ export class Origins {
 
   /** The same with a ready-made batch (see BatchBuilder), which must not change until the promise settles. */
   async appendBatch(log: string, batch: Uint8Array | null, move: OriginMove): Promise<OriginReceipt> {
-    const { origin, expected, next, check = EMPTY, fence, logUid } = checkOptions('move', move, MOVE);
+    const { origin, expected, next, check = EMPTY, fence, logUid, retry } = checkOptions('move', move, MOVE);
     const fields = {
       origin: checkOrigin(origin),
       expected: expected === null ? NONE : checkNumber('expected', expected),
@@ -101,7 +104,9 @@ export class Origins {
       check: viewOf(bytesOf('check', check)),
       fence,
     };
-    const answer = await this.#send(log, logUid, fields, batch === null ? undefined : checkBatch(batch));
+    const tail = batch === null ? undefined : checkBatch(batch);
+    // Sent again after an unknown outcome, a move could meet its own success and report a mismatch.
+    const answer = await this.#send(log, logUid, fields, tail, retry === false ? 'never' : 'certain');
     const { baseOffset, nextOffset } = answer;
     // Only logs that sync before each ack have cursors.
     this.#context.pins.acked(log, answer.logUid, { nextOffset, durability: 'fsync' });
@@ -113,6 +118,7 @@ export class Origins {
     logUid: string | undefined,
     fields: Omit<AppendOriginRequest, 'log' | 'logUid' | 'batch'>,
     batch: Buffer | undefined,
+    retry: CallSpec<unknown>['retry'],
   ): Promise<AppendOriginResponse> {
     const { link, pins, requestTimeoutMs } = this.#context;
     link.demandOpen();
@@ -129,8 +135,7 @@ export class Origins {
         pins.learn(log, answer.logUid);
         return { ...answer, check: Buffer.from(answer.check), logUid: Buffer.from(answer.logUid) };
       },
-      // Sent again after an unknown outcome, a move could meet its own success and report a mismatch.
-      retry: fields.next === NONE ? 'always' : 'certain',
+      retry,
       timeoutMs: requestTimeoutMs,
     });
   }

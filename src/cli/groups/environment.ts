@@ -1,0 +1,40 @@
+// The variables in which a command of `sidelog work` finds its record. Producers choose keys and headers, so
+// they stay values of variables with a fixed prefix, and none of them can keep the command from starting.
+import { isUtf8 } from 'node:buffer';
+import type { Job, LogRecord } from '../../client/client.ts';
+
+const PREFIX = 'SIDELOG_JOB_';
+/** Systems limit an environment. This leaves room for the largest key and for what is inherited. */
+const HEADERS_SIZE_MAX = 32 * 1024;
+/** Of a variable besides its name and value: a pointer, the equals sign, and the prefix and suffix. */
+const VARIABLE_OVERHEAD_SIZE = 40;
+
+/** The worker's own variables, without those of a job that has started this worker. */
+export function workerEnvironment(log: string, group: string): NodeJS.ProcessEnv {
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith(PREFIX));
+  return { ...Object.fromEntries(inherited), [`${PREFIX}LOG`]: log, [`${PREFIX}GROUP`]: group };
+}
+
+export function jobEnvironment(base: NodeJS.ProcessEnv, record: LogRecord, job: Job): NodeJS.ProcessEnv {
+  const variables: NodeJS.ProcessEnv = {
+    ...base,
+    [`${PREFIX}OFFSET`]: String(record.offset),
+    [`${PREFIX}APPEND_TIME`]: String(record.appendTime),
+    [`${PREFIX}ATTEMPT`]: String(job.attempt),
+    [`${PREFIX}MAX_ATTEMPTS`]: String(job.maxAttempts),
+    [`${PREFIX}FENCE`]: String(job.fence),
+  };
+  const set = (name: string, bytes: Buffer): void => {
+    if (isUtf8(bytes) && !bytes.includes(0)) variables[PREFIX + name] = bytes.toString();
+    else variables[`${PREFIX}${name}_BASE64`] = bytes.toString('base64');
+  };
+  if (record.key !== null) set('KEY', record.key);
+  let left = HEADERS_SIZE_MAX;
+  for (const [name, value] of record.headers) {
+    const size = name.length + value.length + VARIABLE_OVERHEAD_SIZE;
+    if (size > left) continue;
+    left -= size;
+    set(`HEADER_${name.replace(/[^A-Za-z0-9]/g, '_').toUpperCase()}`, value);
+  }
+  return variables;
+}

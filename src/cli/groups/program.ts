@@ -1,0 +1,118 @@
+// Runs the command of `sidelog work` once, without a shell.
+//
+// It gets a process group of its own: Ctrl-C then reaches the worker alone, which lets the command finish,
+// and when the command must end, the processes that it has started end with it.
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { accessSync, constants, statSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { CliError, Exit } from '../command.ts';
+
+const HAS_PROCESS_GROUPS = process.platform !== 'win32';
+/** From SIGTERM to SIGKILL. */
+const KILL_AFTER_MS = 5_000;
+/** The end of stderr may come after the exit, or never, if a background process keeps it open. */
+const STDERR_WAIT_MS = 100;
+const STDERR_KEPT_SIZE = 512;
+
+export interface Run {
+  readonly input: Buffer | string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+export interface Ending {
+  /** Null when a signal has ended it. */
+  readonly code: number | null;
+  readonly signal: string | null;
+  /** The last line that it wrote to stderr. */
+  readonly lastWords: string;
+}
+
+/** Fails early, before any record is claimed. Throws CliError (usage). */
+export function checkProgram(name: string): void {
+  // Windows has rules of its own for finding a program. The first start will tell.
+  if (!HAS_PROCESS_GROUPS) return;
+  const folders = (process.env['PATH'] ?? '/usr/bin:/bin').split(delimiter);
+  const paths = name.includes('/') ? [name] : folders.map((folder) => join(folder, name));
+  if (paths.some((path) => isFileWith(path, constants.X_OK))) return;
+  throw new CliError(`cannot run "${name}": ${whyNotRunnable(name, paths)}`, Exit.usage);
+}
+
+function whyNotRunnable(name: string, paths: readonly string[]): string {
+  const found = paths.find((path) => isFileWith(path, constants.F_OK));
+  if (found !== undefined) return `it is not executable; run: chmod +x ${found}`;
+  if (/\s/.test(name)) return "no shell is used; give each argument on its own, or use: -- sh -c '…'";
+  if (name.includes('/')) return 'there is no such file';
+  return isFileWith(name, constants.F_OK)
+    ? `it is not on the PATH; write ./${name}`
+    : 'it is not on the PATH';
+}
+
+function isFileWith(path: string, mode: number): boolean {
+  try {
+    accessSync(path, mode);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+export class RunningProgram {
+  /** Rejects if it could not be started. */
+  readonly ended: Promise<Ending>;
+  readonly #child: ChildProcess;
+  #stderrEnd: Buffer = Buffer.alloc(0);
+  #killTimer: NodeJS.Timeout | undefined;
+
+  /** Throws if it cannot be started. */
+  constructor([program, ...args]: readonly string[], { input, env }: Run) {
+    const child = spawn(program!, args, {
+      env,
+      stdio: ['pipe', 'inherit', 'pipe'],
+      detached: HAS_PROCESS_GROUPS,
+    });
+    this.#child = child;
+    this.ended = new Promise((resolve, reject) => {
+      child.on('error', reject);
+      child.once('exit', (code, signal) => resolve(this.#endingOf(code, signal)));
+    });
+    // A command may succeed without reading its input.
+    child.stdin?.on('error', () => undefined).end(input);
+    child.stderr?.on('data', (chunk: Buffer) => {
+      process.stderr.write(chunk);
+      this.#stderrEnd = Buffer.concat([this.#stderrEnd, chunk]).subarray(-STDERR_KEPT_SIZE);
+    });
+  }
+
+  /** Asks it to end, and kills it if it does not. */
+  terminate(): void {
+    if (this.#killTimer !== undefined) return;
+    this.signal('SIGTERM');
+    this.#killTimer = setTimeout(() => this.signal('SIGKILL'), KILL_AFTER_MS);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    const { pid } = this.#child;
+    try {
+      if (pid !== undefined) process.kill(HAS_PROCESS_GROUPS ? -pid : pid, signal);
+    } catch {
+      // It has ended already.
+    }
+  }
+
+  async #endingOf(code: number | null, signal: string | null): Promise<Ending> {
+    const { stderr } = this.#child;
+    if (this.#killTimer !== undefined) {
+      clearTimeout(this.#killTimer);
+      // What it has started must not go on with a record that another worker gets.
+      this.signal('SIGKILL');
+    }
+    if (code !== 0 && stderr?.closed === false) {
+      await new Promise((resolve) => {
+        stderr.once('close', resolve);
+        setTimeout(resolve, STDERR_WAIT_MS);
+      });
+    }
+    return { code, signal, lastWords: this.#stderrEnd.toString().trim().split('\n').at(-1)! };
+  }
+}

@@ -1,0 +1,81 @@
+// /v1/logs/NAME/groups/GROUP/claim: hands records to a worker. Over HTTP a lease ends by time alone.
+import { parseDuration } from '../../text/units.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import * as wire from '../../wire/groups.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { LogRef } from '../../wire/session/logs.ts';
+import { JSON_TYPE } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { CHUNK_SIZE } from '../chunk.ts';
+import { LOG_UID, queryOf, text, whole } from '../fields.ts';
+import { formatJsonRecord } from '../record-json.ts';
+import { READ_QUERY } from '../record-routes.ts';
+import { groupOf, refuseOptionsInBody } from './group-routes.ts';
+
+export const CLAIM_QUERY = {
+  limit: whole(
+    'Records to claim at most; 1 by default. The answer also ends after about 1 MiB of them.',
+    1,
+    wire.CLAIM_RECORDS_MAX,
+  ),
+  wait: READ_QUERY.wait,
+  lease: text(
+    "How long these records are held, from 100ms to 12h; a plain number is seconds. By default the group's.",
+    /^[0-9]{1,8}(ms|s|m|h)?$/,
+    'a time from 100ms to 12h',
+    leaseOf,
+  ),
+  logUid: LOG_UID,
+};
+
+export const CLAIM: Methods = { POST: claim };
+
+function leaseOf(time: string): number | undefined {
+  const ms = parseDuration(/\d$/.test(time) ? `${time}s` : time);
+  return ms >= wire.LEASE_MS_MIN && ms <= wire.LEASE_MS_MAX ? ms : undefined;
+}
+
+async function claim(call: Call): Promise<void> {
+  const { limit, wait: waitMs = 0, lease, logUid } = queryOf(call, CLAIM_QUERY);
+  await refuseOptionsInBody(call);
+  const ref = { log: call.log, logUid };
+  if (waitMs > 0) call.willWait(waitMs);
+  const limits = { maxRecords: limit, maxBytes: CHUNK_SIZE, waitMs, leaseMs: lease };
+  const { records, ...facts } = await call.logs.groups.claim(ref, groupOf(call), limits);
+  let isSent = false;
+  try {
+    if (waitMs > 0) call.identifyAgain();
+    const body = `{"records":[${records.map(jsonOfClaimed).join(',')}],${JSON.stringify(facts).slice(1)}\n`;
+    isSent = !call.response.destroyed && !call.response.headersSent;
+    call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(body));
+  } finally {
+    if (!isSent && records.length > 0) await giveBack(call, ref, records);
+  }
+}
+
+/** The record as a read shows it, with the facts of its claim. */
+function jsonOfClaimed({ token, offset, appendTime, attempt, flags, record }: wire.ClaimedRecord): string {
+  const facts = {
+    token: wire.tokenText(token),
+    attempt,
+    fence: wire.fenceOf(token),
+    ...((flags & wire.CLAIMED_ALONE) === 0 ? {} : { alone: true }),
+  };
+  const content = formatJsonRecord({ offset, appendTime, ...wire.contentOf(record)! });
+  return `${content.slice(0, -1)},${JSON.stringify(facts).slice(1)}`;
+}
+
+/** Records that no worker will see must not wait for their leases, or lose an attempt. */
+async function giveBack(call: Call, ref: LogRef, records: readonly wire.ClaimedRecord[]): Promise<void> {
+  const release = { action: wire.Settle.RELEASE, delayMs: NONE, error: '' };
+  const settlements = records.map(({ token }) => ({ token, ...release }));
+  // The request's own `logs` has ended with its connection.
+  const logs = call.ports.service.open(call.identity);
+  try {
+    await logs.groups.settle(ref, groupOf(call), settlements);
+  } catch (error) {
+    if (!(error instanceof ProtocolError)) throw error;
+  } finally {
+    logs.end();
+  }
+}

@@ -1,0 +1,130 @@
+// /v1/logs/NAME/groups/GROUP/settle and /extend. The body is one object with a token, or a list of them. A
+// list is answered with an outcome for each; for one object the status tells it too, which suits `curl -f`.
+import { kindOf, membersOf, parsed, partsOf } from '../../text/json.ts';
+import type { JsonValue } from '../../text/json.ts';
+import { ACTIONS, OUTCOME_NAMES, OUTCOME_SENTENCES, shortError } from '../../wire/described-groups.ts';
+import type { SettleAction, TokenOutcome } from '../../wire/described-groups.ts';
+import { CLAIM_RECORDS_MAX, DELAY_MS_MAX, ERROR_SIZE_MAX, tokenOfText } from '../../wire/groups.ts';
+import type { Outcome, Settlement } from '../../wire/groups.ts';
+import { NONE } from '../../wire/limits.ts';
+import { answerJson } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { oneOf, queryOf, text, whole } from '../fields.ts';
+import type { Field, Fields, Values } from '../fields.ts';
+import { HttpError, quoted } from '../http-error.ts';
+import { jsonOf } from '../json-body.ts';
+import { LOG_QUERY } from '../log-routes.ts';
+import { afterByteOrderMark } from '../new-batch.ts';
+import { groupOf } from './group-routes.ts';
+
+/** Room for a full list whose error texts have the size that is kept. */
+const BODY_SIZE_MAX = 2 * CLAIM_RECORDS_MAX * ERROR_SIZE_MAX;
+
+const ERROR_TEXT: Field<string> = {
+  schema: { type: 'string', description: 'With again and dead: why. Its start goes into the dead letter.' },
+  expected: 'a string',
+  read: (value) => (typeof value === 'string' ? shortError(value) : undefined),
+};
+
+export const EXTENSION_FIELDS = {
+  token: text(
+    'Of a claimed record.',
+    /^[0-9a-f]{80}$/,
+    'the token of a claimed record',
+    (hex) => tokenOfText(hex)!,
+  ),
+};
+
+export const SETTLEMENT_FIELDS = {
+  ...EXTENSION_FIELDS,
+  action: oneOf(
+    'done (default); again: it failed, and comes again after a delay; release: it was never started, and ' +
+      'the attempt does not count; dead: it becomes a dead letter now.',
+    Object.keys(ACTIONS) as SettleAction[],
+  ),
+  delayMs: whole("With again: how long the record waits. By default the group's delay.", 0, DELAY_MS_MAX),
+  error: ERROR_TEXT,
+};
+
+export const SETTLE: Methods = { POST: settle };
+export const EXTEND: Methods = { POST: extend };
+
+async function settle(call: Call): Promise<void> {
+  const ref = { log: call.log, ...queryOf(call, LOG_QUERY) };
+  const { items, isList } = await itemsOf(call, SETTLEMENT_FIELDS);
+  const settlements = items.map(settlementOf);
+  const outcomes = items.length === 0 ? [] : await call.logs.groups.settle(ref, groupOf(call), settlements);
+  // A request that is repeated after a lost answer must succeed.
+  answerOutcomes(call, outcomes, isList, 'already-settled');
+}
+
+async function extend(call: Call): Promise<void> {
+  const ref = { log: call.log, ...queryOf(call, LOG_QUERY) };
+  const { items, isList } = await itemsOf(call, EXTENSION_FIELDS);
+  const tokens = items.map(({ token }) => token!);
+  const outcomes = items.length === 0 ? [] : await call.logs.groups.extend(ref, groupOf(call), tokens);
+  answerOutcomes(call, outcomes, isList);
+}
+
+function settlementOf(item: Values<typeof SETTLEMENT_FIELDS>): Settlement {
+  const { token, action = 'done', delayMs = NONE, error = '' } = item;
+  // Else a forgotten action would mark a failed job as done.
+  if (delayMs !== NONE && action !== 'again') throw new HttpError(400, 'delayMs needs "action":"again"');
+  if (error !== '' && action !== 'again' && action !== 'dead') {
+    throw new HttpError(400, 'error needs "action":"again" or "action":"dead"');
+  }
+  return { token: token!, action: ACTIONS[action], delayMs, error };
+}
+
+function answerOutcomes(
+  call: Call,
+  codes: readonly Outcome[],
+  isList: boolean,
+  harmless?: TokenOutcome,
+): void {
+  const outcomes = codes.map((code) => OUTCOME_NAMES[code]);
+  const outcome = outcomes[0]!;
+  if (isList) answerJson(call.response, 200, { outcomes });
+  else if (outcome === 'ok' || outcome === harmless) answerJson(call.response, 200, { outcome });
+  else {
+    const [status, code] = outcome === 'unknown-token' ? [400, 'INVALID_ARGUMENT'] : [409, 'FENCED'];
+    throw new HttpError(status, OUTCOME_SENTENCES[outcome], {}, { code, details: { outcome } });
+  }
+}
+
+/** Each has a token. Rejects with HttpError. */
+async function itemsOf<F extends Fields>(
+  call: Call,
+  fields: F,
+): Promise<{ items: Values<F>[]; isList: boolean }> {
+  const body = await call.body(BODY_SIZE_MAX);
+  if (body.length === 0) throw new HttpError(400, NO_TOKEN);
+  const json = jsonOf(body.subarray(afterByteOrderMark(body)), 'the body');
+  const isList = kindOf(json) === 'array';
+  const parts = isList ? partsOf(json, CLAIM_RECORDS_MAX) : [json];
+  if (parts.length > CLAIM_RECORDS_MAX) {
+    throw new HttpError(413, `a request carries at most ${CLAIM_RECORDS_MAX} tokens: send several`);
+  }
+  return { items: parts.map((part, i) => itemOf(part, fields, isList ? `item ${i + 1}: ` : '')), isList };
+}
+
+const NO_TOKEN = 'expected {"token":"…"} with the token of a claimed record, or a list of such objects';
+
+function itemOf<F extends Fields>(json: JsonValue, fields: F, where: string): Values<F> {
+  const refusal = (why: string): HttpError => new HttpError(400, where + why);
+  const names = Object.keys(fields);
+  const values: Record<string, unknown> = {};
+  for (const [written, given] of kindOf(json) === 'object' ? membersOf(json, names.length) : []) {
+    const name = parsed(written) as string;
+    if (!names.includes(name))
+      throw refusal(`there is no field ${quoted(name)}; expected ${names.join(', ')}`);
+    if (name in values) throw refusal(`${name} is given twice`);
+    const { read, expected } = fields[name]!;
+    // No field is a list or an object, and parsing a large one would take much memory.
+    const isNested = kindOf(given) === 'array' || kindOf(given) === 'object';
+    values[name] = isNested ? undefined : read(parsed(given));
+    if (values[name] === undefined) throw refusal(`${name} is not accepted; expected ${expected}`);
+  }
+  if (values['token'] === undefined) throw refusal(NO_TOKEN);
+  return values as Values<F>;
+}
