@@ -12,6 +12,7 @@ type Json = Record<string, unknown>;
 interface Rule {
   readonly type?: string | readonly string[];
   readonly const?: unknown;
+  readonly enum?: unknown[];
   readonly properties?: Readonly<Record<string, Rule>>;
   readonly required?: readonly string[];
   readonly additionalProperties?: false;
@@ -21,7 +22,7 @@ interface Rule {
   readonly minimum?: number;
   readonly maximum?: number;
 }
-const WORDS = ['type', 'const', 'properties', 'required', 'additionalProperties', 'items', 'minItems', 'minLength', 'minimum', 'maximum', 'description', 'title', '$schema', '$id'];
+const WORDS = ['type', 'const', 'enum', 'properties', 'required', 'additionalProperties', 'items', 'minItems', 'minLength', 'minimum', 'maximum', 'description', 'title', '$schema', '$id'];
 
 function typeOf(value: unknown): string {
   if (value === null) return 'null';
@@ -33,6 +34,7 @@ function typeOf(value: unknown): string {
 function fits(value: unknown, rule: Rule): boolean {
   for (const word of Object.keys(rule)) assert.ok(WORDS.includes(word), `this test does not know ${word}`);
   if (rule.const !== undefined) return value === rule.const;
+  if (rule.enum !== undefined) return rule.enum.includes(value);
   if (rule.type !== undefined && ![rule.type].flat().includes(typeOf(value))) return false;
   if (typeof value === 'number') return value >= (rule.minimum ?? -Infinity) && value <= (rule.maximum ?? Infinity);
   if (typeof value === 'string') return value.length >= (rule.minLength ?? 0);

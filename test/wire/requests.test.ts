@@ -299,7 +299,7 @@ function newLog(log: string) {
 
 function encodeHead(sample: Sample): Buffer {
   const value = sample.codec.read(new Reader(sample.payload));
-  const key = sample.op === Op.PRODUCE ? 'batch' : 'batches';
+  const key = sample.isRequest ? 'batch' : 'batches';
   return encode(sample.codec, { ...value, [key]: Buffer.alloc(0) });
 }
 
