@@ -43,8 +43,8 @@ test('the commands for producing, consuming and retention work in their order', 
   assert.match(readFileSync(join(folder, 'archive.txt'), 'utf8'), /^\{"id":7\}\n1\n.*\n300\n$/s);
 });
 
-test('three nodes with mutual TLS come from the commands of the security page', async () => {
-  const [certificates, start] = blocksOf('docs/operating/security.md', 'sh', 'A cluster with certificates');
+test('three nodes with mutual TLS come from the commands of the cluster page', async () => {
+  const [certificates, start] = blocksOf('docs/operating/cluster.md', 'sh', 'Start three nodes');
   const folder = readersFolder();
   const made = await runScript(certificates, folder);
   assert.is(made.code, 0, made.stderr);
