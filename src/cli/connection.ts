@@ -8,7 +8,7 @@ import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import type { Status } from '../http/status.ts';
-import { isBareCode, sentenceFor } from '../wire/error-sentences.ts';
+import { sentenceFor } from '../wire/error-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage } from './page.ts';
@@ -197,8 +197,8 @@ export function explain(error: unknown): unknown {
 /** A default message lists the details in brackets. Here they get words of their own. */
 function withoutDetails({ code, message }: SidelogError): string {
   const sentence = sentenceFor(code);
-  const [, own = message, aboutLog = ''] = /^(.*)( \(log \S+\))$/s.exec(message) ?? [];
-  return isBareCode(code, own) || own.startsWith(`${sentence} (`) ? sentence + aboutLog : message;
+  const aboutLog = / \(log \S+\)$/.exec(message)?.[0] ?? '';
+  return message.startsWith(`${sentence} (`) ? sentence + aboutLog : message;
 }
 
 function describeRange(code: string, range: { logStart: number; committedEnd: number }): string {

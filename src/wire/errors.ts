@@ -2,6 +2,7 @@
 // it from decoders and handlers and answers with it; the client makes it from an answer. Its bytes are
 // written in error-body.ts.
 // Rule: behaviour follows the class bits, never the code, so a client can handle a code it does not know.
+import { isBareCode, sentenceFor } from './error-sentences.ts';
 
 export const ErrorCode = {
   MALFORMED: 1,
@@ -183,7 +184,8 @@ export class ProtocolError extends Error {
 
   constructor(status: number, options: ErrorOptions = {}, code: string = errorName(status)) {
     const { message, retryAfterMs = 0, class: classBits, cause, ...detail } = options;
-    super(message || describe(code, detail), cause === undefined ? undefined : { cause });
+    const isOwn = message && !isBareCode(code, message) && message !== sentenceFor(code);
+    super(isOwn ? message : describe(code, detail), cause === undefined ? undefined : { cause });
     this.code = code;
     this.name = code;
     this.status = status;
@@ -215,7 +217,7 @@ export function optionsOf({ message, retryAfterMs, detail, class: classBits }: P
 }
 
 function describe(code: string, detail: ErrorDetail): string {
-  const parts = [code];
+  const parts: string[] = [];
   if (detail.field !== undefined) parts.push(`field ${detail.field}`);
   if (detail.limit !== undefined) parts.push(`limit ${detail.limit}`);
   if (detail.range !== undefined) parts.push(`range ${detail.range.logStart}..${detail.range.committedEnd}`);
@@ -223,7 +225,7 @@ function describe(code: string, detail: ErrorDetail): string {
   if (detail.fence !== undefined) parts.push(`fence ${detail.fence}`);
   if (detail.expectedSeq !== undefined) parts.push(`expected seq ${detail.expectedSeq}`);
   if (detail.leader !== undefined) parts.push(`leader ${detail.leader.node}`);
-  return parts.join(', ');
+  return parts.length === 0 ? sentenceFor(code) : `${sentenceFor(code)} (${parts.join(', ')})`;
 }
 
 /** A field that is missing, out of range or not understood; `field` is its wire name. */

@@ -1,6 +1,7 @@
 // The error table, error bodies, and the errors that a client sees.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { UNKNOWN_CODE } from '../../src/wire/error-sentences.ts';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
 import { goAway, readErrorBody, writeErrorBody } from '../../src/wire/error-body.ts';
 import { ERROR_TABLE, ErrorCode, errorClass, errorName, FieldError, ProtocolError } from '../../src/wire/errors.ts';
@@ -62,7 +63,18 @@ test('the class on the wire counts, also for a code that we do not know', () => 
 
 test('without a message the error says what its TLVs say', () => {
   const error = roundTrip(ErrorCode.OFFSET_MISMATCH, { nextOffset: 43 });
-  assert.is(error.message, 'OFFSET_MISMATCH, next offset 43');
+  assert.match(error.message, /^the log does not end at the expected offset.* \(next offset 43\)$/);
+});
+
+test('every code has a sentence, which also stands in for the bare code of an older server', () => {
+  for (const [name, code] of Object.entries(ErrorCode)) {
+    const sentence = roundTrip(code, {}).message;
+    assert.ok(sentence !== UNKNOWN_CODE && sentence.split(' ').length >= 4, name);
+    for (const message of [name, `${name}, limit 4`, name.toLowerCase().replaceAll('_', ' ')]) {
+      assert.is(roundTrip(code, { message }).message, sentence);
+    }
+  }
+  assert.is(roundTrip(999, {}).message, UNKNOWN_CODE);
 });
 
 test('a broken error body names its field', () => {

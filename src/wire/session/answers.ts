@@ -5,6 +5,7 @@ import { assert } from '../assert.ts';
 import { setU64, viewOf, Writer } from '../bytes.ts';
 import { goAway, writeErrorBody } from '../error-body.ts';
 import type { GoAway } from '../error-body.ts';
+import { sentenceFor } from '../error-sentences.ts';
 import { errorName } from '../errors.ts';
 import type { ErrorOptions } from '../errors.ts';
 import { beginFrame, endFrame } from '../frame.ts';
@@ -71,9 +72,9 @@ export function writePing(out: OutputQueue, id: number): void {
   });
 }
 
-/** "not leader" for NOT_LEADER: the message of an error that has no other. */
+/** The message of an error that has no other. */
 function plainMessage(code: number): string {
-  return errorName(code).toLowerCase().replaceAll('_', ' ');
+  return sentenceFor(errorName(code));
 }
 
 function writeEmptyExt(w: Writer): void {
