@@ -88,7 +88,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has found damaged bytes since its start"
-          description: Check its disk. A cluster repairs the copy; for a single node see "Damage" in docs/operating/disks.md.
+          description: Check its disk. A cluster repairs the copy; for a single node see docs/operating/damage.md.
 
       - alert: SidelogErrors
         expr: |

@@ -6,7 +6,9 @@ import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
 import type { ServerOptions } from './connection.ts';
+import { formatAge } from './output.ts';
 import { fetchPage } from './page.ts';
+import { describeWork } from './status-work.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
@@ -48,8 +50,8 @@ async function readyStatus(connect: ServerOptions, waitMs: number): Promise<Stat
 }
 
 function describe(status: Status): string {
-  const rows: [string, string][] = [
-    ['node', `${status.node}, sidelog ${status.version} on Node ${status.runtime}, up ${Math.round(status.uptimeSeconds)} s`],
+  const rows: string[][] = [
+    ['node', `${status.node}, sidelog ${status.version} on Node ${status.runtime}, up ${formatAge(status.uptimeSeconds * 1000)}`],
     ['address', status.address],
     ['state', status.ready ? 'ready' : `not ready: ${status.notReady}`],
     ['logs', `${status.logs}, ${formatSize(status.bytes)}`],
@@ -58,11 +60,16 @@ function describe(status: Status): string {
     ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],
     ...(status.clockSuspect ? [['clock', 'jumped: retention by age is suspended'] as [string, string]] : []),
+    ...(status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),
     ...(status.peers ?? []).map((peer): [string, string] => ['other node', describePeer(peer)]),
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
   ];
-  return formatTable(rows) + describeReaders(status);
+  return formatTable(rows) + describeWork(status) + describeReaders(status);
+}
+
+function upgradeAdvice({ activeVersion, newestVersion }: Status): string {
+  return `${activeVersion}; groups and forwards need ${newestVersion}: run sidelog cluster upgrade`;
 }
 
 function describePeer({ node, address, alive, leads, freeBytes, unreachable }: PeerView): string {
@@ -71,7 +78,9 @@ function describePeer({ node, address, alive, leads, freeBytes, unreachable }: P
   return `${node} at ${address}: ${alive ? `heard${load}` : 'NOT HEARD'}`;
 }
 
-function describeReaders({ readers }: Status): string {
+function describeReaders(status: Status): string {
+  // Forwards and groups have positions too, and tables of their own.
+  const readers = status.readers.filter(({ position }) => !position.includes(':'));
   if (readers.length === 0) return '';
   const rows = readers.slice(0, READERS_SHOWN).map(({ log, position, lag }) => [log, position, String(lag)]);
   return `\n${formatTable([['LOG', 'POSITION', 'RECORDS BEHIND'], ...rows])}`;

@@ -6,28 +6,24 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { brotliDecompressSync } from 'node:zlib';
-import type { LogSight, PageEvent, RecordSight, Sight, Timing } from '../page/sight.ts';
+import type { LogSight, PageEvent, RecordPage, Sight, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
-import { ProtocolError } from '../wire/errors.ts';
-import { From } from '../wire/ops.ts';
 import type { ApiPorts } from './call.ts';
-import { CHUNK_SIZE, scan } from './chunk.ts';
-import type { ScannedRecord } from './chunk.ts';
-import { httpErrorOf } from './http-error.ts';
-import { nodeStatus, slotsByName } from './status.ts';
-import type { SidecarFacts } from './status.ts';
+import { RecordWindow } from './live-records.ts';
+import { RemoteWork } from './live-work.ts';
+import { GROUPS_SHOWN, nodeStatus, slotsByName } from './status.ts';
+import type { SidecarFacts, Status } from './status.ts';
+import { busiest } from './work-status.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
 declare const __SIDELOG_PAGE__: string | undefined;
 
 const EVERY_MS = 1000;
-const AT_ONCE = { maxBytes: CHUNK_SIZE, waitMs: 0 };
 const VIEWERS_MAX = 32;
 const LOGS_SHOWN = 200;
-const RECORDS_SHOWN = 10;
-/** Bytes of a key, a value or a header, and characters of all headers of a record. */
-const TEXT_SIZE_MAX = 400;
+const CATALOG = '$cluster';
+const UNTRUSTED = 'Records are shown only over loopback or TLS.';
 /** One of LATENCY_BOUNDS_MS. */
 const SLOW_MS = 100;
 
@@ -56,8 +52,9 @@ export class Live {
    */
   watch(request: IncomingMessage, response: ServerResponse, maySee: () => boolean, isTrusted: boolean): boolean {
     if (this.#viewers.size >= VIEWERS_MAX) return false;
-    const log = new URLSearchParams(request.url!.split('?')[1]).get('log');
-    const newest = log ? this.#follow(request, log, isTrusted) : null;
+    const query = new URLSearchParams(request.url!.split('?')[1]);
+    const log = query.get('log');
+    const window = log ? new RecordWindow(log, query) : null;
     let isReading = false;
     const viewer = (event: string): void => {
       if (request.method === 'HEAD' || !maySee()) response.end();
@@ -65,11 +62,11 @@ export class Live {
       this.#ports.allow(request.socket, EVERY_MS);
       response.write(event);
       // Apart from the sight, which must not wait for a log without a leader.
-      if (newest === null || isReading) return;
+      if (window === null || isReading) return;
       isReading = true;
-      void newest().then((records) => {
+      void (isTrusted ? this.#recordsFor(request, window) : Promise.resolve(UNTRUSTED)).then((page) => {
         isReading = false;
-        if (!response.writableEnded) response.write(eventOf({ records }));
+        if (!response.writableEnded) response.write(eventOf({ page }));
       });
     };
     response.writeHead(200, {
@@ -89,81 +86,64 @@ export class Live {
     this.#last = '';
     const { node } = this.#facts();
     void node.replicas.opener.makeKnown(slotsByName(node).slice(0, LOGS_SHOWN));
+    const remote = new RemoteWork(this.#ports.service);
     while (this.#viewers.size > 0) {
-      this.#last = eventOf(await sightOf(this.#facts()));
+      this.#last = eventOf(await sightOf(this.#facts(), remote));
       for (const viewer of this.#viewers) viewer(this.#last);
       await new Promise((resolve) => setTimeout(resolve, EVERY_MS).unref());
     }
     this.#last = null;
   }
 
-  /** A function that resolves with the newest records of a log, or with why not. It reads only what has come since its last call. */
-  #follow(request: IncomingMessage, log: string, isTrusted: boolean): () => Promise<RecordSight[] | string> {
-    let records: RecordSight[] = [];
-    let uid: Buffer | undefined;
-    return async () => {
-      if (!isTrusted) return 'this needs loopback or TLS';
-      const { identity, refusal } = this.#ports.identify(request);
-      if (refusal !== undefined) return refusal.message;
-      const logs = this.#ports.service.open(identity);
-      try {
-        const state = await logs.state({ log });
-        records = records.filter(([offset]) => uid?.equals(state.logUid) && offset >= state.logStart);
-        uid = state.logUid;
-        const show = (record: ScannedRecord): void => {
-          records = [recordSightOf(record), ...records.slice(0, RECORDS_SHOWN - 1)];
-        };
-        // Also when nothing is new: the read is what asks for the right to consume.
-        for (let next = Math.max(state.logStart, state.nextOffset - RECORDS_SHOWN, (records[0]?.[0] ?? -1) + 1); ; ) {
-          const read = await logs.read(state, { from: From.OFFSET, value: next }, AT_ONCE);
-          const chunk = await scan(read, Infinity, show);
-          if (chunk.nextOffset === next || chunk.nextOffset >= state.nextOffset) return records;
-          next = chunk.nextOffset;
-        }
-      } catch (error) {
-        records = [];
-        return (error instanceof ProtocolError ? httpErrorOf(error, true) : (error as Error)).message;
-      } finally {
-        logs.end();
-      }
-    };
+  async #recordsFor(request: IncomingMessage, window: RecordWindow): Promise<RecordPage | string> {
+    const { identity, refusal } = this.#ports.identify(request);
+    if (refusal !== undefined) return refusal.message;
+    const logs = this.#ports.service.open(identity);
+    try {
+      return await window.read(logs);
+    } finally {
+      logs.end();
+    }
   }
 }
 
 const eventOf = (event: PageEvent): string => `data:${JSON.stringify(event)}\n\n`;
 
-function recordSightOf(record: ScannedRecord): RecordSight {
-  const headers = record.ownHeaders().map(([name, bytes]) => `${name}: ${textOf(bytes)}`);
-  const named = headers.join('\n').slice(0, TEXT_SIZE_MAX);
-  return [record.offset, record.appendTime, textOf(record.key()), textOf(record.value()), named];
-}
-
-/** The beginning of some bytes: as text, or in hex if they are none. */
-function textOf(bytes: Buffer | null): string {
-  if (bytes === null) return '';
-  const text = bytes.toString('utf8', 0, TEXT_SIZE_MAX);
-  // The last character may be cut in two.
-  const shown = /[\0-\x08]|\ufffd./s.test(text) ? `0x${bytes.toString('hex', 0, TEXT_SIZE_MAX)}` : text;
-  return bytes.length > TEXT_SIZE_MAX ? `${shown}… (${bytes.length} bytes)` : shown;
-}
-
-async function sightOf(facts: SidecarFacts): Promise<Sight> {
+async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Sight> {
   const { node } = facts;
   const status = nodeStatus(facts);
   const slots = slotsByName(node);
   const here = new Map(slots.map((slot) => [slot.name, slot.replica?.figures ?? slot.figures]));
   const cluster = await node.cluster?.status();
-  const logs: LogSight[] = [...(cluster?.logs ?? slots.map(({ name }) => ({ name, leader: status.node, copies: 1, copiesWished: 1 })))];
+  const alone = { leader: status.node, copies: 1, copiesWished: 1 };
+  const logs: LogSight[] = [...(cluster?.logs ?? slots.map(({ name }) => ({ name, ...alone })))];
   logs.sort((a, b) => Number(!a.problem) - Number(!b.problem));
+  const ofUsers = logs.filter(({ name }) => name !== CATALOG);
+  const { address, freeBytes } = status;
+  const self = { node: status.node, address, state: 'alive', role: 'single node', freeBytes };
+  const leadsOf = (name: string): number => ofUsers.filter(({ leader }) => leader === name).length;
+  const shown = logs.slice(0, LOGS_SHOWN + logs.length - ofUsers.length);
   return {
     status,
     catalogLeader: cluster?.catalogLeader,
-    nodes: cluster?.nodes ?? [{ node: status.node, address: status.address, state: 'alive', role: 'alone', leads: status.logs, freeBytes: status.freeBytes }],
-    logs: logs.slice(0, LOGS_SHOWN).map((log) => ({ ...log, figures: log.figures ?? here.get(log.name) ?? undefined })),
-    logCount: logs.length,
+    nodes: (cluster?.nodes ?? [self]).map((one) => ({ ...one, leads: leadsOf(one.node) })),
+    logs: shown.map((log) => ({ ...log, figures: log.figures ?? here.get(log.name) ?? undefined })),
+    logCount: ofUsers.length,
     isWell: cluster?.isWell,
+    ...workOf(facts, status, remote, shown),
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
+  };
+}
+
+function workOf(
+  { node, work, settings }: SidecarFacts, status: Status, remote: RemoteWork, logs: readonly LogSight[],
+): Pick<Sight, 'forwards' | 'groups'> {
+  if (node.cluster === null || work === undefined) return { forwards: status.forwards, groups: status.groups };
+  const elsewhere = logs.filter(({ name, leader }) => name !== CATALOG && leader !== status.node);
+  return {
+    forwards: remote.forwards(work, status.forwards, settings.httpOpen),
+    groups: busiest(remote.groups(work, status.groups, elsewhere.map(({ name }) => name)), GROUPS_SHOWN),
   };
 }
 

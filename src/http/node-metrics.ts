@@ -8,6 +8,7 @@ import { addVerdict, verdictOf } from './cluster-metrics.ts';
 import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
 import type { SidecarFacts } from './status.ts';
+import { addWork } from './work-metrics.ts';
 
 /** Series of `sidelog_position_lag_records`. A node may have millions of positions, and a scrape must stay small. */
 const LAGS_MAX = 1000;
@@ -27,6 +28,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   }
   addRequests(text, facts);
   addLogs(text, facts);
+  addWork(text, facts.work);
   addRoom(text, facts);
   addPeers(text, facts);
   addMembers(text, facts);
@@ -70,6 +72,11 @@ function addLogs(text: MetricsText, { node }: SidecarFacts): void {
   for (const slot of slots) {
     const bytes = slotBytes(slot);
     if (bytes > 0) text.sample('sidelog_log_bytes', bytes, { log: slot.name });
+  }
+  text.metric('sidelog_log_budget_bytes', 'gauge', 'Size at which an open log refuses records, if it has one.');
+  for (const { name, replica } of slots) {
+    const budgetBytes = replica?.state.stream.rules.budgetBytes ?? 0;
+    if (budgetBytes > 0) text.sample('sidelog_log_budget_bytes', budgetBytes, { log: name });
   }
   text.metric('sidelog_log_records', 'gauge', 'Records readable in each log that was open since the start.');
   for (const slot of slots) {

@@ -1,5 +1,6 @@
 // The state of the running node, read when asked: for `sidelog status` and /metrics.
 import type { Settings } from '../start/config.ts';
+import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/cluster/inspector.ts';
 import type { LogSlot } from '../node/opener.ts';
@@ -9,15 +10,22 @@ import type { Gossip } from '../membership/gossip.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
+import type { ForwardSight, GroupSight } from '../page/sight.ts';
 import { ErrorCode } from '../wire/errors.ts';
+import { busiest, localForwards, localGroups } from './work-status.ts';
+import type { Work } from './work-status.ts';
 
 /** In `sidelog status`. */
 const READERS_SHOWN = 100;
+export const GROUPS_SHOWN = 200;
 
 /** The answer of /status. `sidelog status` prints unknown fields of a newer server in JSON only. */
 export interface Status {
   readonly node: string;
   readonly version: string;
+  /** The version of what this node writes, and the highest one that its build understands. */
+  readonly activeVersion: number;
+  readonly newestVersion: number;
   readonly address: string;
   readonly ready: boolean;
   /** Why it is not ready. */
@@ -44,12 +52,18 @@ export interface Status {
   readonly stopped: readonly { readonly log: string; readonly reason: string }[];
   /** The named positions that are furthest behind, in that order. */
   readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
+  /** Those of the logs that this node leads; of very many groups, those with the largest backlogs. */
+  readonly forwards: readonly ForwardSight[];
+  readonly groups: readonly GroupSight[];
+  /** The names of the other forwards in this node's settings. */
+  readonly forwardsElsewhere: readonly string[];
 }
 
 export interface SidecarFacts {
   readonly settings: Settings;
   readonly node: Node;
   readonly listener: Listener;
+  readonly work?: Work;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;
@@ -82,9 +96,13 @@ export function nodeStatus(facts: SidecarFacts): Status {
   const { node, settings, listener } = facts;
   const { space, clock } = node.context;
   const slots = slotsByName(node);
+  const forwards = localForwards(facts.work, settings.httpOpen);
+  const configured = facts.work?.forwards.configured.map(({ name }) => name) ?? [];
   return {
     node: settings.nodeName,
     version: facts.version,
+    activeVersion: node.directory.activeVersion.current,
+    newestVersion: ACTIVE_VERSION_MAX,
     address: facts.address,
     ready: facts.notReady === null,
     notReady: facts.notReady,
@@ -105,6 +123,9 @@ export function nodeStatus(facts: SidecarFacts): Status {
     peers: facts.peers?.list() ?? [],
     stopped: stoppedLogs(node),
     readers: nodeLags(node, READERS_SHOWN),
+    forwards,
+    groups: busiest(localGroups(facts.work), GROUPS_SHOWN),
+    forwardsElsewhere: configured.filter((name) => !forwards.some((forward) => forward.name === name)),
   };
 }
 

@@ -1,50 +1,95 @@
-// Elements, tables and charts. Text only ever becomes text nodes: no name or record is read as markup.
+// Elements and tables. Text only ever becomes text nodes: no name or record is read as markup.
 
 export type Child = Node | string;
+export type Cell = Child | Child[];
+/** An attribute that is undefined is left out. */
+type Attributes = Record<string, string | undefined>;
+
+const SVG = 'http://www.w3.org/2000/svg';
 
 export const byId = (id: string): HTMLElement => document.getElementById(id)!;
 
-export function element(tag: string, attributes: Record<string, string>, ...children: Child[]): Element {
-  const made = tag === 'svg' || tag === 'path' ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
-  for (const name in attributes) made.setAttribute(name, attributes[name]!);
+export const inputOf = (id: string): HTMLInputElement => byId(id) as HTMLInputElement;
+
+export function element(tag: string, attributes: Attributes, ...children: Child[]): Element {
+  const isSvg = tag === 'svg' || tag === 'path';
+  const made = isSvg ? document.createElementNS(SVG, tag) : document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes)) {
+    if (value !== undefined) made.setAttribute(name, value);
+  }
   made.append(...children);
   return made;
 }
 
-/** Gives the element of this id these children. What is there is changed in place, so focus and selected text stay. */
+/** Gives an element these children. What is there is changed in place, so focus and selected text stay. */
 export function show(id: string, ...children: Child[]): void {
   mend(byId(id), element('div', {}, ...children));
 }
 
 function mend(shown: Node, wanted: Node): void {
   const children = [...wanted.childNodes];
+  const olds = [...shown.childNodes];
   children.forEach((child, i) => {
-    const old = shown.childNodes[i];
+    const old = olds[i];
     if (!old) shown.appendChild(child);
-    else if (child instanceof Element && old.nodeName === child.nodeName) {
-      for (const { name, value } of child.attributes) (old as Element).setAttribute(name, value);
+    else if (old.isEqualNode(child)) return;
+    else if (child instanceof Element && old instanceof Element && old.nodeName === child.nodeName) {
+      for (const name of old.getAttributeNames()) if (!child.hasAttribute(name)) old.removeAttribute(name);
+      for (const { name, value } of child.attributes) old.setAttribute(name, value);
       mend(old, child);
-    } else if (!old.isEqualNode(child)) old.replaceWith(child);
+    } else old.replaceWith(child);
   });
-  while (shown.childNodes[children.length]) shown.lastChild!.remove();
+  for (const old of olds.slice(children.length)) old.remove();
 }
 
-export const small = (text: string): Element => element('small', {}, text);
+export const small = (...children: Child[]): Element => element('small', {}, ...children);
+
+export const heading = (text: string): Element => element('h2', {}, text);
+
+/** A name with a smaller line below it. */
+export const stacked = (name: Child, ...below: Child[]): Child[] => [
+  element('div', {}, name),
+  small(...below),
+];
+
+export type Mood = 'good' | 'warn' | 'bad';
 
 /** A text with a coloured dot. The text says it all, for those who do not see the colour. */
-export const badge = (mood: 'good' | 'warn' | 'bad', text: string): Element => element('i', { class: mood }, text);
+export const badge = (mood: Mood, text: string): Element => element('i', { class: mood }, text);
 
-/** A table under a heading; `empty` stands in its place when it has no rows. */
-export function showTable(id: string, title: string, heads: string[], rows: (Child | Child[])[][], empty = ''): void {
-  const head = element('tr', {}, ...heads.map((text) => element('th', {}, text)));
-  const body = rows.map((row) => element('tr', {}, ...row.map((cell, i) => element('td', { 'data-head': heads[i]! }, ...[cell].flat()))));
-  show(id, element('h2', {}, title), rows.length > 0 ? element('table', {}, head, ...body) : small(empty));
+export interface Column {
+  readonly head: string;
+  /** `number` aligns to the right; `wide` takes the room that is left. */
+  readonly kind?: 'number' | 'wide';
+  /** Follows the head: the scale of the column's charts. */
+  readonly scale?: string;
 }
 
-/** A line from the oldest value to the newest, with 0 at the bottom. The rest of its outline lies outside the picture. */
-export function chart(values: readonly number[]): Element {
-  const top = Math.max(...values) || 1;
-  const points = values.map((value, i) => `${(i * 102) / (values.length - 1 || 1) - 1} ${19 - (value * 17) / top}`);
-  const line = element('path', { d: values.length > 1 ? `M-1 22 ${points} 101 22` : '' });
-  return element('svg', { viewBox: '0 0 100 20', preserveAspectRatio: 'none', 'aria-hidden': 'true' }, line);
+export const textColumn = (head: string): Column => ({ head });
+
+export const numberColumn = (head: string): Column => ({ head, kind: 'number' });
+
+export function row(
+  columns: readonly Column[],
+  cells: readonly Cell[],
+  attributes: Attributes = {},
+): Element {
+  const made = cells.map((cell, i) => {
+    const { head, kind } = columns[i]!;
+    return element('td', { 'data-head': head, class: kind }, ...[cell].flat());
+  });
+  return element('tr', attributes, ...made);
+}
+
+export function table(columns: readonly Column[], rows: readonly Element[]): Element {
+  const heads = columns.map(({ head, kind, scale }) => {
+    return element('th', { class: kind, scope: 'col' }, scale ? `${head} (chart: ${scale})` : head);
+  });
+  return element('table', {}, element('tr', { class: 'heads' }, ...heads), ...rows);
+}
+
+/** Pairs of a name and a value. */
+export function facts(pairs: readonly (readonly [Child, Child])[]): Element {
+  const items = pairs.map(([name, value]) => [element('dt', {}, name), element('dd', {}, value)]);
+  return element('dl', {}, ...items.flat());
 }

@@ -1,20 +1,35 @@
-// The page's one connection: server-sent events, read with fetch because EventSource cannot show a token. The token stays in
-// its field, and is stored nowhere.
-import { badge, byId, show } from './dom.ts';
-import type { PageEvent } from './sight.ts';
-import { chosenLog, showRecords, showSight } from './view.ts';
+// The page's one stream of server-sent events, read with fetch because EventSource cannot send a token, and
+// what the viewer does.
+import { credentials } from './api.ts';
+import { act } from './detail.ts';
+import { badge, byId, inputOf, show } from './dom.ts';
+import { correct, remember } from './history.ts';
+import { showProblems } from './problems.ts';
+import { routeAfterSearch, showRecords } from './records.ts';
+import { currentRoute, hrefOf, parseWhere, queryOf } from './route.ts';
+import type { PageEvent, RecordPage } from './sight.ts';
+import { showSight } from './view.ts';
 
 const RETRY_MS = 2000;
 /** An event comes every second or two, so a server that is silent for this long hangs. */
 const SILENCE_MS = 8000;
+const WHERE_HELP = 'Give an offset, a time such as 14:05 or 2026-01-31 14:05, or how long ago, such as 5m.';
 
 const entry = byId('entry');
 let connection: AbortController | undefined;
 let timer: number | undefined;
+/** What the stream was asked for, and its last answer. */
+let asked = { log: '', query: '' };
+let page: RecordPage | string | null = null;
 
 function later(ms: number, then: () => void): void {
   clearTimeout(timer);
   timer = setTimeout(then, ms);
+}
+
+function wanted(): typeof asked {
+  const { log, before, time } = currentRoute();
+  return { log, query: queryOf({ log, before, time }) };
 }
 
 /** Begins anew. A hidden tab has no connection: a browser has only six for a host. */
@@ -22,21 +37,24 @@ async function listen(): Promise<void> {
   clearTimeout(timer);
   connection?.abort();
   if (document.hidden) return;
-  const { signal } = (connection = new AbortController());
-  const token = (byId('token') as HTMLInputElement).value;
+  connection = new AbortController();
+  const { signal } = connection;
+  asked = wanted();
   try {
     later(SILENCE_MS, lost);
-    const answer = await fetch(`events?log=${encodeURIComponent(chosenLog())}`, { signal, headers: token ? { Authorization: `Bearer ${token}` } : {} });
+    const answer = await fetch(`events?${asked.query}`, { signal, headers: credentials() });
     askForToken(answer.status === 403);
     if (!answer.ok) return lost(await answer.text());
     const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
-    for (let rest = '', part; !(part = await reader.read()).done; ) {
+    let rest = '';
+    for (let part = await reader.read(); !part.done && !signal.aborted; part = await reader.read()) {
       const events = (rest + part.value).split('\n\n');
       rest = events.pop()!;
       for (const event of events) take(JSON.parse(event.slice('data:'.length)) as PageEvent);
     }
-  } catch {
+  } catch (error) {
     // A connection that breaks is treated like one that ends.
+    if (!signal.aborted) console.warn(error);
   }
   if (!signal.aborted) lost();
 }
@@ -44,11 +62,20 @@ async function listen(): Promise<void> {
 function take(event: PageEvent): void {
   later(SILENCE_MS, lost);
   document.body.className = '';
-  if (!('records' in event)) return showSight(event);
-  const isFirst = !byId('records').firstChild;
-  showRecords(event.records);
-  if (isFirst) byId('records').scrollIntoView({ block: 'nearest' });
-  askForToken(typeof event.records === 'string' && /no right|token/.test(event.records));
+  if (!('page' in event)) {
+    remember(event);
+    // The open log's figures follow with its records.
+    if (page === null || typeof page === 'string') showSight();
+    else showProblems(event);
+    return;
+  }
+  page = event.page;
+  if (typeof page !== 'string') correct(asked.log, page);
+  showSight();
+  const found = typeof page === 'string' ? null : routeAfterSearch(page);
+  if (found !== null) location.replace(hrefOf(found));
+  else showRecords(page);
+  askForToken(typeof page === 'string' && /no right|permission|token/.test(page));
 }
 
 /** Never where it would cross a network in plaintext. */
@@ -62,12 +89,55 @@ function lost(reason?: string): void {
   show('state', badge('bad', reason ?? 'No connection'));
   clearTimeout(timer);
   if (!reason || entry.hidden) later(RETRY_MS, listen);
+  if (reason === undefined) return;
+  page = reason;
+  showRecords(page);
 }
 
-entry.onsubmit = onhashchange = (event: Event): void => {
-  event.preventDefault();
-  show('records');
-  void listen();
+function navigate(): void {
+  const { log, query } = wanted();
+  if (log !== asked.log) {
+    page = null;
+    scrollTo(0, 0);
+  }
+  // While another page of the same log is on its way, the old one stays.
+  if (page === null || query === asked.query) showRecords(page);
+  if (query !== asked.query) void listen();
+  if (document.body.className === '') showSight();
+}
+
+function onSubmit(id: string, handle: () => void): void {
+  byId(id).onsubmit = (event) => {
+    event.preventDefault();
+    handle();
+  };
+}
+
+onSubmit('entry', () => void listen());
+onSubmit('find', () => {
+  const name = inputOf('filter').value.trim();
+  const links = byId('logs').querySelectorAll('a');
+  location.hash = links.length === 1 ? links[0]!.hash : hrefOf({ log: name });
+});
+onSubmit('go', () => {
+  const where = inputOf('where');
+  const route = parseWhere(currentRoute().log, where.value);
+  where.setCustomValidity(route === null ? WHERE_HELP : '');
+  if (route === null) where.reportValidity();
+  else location.hash = hrefOf(route);
+});
+byId('where').oninput = () => inputOf('where').setCustomValidity('');
+byId('filter').oninput = showSight;
+byId('records').onclick = ({ target }) => {
+  const clicked = target as Element;
+  const action = clicked.closest('button')?.dataset.action;
+  if (action !== undefined) act(action);
+  // A drag that selects text is no click on the row.
+  else if (!clicked.closest('a') && getSelection()!.isCollapsed) {
+    clicked.closest('.record')?.querySelector('a')?.click();
+  }
 };
+window.onhashchange = navigate;
 document.onvisibilitychange = listen;
+showRecords(null);
 void listen();

@@ -9,8 +9,9 @@ export interface NodeSight {
   readonly address: string;
   readonly state: string;
   readonly role: string;
+  /** Of users' logs, so that the column adds up to `logCount`. */
+  readonly leads: number;
   /** Null = it was not heard. */
-  readonly leads: number | null;
   readonly freeBytes: number | null;
   readonly problem?: string;
   readonly remedy?: string;
@@ -27,7 +28,49 @@ export interface LogSight {
   readonly remedy?: string;
   readonly note?: string;
   /** Missing while neither this node nor a leader knows them. */
-  readonly figures?: { readonly logStart: number; readonly committedEnd: number; readonly bytes: number } | undefined;
+  readonly figures?:
+    | { readonly logStart: number; readonly committedEnd: number; readonly bytes: number }
+    | undefined;
+}
+
+/** Also in /status, so its fields stay. */
+export interface ForwardSight {
+  readonly name: string;
+  readonly log: string;
+  readonly target: string;
+  readonly deadLetterLog: string;
+  readonly state: string;
+  /** Null = unknown, which is not the same as none. */
+  readonly behind: number | null;
+  readonly oldestAgeMs: number | null;
+  readonly sent: number;
+  readonly dead: number;
+  readonly lost: number;
+  readonly discarded: number;
+  readonly lastError: string;
+}
+
+/** Also in /status, so its fields stay. */
+export interface GroupSight {
+  readonly log: string;
+  readonly group: string;
+  readonly deadLetterLog: string;
+  /** The sum of the next three. */
+  readonly backlog: number;
+  readonly waiting: number;
+  readonly inWork: number;
+  /** They wait for their next attempt, or for their dead letter. */
+  readonly failed: number;
+  readonly oldestAgeMs: number | null;
+  readonly attempts: number;
+  readonly redeliveries: number;
+  readonly done: number;
+  readonly dead: number;
+  readonly lost: number;
+  /** Why it hands out no more records; '' = it does. */
+  readonly blockedReason: string;
+  /** The log's leader does not answer, and these figures are old. */
+  readonly isStale?: boolean;
 }
 
 export interface Sight {
@@ -40,21 +83,68 @@ export interface Sight {
     readonly storageReason: string;
     readonly clockSuspect: boolean;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];
-    readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
+    readonly readers: readonly {
+      readonly log: string;
+      readonly position: string;
+      readonly offset: number;
+      readonly lag: number;
+    }[];
   };
   /** The verdict of the cluster; missing on a single node. */
   readonly isWell?: boolean | undefined;
   readonly catalogLeader: string | undefined;
   readonly nodes: readonly NodeSight[];
-  /** Those with a problem first; `logCount` says how many there are in all. */
+  /** Those with a problem first; `logCount` says how many users have in all, without `$cluster`. */
   readonly logs: readonly LogSight[];
   readonly logCount: number;
+  readonly forwards: readonly ForwardSight[];
+  readonly groups: readonly GroupSight[];
   readonly fsync: Timing;
   readonly loop: Timing;
 }
 
-/** Key, value and headers are cut, and made text. */
-export type RecordSight = readonly [offset: number, appendTimeMs: number, key: string, value: string, headers: string];
+/** The beginning of a key, a value or a header. */
+export interface Preview {
+  /** In hex if the bytes are binary. */
+  readonly text: string;
+  readonly isBinary: boolean;
+  readonly isCut: boolean;
+  /** Of the whole, in bytes. */
+  readonly size: number;
+}
 
-/** `records`: the newest of the log that was asked for, newest first; or why they are not shown. */
-export type PageEvent = Sight | { readonly records: readonly RecordSight[] | string };
+export interface RecordSight {
+  readonly offset: number;
+  readonly appendTime: number;
+  readonly key: Preview | null;
+  readonly value: Preview | null;
+  /** The first few of `headerCount`. */
+  readonly headers: readonly (readonly [name: string, value: Preview])[];
+  readonly headerCount: number;
+  /** Of key, headers and value. */
+  readonly size: number;
+}
+
+export const PAGE_LENGTH = 20;
+/** Newer records that are shown above one that was looked for. */
+export const CONTEXT_LENGTH = 3;
+
+/** The answer to `?log=NAME`: its newest records, those `&before=OFFSET`, or those around `&time=MS`. */
+export interface RecordPage {
+  readonly logUid: string;
+  readonly logStart: number;
+  readonly committedEnd: number;
+  readonly bytes: number;
+  /** The page covers the offsets from `start` up to, but not including, `end`. */
+  readonly start: number;
+  readonly end: number;
+  /** Newest first. */
+  readonly records: readonly RecordSight[];
+  /** The first offset at or after the time that was asked for. */
+  readonly found?: number | undefined;
+  /** Why some records of the page are missing; '' = none is. */
+  readonly fault: string;
+}
+
+/** `page` is a string where the records cannot be shown, and says why. */
+export type PageEvent = Sight | { readonly page: RecordPage | string };

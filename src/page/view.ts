@@ -1,131 +1,158 @@
-// What the page shows. The server tells totals; rates and charts come from the sights of the last minute, kept here.
-import { badge, chart, element, show, showTable, small } from './dom.ts';
-import type { Child } from './dom.ts';
-import type { LogSight, RecordSight, Sight } from './sight.ts';
+// The two screens: the overview, and one log. Records are drawn by records.ts.
+import { scaleOf, type Tile, tile, topOf, trend } from './chart.ts';
+import {
+  badge,
+  byId,
+  type Cell,
+  type Column,
+  element,
+  heading,
+  inputOf,
+  numberColumn,
+  row,
+  show,
+  small,
+  stacked,
+  table,
+  textColumn,
+} from './dom.ts';
+import { counted, number, size, sum, UNKNOWN } from './format.ts';
+import { figuresOf, latest, levels, oldest, rates, steps } from './history.ts';
+import { showProblems } from './problems.ts';
+import { showForwards, showGroups, showPositions } from './readers.ts';
+import { currentRoute, logLink } from './route.ts';
+import { refreshSettings } from './settings.ts';
+import type { LogSight, Sight } from './sight.ts';
 
-const SIGHTS_KEPT = 60;
-const UNKNOWN = '–';
+type Figures = NonNullable<LogSight['figures']>;
 
-/** Oldest first. */
-let sights: Sight[] = [];
+/** With more logs than this there is a field to find one. */
+const FEW_LOGS = 10;
 
-/** The log whose records are shown; '' = none. */
-export const chosenLog = (): string => location.hash.slice(2);
+const recordsOf = ({ logStart, committedEnd }: Figures): number => committedEnd - logStart;
+const bytesOf = ({ bytes }: Figures): number => bytes;
 
-const number = (value: number): string => value.toLocaleString('en', { maximumFractionDigits: value < 100 ? 1 : 0 });
+/** NaN if none of the logs has figures. */
+function totalOf(sight: Sight, names: readonly string[], of: (figures: Figures) => number): number {
+  const known = names.flatMap((name) => figuresOf(sight, name) ?? []);
+  return known.length === 0 && names.length > 0 ? Number.NaN : sum(known.map(of));
+}
 
-const size = (bytes: number, unit = 0): string => (bytes < 1024 ? `${number(bytes)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'][unit]}` : size(bytes / 1024, unit + 1));
-
-/** By name, so that rows keep their places. */
-const sorted = <Row>(rows: readonly Row[], key: keyof Row): Row[] => rows.toSorted((a, b) => `${a[key]}`.localeCompare(`${b[key]}`));
-
-const sum = (values: number[]): number => values.reduce((total, value) => total + value, 0);
-
-/** A value for each step from one sight to the next; 0 where there is none. */
-const steps = (of: (now: Sight, before: Sight) => number): number[] => sights.slice(1).map((now, i) => Math.max(0, of(now, sights[i]!)) || 0);
-
-const figuresOf = (sight: Sight, name: string): LogSight['figures'] => sight.logs.find((log) => log.name === name)?.figures;
-
-const endOf = (sight: Sight, name: string): number => figuresOf(sight, name)?.committedEnd ?? NaN;
-
-/** Records a second. */
-const rates = (name: string): number[] => steps((now, before) => (endOf(now, name) - endOf(before, name)) / (now.status.uptimeSeconds - before.status.uptimeSeconds));
-
-const sizes = (name: string): number[] => sights.map((sight) => figuresOf(sight, name)?.bytes ?? 0);
-
-const total = (series: number[][]): number[] => series[0]?.map((_, i) => sum(series.map((values) => values[i]!))) ?? [];
-
-/** A chart and its newest value. */
-const trend = (values: number[], format = number): Child[] => [chart(values), values.length > 0 ? format(values.at(-1)!) : UNKNOWN];
-
-export function showSight(sight: Sight): void {
-  const { status } = sight;
-  // After a restart the totals begin anew.
-  if (sights.some((one) => one.status.uptimeSeconds > status.uptimeSeconds)) sights = [];
-  // A new connection begins with a sight that may be known.
-  sights = [...sights.filter((one) => one.status.uptimeSeconds < status.uptimeSeconds), sight].slice(-SIGHTS_KEPT);
-  const logs = sight.logs.filter(({ name }) => name !== '$cluster');
-  document.title = `sidelog · ${status.node}`;
-  show('node', `${status.node} · ${status.version}`);
+/** Draws the latest sight. */
+export function showSight(): void {
+  const sight = latest();
+  if (sight === undefined) return;
+  const { log } = currentRoute();
+  const { node, version } = sight.status;
+  document.title = `${log && `${log} · `}sidelog · ${node}`;
+  show('title', ...(log ? [logLink('', 'sidelog'), small(' / '), log] : ['sidelog']));
+  show('node', `${node} · ${version}`);
+  byId('overview').hidden = log !== '';
+  byId('browser').hidden = log === '';
+  byId('tiles').className = log ? 'three' : '';
   showProblems(sight);
-  show(
-    'tiles',
-    tile('Records a second', trend(total(logs.map(({ name }) => rates(name)))), small('in the logs below')),
-    tile('Size', trend(total(logs.map(({ name }) => sizes(name))), size), small('of one copy')),
-    timingTile('fsync', 'fsync'),
-    timingTile('Event loop delay', 'loop'),
-  );
-  const title = sight.logCount > sight.logs.length ? `Logs (${sight.logCount - sight.logs.length} more are not shown)` : 'Logs';
-  showTable('logs', title, ['Log', 'Leader', 'Copies', 'Offsets', 'Records/s', 'Size'], logs.map(logRow), 'None yet: sidelog log create NAME');
-  showTable('nodes', 'Nodes', ['Node', 'State', 'Role', 'Leads', 'Free'], sorted(sight.nodes, 'node').map(({ node, address, state, role, leads, freeBytes }) => [
-    [element('div', {}, node), small(address)],
-    badge(state === 'alive' ? 'good' : state === 'dead' ? 'bad' : 'warn', state),
-    node === sight.catalogLeader ? 'catalog leader' : role,
-    `${leads ?? UNKNOWN}`,
-    freeBytes === null ? UNKNOWN : size(freeBytes),
-  ]));
-  showTable('readers', 'Named positions', ['Position', 'Offset', 'Records behind'], sorted(sorted(status.readers, 'log'), 'position').map(({ log, position, offset }) => [
-    [element('div', {}, position), small(log)],
-    number(offset),
-    trend(sights.map((one) => one.status.readers.find((reader) => reader.log === log && reader.position === position)?.lag ?? 0)),
-  ]), 'None yet: sidelog consume LOG --position NAME');
+  if (log === '') showOverview(sight);
+  else showLog(sight, log);
+  showForwards(sight, log);
+  showGroups(sight, log);
+  showPositions(sight, log);
+  void refreshSettings(log);
 }
 
-function logRow({ name, leader, copies, copiesWished, figures }: LogSight): (Child | Child[])[] {
-  const isChosen = name === chosenLog();
-  return [
-    element('a', { href: `#/${isChosen ? '' : name}`, 'aria-current': `${isChosen}` }, name),
-    leader || badge('bad', 'none'),
-    badge(copies < copiesWished ? 'warn' : 'good', `${copies} of ${copiesWished}`),
-    ...(figures ? [`${number(figures.logStart)} – ${number(figures.committedEnd)}`, trend(rates(name)), trend(sizes(name), size)] : [UNKNOWN, UNKNOWN, UNKNOWN]),
-  ];
+function rateTile(names: readonly string[], note: string): Tile {
+  return { title: 'Records per second', series: rates(names), format: number, note: small(note) };
 }
 
-function tile(title: string, [line, value]: Child[], note: Child): Element {
-  return element('section', {}, small(title), element('b', {}, value!), line!, note);
+function sizeTile(names: readonly string[]): Tile {
+  const series = levels((sight) => totalOf(sight, names, bytesOf));
+  return { title: 'Size', series, format: size, base: 1024, note: small('of one replica') };
 }
 
 /** The mean of each step, and how often it was slow, which a mean hides. */
-function timingTile(title: string, key: 'fsync' | 'loop'): Element {
-  const means = steps((now, before) => (now[key][1] - before[key][1]) / (now[key][0] - before[key][0]));
-  const slow = sights.at(-1)![key][2] - sights[0]![key][2];
-  return tile(title, trend(means, (ms) => `${number(ms)} ms`), slow > 0 ? badge('warn', `${slow} over 100 ms`) : small('none over 100 ms'));
+function timingTile(title: string, key: 'fsync' | 'loop'): Tile {
+  const series = steps((now, before) => (now[key][1] - before[key][1]) / (now[key][0] - before[key][0]));
+  const slow = latest()![key][2] - oldest()![key][2];
+  const note = slow > 0 ? small(badge('warn', `${slow} over 100 ms`)) : small('mean');
+  return { title, series, format: (ms) => `${number(ms)} ms`, note };
 }
 
-/** Nodes and logs that have the same problem share a line. */
-function showProblems({ status, logs, nodes, isWell }: Sight): void {
-  const problems = new Map<string, string[]>();
-  const notes = new Map<string, string[]>();
-  const add = (to: typeof notes, who: string, what: string | false | null | undefined): void => {
-    if (what) to.set(what, [...(to.get(what) ?? []), who]);
-  };
-  const subjects = [...nodes.map((one) => ({ ...one, name: one.node })), ...logs];
-  for (const { name, problem, remedy, note } of subjects) {
-    add(problems, name, problem && `${problem} → ${remedy}`);
-    add(notes, name, note);
-  }
-  // A cluster's verdict covers this node, too, except while it stops or has lost its directory.
-  if (problems.size === 0) {
-    for (const what of [status.notReady, status.storageReason]) add(problems, status.node, what);
-    for (const { log, reason } of status.stopped) add(problems, log, reason);
-  }
-  for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
-  add(notes, status.node, status.clockSuspect && 'its clock has jumped');
-  const section = (title: string, found: typeof notes): Element[] => {
-    const lines = [...found].map(([what, who]) => {
-      return element('p', {}, element('b', {}, who.join(', ')), `: ${what}`);
-    });
-    return lines.length > 0 ? [element('h2', {}, title), ...lines] : [];
-  };
-  show('problems', ...section('Problems and repairs', problems), ...section('Notes', notes));
-  const isGood = problems.size === 0 && isWell !== false;
-  show('state', isGood ? badge('good', 'All is well') : badge('warn', 'Needs a look'));
+function showLog(sight: Sight, log: string): void {
+  const figures = figuresOf(sight, log);
+  const series = levels((one) => totalOf(one, [log], recordsOf));
+  const note = small(figures && recordsOf(figures) > 0 ? `offsets ${offsetsOf(figures)}` : '');
+  const records = { title: 'Records', series, format: number, note };
+  show('tiles', ...[records, rateTile([log], 'appended'), sizeTile([log])].map(tile));
+  show('nodes');
 }
 
-/** A string says why there are none to see. */
-export function showRecords(records: readonly RecordSight[] | string): void {
-  const isRefused = typeof records === 'string';
-  showTable('records', `Newest records of ${chosenLog()}`, ['Offset', 'Time', 'Key', 'Value'], isRefused ? [] : records.map(([offset, timeMs, key, value, headers]) => [
-    number(offset), new Date(timeMs).toLocaleTimeString(), key, element('code', {}, value, small(headers)),
-  ]), isRefused ? records : 'None yet');
+function showOverview(sight: Sight): void {
+  const logs = sight.logs.filter(({ name }) => name !== '$cluster');
+  const names = logs.map(({ name }) => name);
+  const timings = [timingTile('fsync', 'fsync'), timingTile('Event loop delay', 'loop')];
+  show(
+    'tiles',
+    ...[rateTile(names, `in ${counted(names.length, 'log')}`), sizeTile(names), ...timings].map(tile),
+  );
+  showLogs(sight, logs);
+  showNodes(sight);
+}
+
+function offsetsOf({ logStart, committedEnd }: Figures): string {
+  return logStart < committedEnd ? `${number(logStart)} – ${number(committedEnd - 1)}` : UNKNOWN;
+}
+
+function showLogs(sight: Sight, all: readonly LogSight[]): void {
+  const filter = inputOf('filter').value.trim().toLowerCase();
+  const logs = all.filter(({ name }) => name.toLowerCase().includes(filter));
+  byId('find').hidden = sight.logCount <= FEW_LOGS && filter === '';
+  const part = logs.length < sight.logCount ? `${number(logs.length)} of ` : '';
+  show('logs-title', 'Logs ', small(part + number(sight.logCount)));
+  const series = logs.map(({ name }) => rates([name]));
+  const top = topOf(series);
+  const columns: Column[] = [
+    ...['Log', 'Leader', 'Replicas'].map(textColumn),
+    ...['Offsets', 'Records', 'Size'].map(numberColumn),
+    { head: 'Records/s', kind: 'number', scale: scaleOf(top) },
+  ];
+  const rows = logs.map((log, i) =>
+    row(columns, [...cellsOf(sight, log), log.figures ? trend(series[i]!, top) : UNKNOWN]),
+  );
+  if (logs.length > 1) rows.push(row(columns, totalsOf(sight, logs), { class: 'total' }));
+  const advice = filter ? 'None of these logs matches. Enter opens the log of exactly this name.' : NO_LOGS;
+  show('logs', rows.length > 0 ? table(columns, rows) : element('p', { class: 'empty' }, advice));
+}
+
+const NO_LOGS = 'There are no logs yet. Create one: sidelog log create NAME';
+
+function cellsOf(sight: Sight, { name, leader, copies, copiesWished }: LogSight): Cell[] {
+  const figures = figuresOf(sight, name);
+  const known = figures && [offsetsOf(figures), number(recordsOf(figures)), size(figures.bytes)];
+  return [
+    logLink(name),
+    leader || badge('bad', 'none'),
+    badge(copies < copiesWished ? 'warn' : 'good', `${copies} of ${copiesWished}`),
+    ...(known ?? [UNKNOWN, UNKNOWN, UNKNOWN]),
+  ];
+}
+
+function totalsOf(sight: Sight, logs: readonly LogSight[]): Cell[] {
+  const names = logs.filter(({ figures }) => figures).map(({ name }) => name);
+  const rate = rates(names).at(-1)?.[1];
+  const totals = [number(totalOf(sight, names, recordsOf)), size(totalOf(sight, names, bytesOf))];
+  return ['Total', '', '', '', ...totals, rate === undefined ? UNKNOWN : number(rate)];
+}
+
+function showNodes({ nodes, catalogLeader }: Sight): void {
+  const columns = [...['Node', 'State', 'Role'].map(textColumn), ...['Logs led', 'Free'].map(numberColumn)];
+  const sorted = nodes.toSorted((a, b) => a.node.localeCompare(b.node));
+  const rows = sorted.map(({ node, address, state, role, leads, freeBytes }) =>
+    row(columns, [
+      stacked(node, address),
+      badge(state === 'alive' ? 'good' : state === 'dead' ? 'bad' : 'warn', state),
+      node === catalogLeader ? 'catalog leader' : role,
+      number(leads),
+      freeBytes === null ? UNKNOWN : size(freeBytes),
+    ]),
+  );
+  show('nodes', heading('Nodes'), table(columns, rows));
 }

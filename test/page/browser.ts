@@ -90,6 +90,20 @@ export class Browser {
     });
   }
 
+  /** Clicks the link or button with this text, once it is there. */
+  async click(text: string): Promise<void> {
+    const all = `[...document.querySelectorAll('a[href], button')]`;
+    const found = `${all}.find((one) => one.innerText === ${JSON.stringify(text)})`;
+    await until(() => this.evaluate(`((one) => (one?.click(), one !== undefined))(${found})`), PATIENCE_MS);
+  }
+
+  /** Types into a field in place of what it has, and presses Enter. */
+  async enter(id: string, text: string): Promise<void> {
+    await this.evaluate(`((field) => (field.focus(), field.select()))(document.getElementById('${id}'))`);
+    await this.send('Input.insertText', { text });
+    await this.press('Enter');
+  }
+
   async press(key: 'Tab' | 'Enter'): Promise<void> {
     const codes = key === 'Tab' ? { windowsVirtualKeyCode: 9 } : { windowsVirtualKeyCode: 13, text: '\r' };
     for (const type of ['keyDown', 'keyUp']) await this.send('Input.dispatchKeyEvent', { type, key, ...codes });

@@ -17,21 +17,23 @@ async function told(url: string, pattern: RegExp): Promise<string> {
   return text;
 }
 
-test('has the ten newest records however large they are, and the figures of a log that was not open', async () => {
+test('has a page of records however large they are, and the figures of a log that was not open', async () => {
   const first = await serve();
   await run(['log', 'create', 'large', '--to', first.address]);
-  await run(['produce', 'large', '--to', first.address], { input: `${'x'.repeat(400_000)}\n`.repeat(12) });
+  await run(['produce', 'large', '--to', first.address], { input: `${'x'.repeat(400_000)}\n`.repeat(22) });
   await first.end();
   const { address } = await serve({ dataDir: first.dataDir });
-  await told(`http://${address}/events`, /"committedEnd":12/);
-  const text = await told(`http://${address}/events?log=large`, /"records":.*\n/);
-  assert.equal((JSON.parse(/"records":(.*)}/.exec(text)![1]!) as number[][]).map(([offset]) => offset), [11, 10, 9, 8, 7, 6, 5, 4, 3, 2]);
-  for (const log of ['none', '%ff%00', 'x'.repeat(5000), '$cluster']) await told(`http://${address}/events?log=${log}`, /"records":"/);
+  await told(`http://${address}/events`, /"committedEnd":22/);
+  const text = await told(`http://${address}/events?log=large`, /"page":.*\n/);
+  const { records } = JSON.parse(/"page":(.*)}/.exec(text)![1]!);
+  assert.equal(records.map(({ offset }) => offset), Array.from({ length: 20 }, (_, i) => 21 - i));
+  assert.ok(text.length < 20_000);
+  for (const log of ['none', '%ff%00', 'x'.repeat(5000), '$cluster']) await told(`http://${address}/events?log=${log}`, /"page":"/);
 });
 
 test('--http-open shows figures to a stranger, and no records', async () => {
   const { address } = await serve({ args: ['--http-open', '--no-local-identity', '--tokens', '/dev/null'] });
-  await told(`http://${address}/events?log=default`, /"name":"default".*"records":"this server takes only/s);
+  await told(`http://${address}/events?log=default`, /"name":"default".*"page":"this server takes only/s);
 });
 
 test('viewers are bounded, and hold up no stop', async () => {

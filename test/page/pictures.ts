@@ -10,12 +10,18 @@ const { address } = cluster.nodes[0]!;
 const client = await connect(address);
 const browser = await Browser.start();
 
+function order(id: number) {
+  const items = [{ sku: `A-${100 + (id % 37)}`, count: 1 + (id % 3) }];
+  const value = JSON.stringify({ id, state: id % 5 ? 'paid' : 'refunded', cents: (id * 731) % 9000, items });
+  return { key: `user-${id % 97}`, headers: [['region', id % 3 ? 'eu-west' : 'us-east']], value };
+}
+
 /** Appends about `count` records five times a second; the reader catches up now and then. */
 async function load(log: string, reader: string, count: number): Promise<never> {
   await client.logs.create(log);
   const producer = client.producer(log, { name: 'shop' });
   for (let round = 0, id = 0; ; round++) {
-    for (let i = count * (1.5 + Math.sin(round / 11 + count)); i > 0; i--) producer.append({ key: `user-${id % 97}`, value: JSON.stringify({ id: id++, state: 'paid', cents: (id * 731) % 9000 }) });
+    for (let i = count * (1.5 + Math.sin(round / 11 + count)); i > 0; i--) producer.append(order(id++));
     await producer.flush();
     if (round % (reader.length * 6) === 0) await client.positions.put(log, reader, id).catch(() => null);
     await sleep(200);
@@ -26,17 +32,22 @@ async function take(name: string, width: number, height: number, scheme: 'light'
   await browser.screen(width, height, scheme);
   await browser.evaluate('scrollTo(0, 0)');
   const { data } = await browser.send<{ data: string }>('Page.captureScreenshot');
-  writeFileSync(`docs/pictures/${name}.png`, data, 'base64');
+  writeFileSync(`${process.env['PICTURES'] ?? 'docs/pictures'}/${name}.png`, data, 'base64');
 }
 
 void Promise.all([load('orders', 'billing', 20), load('clicks', 'warehouse', 150), load('payments', 'audit', 8)]);
 await browser.open(`http://${address}/`);
-await sleep(35_000);
-await take('page', 1060, 726, 'light');
+await sleep(62_000);
+await take('page', 1120, 900, 'light');
 await take('page-phone', 390, 800, 'light');
-await cluster.nodes[2]!.end('SIGKILL');
-await browser.evaluate('location.hash = "/orders"');
-await browser.sees('#nodes', /dead/);
-await take('page-dark', 1060, 800, 'dark');
+await browser.click('orders');
+await browser.sees('#records', /user-/);
+await browser.evaluate('document.querySelectorAll(".record a")[2].click()');
+await browser.sees('#detail', /region/);
+await take('page-dark', 1120, 900, 'dark');
+if (process.env['PICTURES']) {
+  await take('x1', 390, 1500, 'dark');
+  await take('x2', 800, 1700, 'light');
+}
 await browser.close();
 process.exit(0);

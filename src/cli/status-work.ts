@@ -1,0 +1,63 @@
+// The tables of forwards and groups in `sidelog status`.
+import type { Status } from '../http/status.ts';
+import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import { printable } from '../text/printable.ts';
+import { type Columns, formatAge, tableOf } from './output.ts';
+
+const UNKNOWN = '?';
+
+function ageOf(backlog: number | null, ms: number | null): string {
+  if (ms === null) return UNKNOWN;
+  return backlog === 0 ? '-' : formatAge(ms);
+}
+
+const FORWARD_COLUMNS: Columns<ForwardSight> = {
+  FORWARD: ({ name }) => name,
+  LOG: ({ log }) => log,
+  STATE: ({ state }) => state,
+  BEHIND: ({ behind }) => behind ?? UNKNOWN,
+  OLDEST: ({ behind, oldestAgeMs }) => ageOf(behind, oldestAgeMs),
+  SENT: ({ behind, sent }) => (behind === null ? UNKNOWN : sent),
+  DEAD: ({ behind, dead }) => (behind === null ? UNKNOWN : dead),
+  LOST: ({ behind, lost }) => (behind === null ? UNKNOWN : lost),
+};
+
+const GROUP_COLUMNS: Columns<GroupSight> = {
+  GROUP: ({ group }) => group,
+  LOG: ({ log }) => log,
+  BACKLOG: ({ backlog }) => backlog,
+  'IN WORK': ({ inWork }) => inWork,
+  OLDEST: ({ backlog, oldestAgeMs }) => ageOf(backlog, oldestAgeMs),
+  ATTEMPTS: ({ attempts }) => attempts,
+  DONE: ({ done }) => done,
+  DEAD: ({ dead }) => dead,
+  LOST: ({ lost }) => lost,
+};
+
+/** Older servers tell of neither. */
+export function describeWork({
+  forwards = [],
+  groups = [],
+  forwardsElsewhere = [],
+  peers = [],
+}: Partial<Status>): string {
+  const troubled = forwards.filter(({ state }) => ['retrying', 'held', 'unconfigured'].includes(state));
+  const lines = [
+    ...troubled.map(({ name, lastError }) => `forward ${name}: ${lastError || 'see sidelog forward list'}`),
+    ...forwardsElsewhere.map(
+      (name) => `forward ${name}: this node does not lead its log; see sidelog forward list`,
+    ),
+    ...groups.flatMap(({ log, group, blockedReason }) =>
+      blockedReason ? `group ${group} of ${log}: ${blockedReason}` : [],
+    ),
+  ];
+  if (groups.length > 0 && peers.length > 0) {
+    lines.push('These are the groups of logs that this node leads; sidelog group list shows all.');
+  }
+  const parts = [
+    forwards.length > 0 ? tableOf(forwards, FORWARD_COLUMNS) : '',
+    groups.length > 0 ? tableOf(groups, GROUP_COLUMNS) : '',
+    lines.map((line) => `${printable(line)}\n`).join(''),
+  ];
+  return parts.map((part) => part && `\n${part}`).join('');
+}

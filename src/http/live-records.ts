@@ -1,0 +1,147 @@
+// The records that one viewer of the dashboard sees: a page of previews, which is kept so that each second
+// only what is new is read. A preview is short, however large its record is.
+import { isUtf8 } from 'node:buffer';
+import {
+  CONTEXT_LENGTH,
+  PAGE_LENGTH,
+  type Preview,
+  type RecordPage,
+  type RecordSight,
+} from '../page/sight.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { From } from '../wire/ops.ts';
+import type { LogState, Logs } from '../wire/session/logs.ts';
+import { CHUNK_SIZE, type ScannedRecord, scan } from './chunk.ts';
+import { httpErrorOf } from './http-error.ts';
+
+const AT_ONCE = { maxBytes: CHUNK_SIZE, waitMs: 0 };
+const NO_RECORDS = { maxBytes: 1, waitMs: 0 };
+/** Bytes in a preview. */
+const VALUE_SIZE_MAX = 300;
+const FIELD_SIZE_MAX = 80;
+const BINARY_SIZE_MAX = 48;
+const HEADERS_SHOWN = 4;
+/** Bytes below this one are in no text. */
+const TAB = 9;
+
+export class RecordWindow {
+  readonly #log: string;
+  readonly #before: number | undefined;
+  readonly #time: number | undefined;
+  #logUid = '';
+  #found: number | undefined;
+  /** What is known of the offsets from `#start` up to `#next`; newest first. */
+  #records: RecordSight[] = [];
+  #start = 0;
+  #next = 0;
+  /** Why records below `end` could not be read. */
+  #fault = { message: '', end: 0 };
+
+  constructor(log: string, query: URLSearchParams) {
+    const whole = (name: string): number | undefined => {
+      const text = query.get(name) ?? '';
+      return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
+    };
+    this.#log = log;
+    this.#before = whole('before');
+    this.#time = whole('time');
+  }
+
+  /** The page as it is now, or why it cannot be shown. One call at a time. */
+  async read(logs: Logs): Promise<RecordPage | string> {
+    try {
+      return await this.#read(logs, await logs.state({ log: this.#log }));
+    } catch (error) {
+      return (error instanceof ProtocolError ? httpErrorOf(error, true) : (error as Error)).message;
+    }
+  }
+
+  async #read(logs: Logs, state: LogState): Promise<RecordPage> {
+    const { logStart, nextOffset: committedEnd, bytes } = state;
+    const logUid = state.logUid.toString('hex');
+    if (this.#time !== undefined && (this.#found === undefined || logUid !== this.#logUid)) {
+      this.#found = (await logs.read(state, { from: From.TIME, value: this.#time }, NO_RECORDS)).startOffset;
+    }
+    const before = this.#found === undefined ? this.#before : this.#found + 1 + CONTEXT_LENGTH;
+    // Where the page is deleted, the oldest that is left stands in for it.
+    const wanted = before !== undefined && before <= logStart ? logStart + PAGE_LENGTH : before;
+    const end = Math.min(committedEnd, wanted ?? committedEnd);
+    const start = Math.max(logStart, end - PAGE_LENGTH);
+    this.#keep(logUid, start, end);
+    // Also when nothing is new: a read is what asks for the permission to consume.
+    if (this.#next >= end) await logs.read(state, { from: From.NEXT }, NO_RECORDS).catch(unlessPassing);
+    while (this.#next < end && (await this.#readOn(logs, state, end)));
+    const fault = this.#fault.end > start ? this.#fault.message : '';
+    const records = this.#records;
+    return { logUid, logStart, committedEnd, bytes, start, end, records, found: this.#found, fault };
+  }
+
+  /** Forgets what is not on the page. */
+  #keep(logUid: string, start: number, end: number): void {
+    const isContinued = logUid === this.#logUid && start >= this.#start && end >= this.#next;
+    this.#records = isContinued ? this.#records.filter(({ offset }) => offset >= start) : [];
+    this.#next = isContinued ? Math.max(start, this.#next) : start;
+    if (!isContinued) this.#fault = { message: '', end: 0 };
+    this.#logUid = logUid;
+    this.#start = start;
+  }
+
+  /** False if it got no further. */
+  async #readOn(logs: Logs, state: LogState, end: number): Promise<boolean> {
+    const from = this.#next;
+    try {
+      const read = await logs.read(state, { from: From.OFFSET, value: from }, AT_ONCE);
+      await scan(read, end - from, (record) => {
+        this.#records = [sightOf(record), ...this.#records];
+        this.#next = record.offset + 1;
+      });
+    } catch (error) {
+      const goesOnAt = error instanceof ProtocolError ? offsetAfterDamage(error) : undefined;
+      if (goesOnAt === undefined) throw error;
+      this.#next = Math.max(from, Math.min(end, goesOnAt));
+      this.#fault = { message: (error as Error).message, end: this.#next };
+    }
+    return this.#next > from;
+  }
+}
+
+/** A node without a leader cannot answer at the log's end, and still has the records before it. */
+function unlessPassing(error: unknown): void {
+  if (!(error instanceof ProtocolError && error.retriable)) throw error;
+}
+
+function offsetAfterDamage({ status, detail }: ProtocolError): number | undefined {
+  if (status === ErrorCode.DATA_LOSS) return detail.range?.committedEnd;
+  return status === ErrorCode.CORRUPT_BATCH ? detail.nextOffset : undefined;
+}
+
+function sightOf(record: ScannedRecord): RecordSight {
+  const key = record.key();
+  const value = record.value();
+  const headers = record.ownHeaders();
+  const headersSize = headers.reduce((sum, [name, bytes]) => sum + name.length + bytes.length, 0);
+  return {
+    offset: record.offset,
+    appendTime: record.appendTime,
+    key: key && previewOf(key, FIELD_SIZE_MAX),
+    value: value && previewOf(value, VALUE_SIZE_MAX),
+    headers: headers
+      .slice(0, HEADERS_SHOWN)
+      .map(([name, bytes]) => [name.slice(0, FIELD_SIZE_MAX), previewOf(bytes, FIELD_SIZE_MAX)]),
+    headerCount: headers.length,
+    size: (key?.length ?? 0) + headersSize + (value?.length ?? 0),
+  };
+}
+
+function previewOf(bytes: Buffer, sizeMax: number): Preview {
+  const size = bytes.length;
+  let end = Math.min(size, sizeMax);
+  // To the end of the character, which has at most three more bytes.
+  while (end < sizeMax + 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end++;
+  const start = bytes.subarray(0, end);
+  if (isUtf8(start) && start.every((byte) => byte >= TAB)) {
+    return { text: start.toString(), isBinary: false, isCut: end < size, size };
+  }
+  const text = bytes.toString('hex', 0, BINARY_SIZE_MAX).replace(/..(?!$)/g, '$& ');
+  return { text, isBinary: true, isCut: size > BINARY_SIZE_MAX, size };
+}

@@ -1,0 +1,94 @@
+// The forwards and groups of logs that other nodes lead, for the dashboard. They are asked for beside its
+// events, which must not wait for a log without a leader.
+import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import type { LogService } from '../wire/session/logs.ts';
+import { forwardSightOf, groupSightOf, type Work } from './work-status.ts';
+
+/** How often logs that had no group, and a cluster that had no forward, are asked again. */
+const SEARCH_EVERY_MS = 10_000;
+/** Older figures are shown as unknown. */
+const STALE_MS = 4000;
+const SEARCHES_AT_ONCE = 16;
+
+/** The last answer to one question. */
+interface Heard<Row> {
+  rows: readonly Row[];
+  atMs: number;
+  askedMs: number;
+  isAsking: boolean;
+}
+
+const unheard = <Row>(): Heard<Row> => ({ rows: [], atMs: 0, askedMs: -SEARCH_EVERY_MS, isAsking: false });
+
+const isStale = ({ atMs }: Heard<unknown>): boolean => performance.now() - atMs > STALE_MS;
+
+function isDue({ rows, askedMs, isAsking }: Heard<unknown>): boolean {
+  return !isAsking && (rows.length > 0 || performance.now() - askedMs >= SEARCH_EVERY_MS);
+}
+
+async function ask<Row>(heard: Heard<Row>, question: () => Promise<Row[]>): Promise<void> {
+  heard.isAsking = true;
+  heard.askedMs = performance.now();
+  try {
+    heard.rows = await question();
+    heard.atMs = performance.now();
+  } catch (error) {
+    if (!(error instanceof ProtocolError)) throw error;
+    if (error.status === ErrorCode.LOG_NOT_FOUND) heard.rows = [];
+  } finally {
+    heard.isAsking = false;
+  }
+}
+
+export class RemoteWork {
+  readonly #service: LogService;
+  readonly #forwards = unheard<ForwardSight>();
+  /** By log. */
+  #groups = new Map<string, Heard<GroupSight>>();
+
+  constructor(service: LogService) {
+    this.#service = service;
+  }
+
+  /** `local` are those of this node, which are fresher than what it has heard of them. */
+  forwards(work: Work, local: readonly ForwardSight[], isPublic: boolean): ForwardSight[] {
+    const heard = this.#forwards;
+    if (isDue(heard)) {
+      void ask(heard, async () => {
+        return (await work.forwards.list(work.identity)).map((status) => forwardSightOf(status, isPublic));
+      });
+    }
+    const unknown = isStale(heard) ? { state: 'unknown', behind: null, oldestAgeMs: null } : {};
+    const others = heard.rows.filter(
+      (one) => !local.some(({ name, log }) => name === one.name && log === one.log),
+    );
+    const all = [...local, ...others.map((one) => ({ ...one, ...unknown }))];
+    return all.sort((a, b) => a.name.localeCompare(b.name));
+  }
+
+  /** `logs` are those that this node does not lead. */
+  groups(work: Work, local: readonly GroupSight[], logs: readonly string[]): GroupSight[] {
+    this.#groups = new Map(logs.map((log) => [log, this.#groups.get(log) ?? unheard()]));
+    const due = [...this.#groups].filter(([, heard]) => isDue(heard));
+    const known = due.filter(([, { rows }]) => rows.length > 0);
+    const unknown = due.filter(([, { rows }]) => rows.length === 0);
+    unknown.sort(([, a], [, b]) => a.askedMs - b.askedMs);
+    for (const [log, heard] of [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)]) {
+      void ask(heard, () => this.#groupsOf(work, log));
+    }
+    const others = [...this.#groups]
+      .filter(([log]) => !local.some((one) => one.log === log))
+      .flatMap(([, heard]) => heard.rows.map((one) => ({ ...one, isStale: isStale(heard) })));
+    return [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
+  }
+
+  async #groupsOf({ identity }: Work, log: string): Promise<GroupSight[]> {
+    const logs = this.#service.open(identity);
+    try {
+      return (await logs.groups.list({ log })).map((info) => groupSightOf(log, info));
+    } finally {
+      logs.end();
+    }
+  }
+}

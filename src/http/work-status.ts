@@ -1,0 +1,78 @@
+// Forwards and groups as /status, the metrics and the dashboard show them.
+//
+// Invariant: a figure that is not known is null, never 0.
+import type { ForwardControl, ForwardStatus } from '../forward/control.ts';
+import type { LogGroupFigures } from '../groups/service.ts';
+import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { GroupInfo } from '../wire/groups.ts';
+import type { Identity } from '../wire/session/ports.ts';
+
+export interface Work {
+  readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
+  readonly groups: { figures(): LogGroupFigures[] };
+  /** Passes every policy. What is fetched with it is shown only to those who may describe all logs. */
+  readonly identity: Identity;
+}
+
+/** `isPublic`: anybody may see it. A target or an upstream's answer is then left out, since it is no figure. */
+export function forwardSightOf(status: ForwardStatus, isPublic: boolean): ForwardSight {
+  const { name, log, deadLetterLog, state, behind, oldestAgeMs, sent, dead, lost, discarded } = status;
+  // A forward that could not be set up is held, and may not have seen its log.
+  const isKnown = state !== 'starting' && state !== 'unknown' && !(state === 'held' && status.end === 0);
+  return {
+    name,
+    log,
+    target: isPublic ? '' : status.target,
+    deadLetterLog,
+    state,
+    behind: isKnown ? behind : null,
+    oldestAgeMs: isKnown ? ageOf(behind, oldestAgeMs) : null,
+    sent,
+    dead,
+    lost,
+    discarded,
+    lastError: isPublic ? '' : status.lastError,
+  };
+}
+
+export function groupSightOf(log: string, info: GroupInfo): GroupSight {
+  const { group, backlog, held, attempts, redeliveries, done, dead, lost, blockedReason } = info;
+  const failed = info.delayed + info.dying;
+  return {
+    log,
+    group,
+    deadLetterLog: info.deadLog,
+    backlog,
+    waiting: backlog - held - failed,
+    inWork: held,
+    failed,
+    oldestAgeMs: ageOf(backlog, info.oldestAgeMs),
+    attempts,
+    redeliveries,
+    done,
+    dead,
+    lost,
+    blockedReason,
+  };
+}
+
+/** With a backlog, 0 means that its oldest record has not been read yet. */
+function ageOf(backlog: number, ageMs: number): number | null {
+  return backlog > 0 && ageMs === 0 ? null : ageMs;
+}
+
+/** Of the logs that this node leads, by log and name. */
+export function localGroups(work: Work | undefined): GroupSight[] {
+  const figures = work?.groups.figures() ?? [];
+  return figures.flatMap(({ log, groups }) => groups.map((info) => groupSightOf(log, info)));
+}
+
+export function localForwards(work: Work | undefined, isPublic: boolean): ForwardSight[] {
+  return work?.forwards.local().map((status) => forwardSightOf(status, isPublic)) ?? [];
+}
+
+/** The `most` groups with the largest backlogs, in the order in which they were given. */
+export function busiest(groups: readonly GroupSight[], most: number): GroupSight[] {
+  const kept = new Set(groups.toSorted((a, b) => b.backlog - a.backlog).slice(0, most));
+  return groups.filter((group) => kept.has(group));
+}

@@ -1,0 +1,122 @@
+// One record in full. It is fetched from the JSON API when it is opened; a large one only on request.
+import { fetchOfLog } from './api.ts';
+import { byId, type Child, element, facts, show, small } from './dom.ts';
+import { isoTime, number, size, visible } from './format.ts';
+import type { RecordSight } from './sight.ts';
+import { bytesOf, type Encoded, hexOf, isText, render, SHOWN_SIZE_MAX, type View, viewsOf } from './value.ts';
+
+const FETCHED_UNASKED_SIZE_MAX = 2 * 1024 * 1024;
+const HEADERS_SHOWN = 200;
+/** Characters of a key or a header; a quarter as many bytes in hex. */
+const FIELD_LENGTH_MAX = 2048;
+
+interface WholeRecord {
+  readonly appendTime: number;
+  readonly clientTime?: number;
+  readonly key?: Encoded;
+  readonly headers?: readonly (readonly [string, Encoded])[];
+  readonly value: Encoded | null;
+}
+
+interface Opened {
+  readonly log: string;
+  readonly logUid: string;
+  readonly offset: number;
+  /** A record, or what stands in its place. */
+  content: WholeRecord | Child[];
+  bytes: Uint8Array<ArrayBuffer>;
+  view?: View;
+}
+
+let opened: Opened | null = null;
+
+/** Fills the element `detail`. Nothing is fetched or drawn again while the same record stays open. */
+export function showDetail(log: string, logUid: string, record: RecordSight): void {
+  if (opened?.logUid === logUid && opened.offset === record.offset) {
+    if (!byId('detail').firstChild) draw();
+    return;
+  }
+  const ask = [small('This record is large. '), button('load', `Load ${size(record.size)}`)];
+  opened = { log, logUid, offset: record.offset, content: ask, bytes: new Uint8Array() };
+  if (record.size <= FETCHED_UNASKED_SIZE_MAX) void load(opened);
+  else draw();
+}
+
+export function closeDetail(): void {
+  opened = null;
+}
+
+/** A click on one of its buttons. */
+export function act(action: string): void {
+  if (opened === null) return;
+  if (action === 'load') void load(opened);
+  else if (action === 'download') download(opened);
+  else {
+    opened.view = action as View;
+    draw();
+  }
+}
+
+async function load(one: Opened): Promise<void> {
+  one.content = [small('Loading…')];
+  draw();
+  const query = `/records?from=${one.offset}&limit=1&logUid=${one.logUid}`;
+  const answer = await fetchOfLog<{ records: WholeRecord[] }>(one.log, query);
+  const record = typeof answer === 'string' ? undefined : answer.records[0];
+  const failure = typeof answer === 'string' ? answer : 'This node does not have the record yet.';
+  one.content = record ?? [small(`${failure} `), button('load', 'Try again')];
+  one.bytes = bytesOf(record?.value ?? '');
+  if (one === opened) draw();
+}
+
+function download({ log, offset, bytes }: Opened): void {
+  // Of no type that a browser would show, since the bytes are a user's.
+  const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }));
+  (element('a', { href, download: `${log}-${offset}.bin` }) as HTMLElement).click();
+  URL.revokeObjectURL(href);
+}
+
+function button(action: string, text: string, isPressed?: boolean): Element {
+  return element('button', { 'data-action': action, 'aria-pressed': isPressed?.toString() }, text);
+}
+
+function draw(): void {
+  if (opened === null || document.getElementById('detail') === null) return;
+  const { content } = opened;
+  if (Array.isArray(content)) show('detail', element('div', {}, ...content.map(copyOf)));
+  else show('detail', valuePane(opened, content), factsPane(content));
+}
+
+const copyOf = (child: Child): Child => (typeof child === 'string' ? child : child.cloneNode(true));
+
+function valuePane({ bytes, view: chosen }: Opened, { value }: WholeRecord): Element {
+  if (value === null) return element('div', {}, small('This record has no value.'));
+  if (bytes.length === 0) return element('div', {}, small('The value is empty.'));
+  const views = viewsOf(value, bytes.length);
+  const view = chosen ?? views[0]!;
+  const tabs = element('div', { class: 'joined' }, ...views.map((one) => button(one, one, one === view)));
+  const shownSize = SHOWN_SIZE_MAX[view];
+  const part = bytes.length > shownSize ? `The first ${size(shownSize)} of ` : '';
+  const length = small(`${part}${number(bytes.length)} bytes`);
+  const bar = element('div', { class: 'bar' }, tabs, length, button('download', 'Download'));
+  return element('div', {}, bar, render(bytes, view));
+}
+
+function factsPane({ appendTime, clientTime, key, headers = [] }: WholeRecord): Element {
+  const pairs: [Child, Child][] = [['Appended', isoTime(appendTime)]];
+  if (clientTime !== undefined) pairs.push(['Client time', isoTime(clientTime)]);
+  pairs.push(['Key', key === undefined ? small('none') : field(key)]);
+  const shown = headers.slice(0, HEADERS_SHOWN).map(([name, value]) => [field(name), field(value)] as const);
+  const some = headers.length > shown.length ? ` (${shown.length} of ${number(headers.length)})` : '';
+  const title = element('h3', {}, headers.length > 0 ? `Headers${some}` : 'No headers');
+  return element('div', {}, facts(pairs), title, facts(shown));
+}
+
+function field(encoded: Encoded): Element {
+  const bytes = bytesOf(encoded);
+  const hexSize = FIELD_LENGTH_MAX / 4;
+  const isCut = isText(encoded) ? encoded.length > FIELD_LENGTH_MAX : bytes.length > hexSize;
+  const rest = isCut ? [small(`… ${size(bytes.length)} in all`)] : [];
+  if (isText(encoded)) return element('code', {}, visible(encoded.slice(0, FIELD_LENGTH_MAX)), ...rest);
+  return element('code', {}, element('mark', {}, 'binary'), hexOf(bytes.subarray(0, hexSize)), ...rest);
+}

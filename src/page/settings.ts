@@ -1,0 +1,70 @@
+// A log's settings, from the JSON API.
+import { fetchOfLog } from './api.ts';
+import { facts, heading, show, small } from './dom.ts';
+import { duration, isoTime, size } from './format.ts';
+import { currentRoute } from './route.ts';
+
+const REFRESH_MS = 5000;
+
+interface Description {
+  readonly logUid: string;
+  readonly created: number;
+  readonly leader: string;
+  readonly replicas: readonly { readonly node: string; readonly role: string }[];
+  readonly durability: string;
+  readonly intervalMs: number;
+  readonly retainBytes: number;
+  readonly retainMs: number;
+  readonly segmentBytes: number;
+  readonly compressions: readonly string[];
+  readonly contentType: string | null;
+  readonly ttlSeconds: number | null;
+  readonly expiresAtMs: number | null;
+  readonly closed: boolean;
+  readonly budgetBytes: number;
+  readonly dropRead: boolean;
+}
+
+let asked = { log: '', dueMs: 0 };
+
+/** Cheap to call often: it asks when the log is another, or a while after the last answer. */
+export async function refreshSettings(log: string): Promise<void> {
+  if (log === asked.log && performance.now() < asked.dueMs) return;
+  if (log !== asked.log) show('settings');
+  const mine = { log, dueMs: Number.POSITIVE_INFINITY };
+  asked = mine;
+  if (log === '') return;
+  const answer = await fetchOfLog<Description>(log);
+  mine.dueMs = performance.now() + REFRESH_MS;
+  if (log !== currentRoute().log) return;
+  show('settings', heading('Settings'), typeof answer === 'string' ? small(answer) : facts(pairsOf(answer)));
+}
+
+function durabilityOf({ durability, intervalMs }: Description): string {
+  if (durability === 'fsync') return 'fsync: synced before each acknowledgement';
+  return durability === 'interval' ? `interval: synced every ${duration(intervalMs)}` : durability;
+}
+
+function pairsOf(log: Description): [string, string][] {
+  const limits = [log.retainMs > 0 && duration(log.retainMs), log.retainBytes > 0 && size(log.retainBytes)];
+  const replicas = log.replicas.map(({ node, role }) => {
+    if (node === log.leader) return `${node} (leader)`;
+    return role === 'voter' ? node : `${node} (${role})`;
+  });
+  const pairs: [string, string | false | null][] = [
+    ['Durability', durabilityOf(log)],
+    ['Replicas', replicas.join(', ')],
+    ['Retention', limits.filter(Boolean).join(' or ') || 'unlimited'],
+    ['Budget', log.budgetBytes > 0 ? size(log.budgetBytes) : 'none'],
+    ['Read records', log.dropRead ? 'are deleted' : 'are kept'],
+    ['Segment size', size(log.segmentBytes)],
+    ['Compressions', log.compressions.join(', ')],
+    ['Content type', log.contentType],
+    ['Expires', log.ttlSeconds !== null && `after ${duration(log.ttlSeconds * 1000)} without use`],
+    ['Expires', log.expiresAtMs !== null && isoTime(log.expiresAtMs)],
+    ['Closed', log.closed && 'it takes no more records'],
+    ['Created', isoTime(log.created)],
+    ['log_uid', log.logUid],
+  ];
+  return pairs.filter((pair): pair is [string, string] => typeof pair[1] === 'string');
+}

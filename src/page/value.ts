@@ -1,0 +1,90 @@
+// The bytes of a record as JSON, text or a hex dump. Each view shows a bounded part of them.
+import { type Child, element } from './dom.ts';
+import { visible } from './format.ts';
+
+export type View = 'JSON' | 'Text' | 'Hex';
+
+/** Bytes that each view shows. JSON is laid out whole or not at all. */
+export const SHOWN_SIZE_MAX: Readonly<Record<View, number>> = { JSON: 131_072, Text: 65_536, Hex: 4096 };
+/** Deeper levels are indented no further, or the output would grow with the square of the input. */
+const DEPTH_MAX = 20;
+const HEX_LINE_SIZE = 16;
+const JSON_TOKEN = /("(?:[^"\\]|\\.)*")(\s*:)?|[[{]\s*[\]}]|[[\]{},]|[^\s[\]{},"]+/g;
+
+/** As the JSON API gives bytes. */
+export type Encoded = string | { readonly base64: string };
+
+export function bytesOf(encoded: Encoded): Uint8Array<ArrayBuffer> {
+  if (typeof encoded === 'string') return new TextEncoder().encode(encoded);
+  const binary = atob(encoded.base64);
+  const bytes = new Uint8Array(binary.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
+  return bytes;
+}
+
+/** The control characters below tab are in no text. */
+export function isText(encoded: Encoded): encoded is string {
+  return typeof encoded === 'string' && [...encoded.slice(0, 4096)].every((char) => char >= '\t');
+}
+
+/** The views that suit a value, the best first. */
+export function viewsOf(encoded: Encoded, size: number): View[] {
+  if (!isText(encoded)) return ['Hex', 'Text'];
+  return size <= SHOWN_SIZE_MAX.JSON && isJson(encoded) ? ['JSON', 'Text', 'Hex'] : ['Text', 'Hex'];
+}
+
+function isJson(text: string): boolean {
+  try {
+    return typeof JSON.parse(text) === 'object';
+  } catch {
+    return false;
+  }
+}
+
+export function render(bytes: Uint8Array, view: View): Element {
+  const shown = bytes.subarray(0, SHOWN_SIZE_MAX[view]);
+  if (view === 'Hex') return element('pre', { class: 'hex', tabindex: '0' }, hexDump(shown));
+  // As a stream, so that a character that is cut in two is left out.
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(shown, {
+    stream: shown.length < bytes.length,
+  });
+  const block = element('pre', { tabindex: '0' });
+  // One by one: there may be more than a call takes as arguments.
+  for (const child of view === 'JSON' ? laidOut(text) : [visible(text)]) block.append(child);
+  block.normalize();
+  return block;
+}
+
+/** From the text's own tokens: parsing would round large numbers, and drop a name that comes twice. */
+function laidOut(json: string): Child[] {
+  let depth = 0;
+  const newline = (): string => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
+  const coloured = (kind: string, text: string): Element => element('span', { class: kind }, visible(text));
+  return [...json.matchAll(JSON_TOKEN)].flatMap(([token, string, colon]): Child[] => {
+    if (string !== undefined) return colon ? [coloured('name', string), ': '] : [coloured('string', string)];
+    if (token === ',') return [`,${newline()}`];
+    if (token === '{' || token === '[') {
+      depth++;
+      return [token + newline()];
+    }
+    if (token === '}' || token === ']') {
+      depth--;
+      return [newline() + token];
+    }
+    return [/^[[{]/.test(token) ? token.replace(/\s/g, '') : coloured('scalar', token)];
+  });
+}
+
+export function hexOf(bytes: Uint8Array): string {
+  return [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join(' ');
+}
+
+function hexDump(bytes: Uint8Array): string {
+  const lines: string[] = [];
+  for (let at = 0; at < bytes.length; at += HEX_LINE_SIZE) {
+    const line = bytes.subarray(at, at + HEX_LINE_SIZE);
+    const ascii = String.fromCharCode(...line).replace(/[^ -~]/g, '.');
+    lines.push(`${at.toString(16).padStart(4, '0')}  ${hexOf(line).padEnd(HEX_LINE_SIZE * 3)} ${ascii}`);
+  }
+  return lines.join('\n');
+}
