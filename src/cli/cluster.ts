@@ -11,6 +11,7 @@ import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { abandonCommand } from './offline/abandon.ts';
+import { counted, JSON_OPTION, printResult } from './output.ts';
 import { fetchPage } from './page.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
@@ -19,10 +20,11 @@ const WATCH_MS = 1_000;
 
 const transferCommand: Command = {
   name: 'cluster transfer', operands: 'LOG [NODE]', arity: [1, 2],
-  summary: 'hand the lead of a log to another node', options: CONNECTION_OPTIONS,
+  summary: 'hand the lead of a log to another node', options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
   async run({ values, operands: [log, node] }) {
     await withClient(values, async (client) => {
-      printJson({ log, ...(await client.logs.transferLeader(log!, node)) });
+      const now = await client.logs.transferLeader(log!, node);
+      printResult(values, { log, ...now }, `${now.leader} leads log "${log}".`);
     });
     return Exit.ok;
   },
@@ -40,10 +42,12 @@ const membersCommand: Command = {
     const known = new Map<string, string>();
     for (;;) {
       const { members } = await fetchPage<{ members: MemberView[] }>(connectOptions(values), '/members', 'members');
+      const heads = known.size === 0 && process.stdout.isTTY ? [['NODE', 'STATE', 'ADDRESS', 'FOR']] : [];
       const changed = members.filter(({ node, address, state }) => known.get(node) !== address + state);
       for (const { node, address, state } of changed) known.set(node, address + state);
+      const rows = changed.map(({ node, address, state, seconds }) => [node, state, address, `${seconds}s`]);
       if (values['json'] === true) changed.forEach(printJson);
-      else if (changed.length > 0) await writeStdout(formatTable(changed.map(({ node, address, state, seconds }) => [node, state, address, `${seconds}s`])));
+      else if (changed.length > 0) await writeStdout(formatTable([...heads, ...rows]));
       if (values['watch'] !== true) return Exit.ok;
       await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
     }
@@ -53,12 +57,15 @@ const membersCommand: Command = {
 const keyringCommand: Command = {
   name: 'keyring', operands: 'list|install|use|remove [KEY_ID]', arity: [1, 2],
   summary: 'change the key of the datagrams between nodes, while they run',
-  options: CONNECTION_OPTIONS,
+  options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
   details: `Takes three steps: "install" makes a new key, "use KEY_ID" lets all nodes speak with it, "remove KEY_ID" ends the old one. Each prints
 the ids of all keys, the one in use first; their beginning is enough. Exits 1 when a node does not have the change yet.`,
   async run({ values, operands }) {
     const report = await fetchPage<RingReport>(connectOptions(values), KEYRING_PATH + operands.map(encodeURIComponent).join('/'), 'keys', 'POST');
-    printJson(report);
+    const keys = report.keys.map((key, i) => `${key}  ${i === 0 ? 'in use' : 'accepted'}`);
+    const reach = `${report.reached} of ${counted(report.members, 'node')} have these keys`;
+    const advice = report.reached < report.members ? '; wait for the others before the next step' : '';
+    printResult(values, report, `${reach}${advice}:`, ...keys);
     return report.reached === report.members ? Exit.ok : Exit.failed;
   },
 };
@@ -66,7 +73,11 @@ the ids of all keys, the one in use first; their beginning is enough. Exits 1 wh
 const recoverCommand: Command = {
   name: 'cluster recover', operands: 'LOG', arity: [1, 1],
   summary: 'go on with a log most of whose copies are gone for good',
-  options: { 'accept-loss': { type: 'boolean', help: 'do it; without this it only says which nodes are missing' }, ...CONNECTION_OPTIONS },
+  options: {
+    'accept-loss': { type: 'boolean', help: 'do it; without this it only says which nodes are missing' },
+    ...JSON_OPTION,
+    ...CONNECTION_OPTIONS,
+  },
   details: `Takes its silent nodes out of the cluster, and makes a log under the same name of a copy that is left. What was acked and is only on
 those nodes is lost. The log has a new log_uid, by which clients notice. A log without a whole copy is deleted.
 When the cluster itself has no majority, see sidelog recover.`,
@@ -83,11 +94,18 @@ When the cluster itself has no majority, see sidelog recover.`,
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
     if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
     await withClient(values, async (client) => {
-      if (isLost) return client.logs.abandon(name!).then(() => printJson({ log: name, deleted: true }));
+      if (isLost) {
+        await client.logs.abandon(name!);
+        const sentence = `Deleted log "${name}", of which no replica was left.`;
+        return printResult(values, { log: name, deleted: true }, sentence);
+      }
       const { logUid } = await client.logs.describe(name!);
       for (const node of removed) await client.removeNode(node, { force: true });
       await client.logs.delete(name!, { logUid });
-      printJson({ log: name, ...(await client.logs.restore(name!, logUid)), removed });
+      const restored = await client.logs.restore(name!, logUid);
+      const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
+      const gone = removed.length > 0 ? [`Removed ${removed.join(', ')} from the cluster.`] : [];
+      printResult(values, { log: name, ...restored, removed }, sentence, ...gone);
     });
     return Exit.ok;
   },

@@ -1,5 +1,6 @@
 // All commands, in the order of the help.
 import { backupCommands } from './offline/backup.ts';
+import { benchCommand } from './bench/command.ts';
 import { certsCommands } from './certs.ts';
 import type { Command } from './command.ts';
 import { clusterCommands } from './cluster.ts';
@@ -33,6 +34,7 @@ export const COMMANDS: readonly Command[] = [
   statusCommand,
   readyCommand,
   levelCommand,
+  benchCommand,
   ...clusterCommands,
   ...certsCommands,
   ...tokenCommands,

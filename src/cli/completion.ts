@@ -1,9 +1,10 @@
-// `sidelog completion SHELL`: completion of commands, options and the names of logs. The scripts only ask
-// this program, so they stay right after an upgrade.
+// `sidelog completion SHELL`: completion of commands, options and the names of logs, groups,
+// positions and forwards. The scripts only ask this program, so they stay right after an upgrade.
 import { Client } from '../client/client.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, type Command, Exit, listed, type OptionValues } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions } from './connection.ts';
+import { CONNECTION_OPTIONS, connectOptions, type ServerOptions } from './connection.ts';
+import { fetchPage } from './page.ts';
 import { writeStdout } from './stdout.ts';
 
 /** A person waits at the prompt. */
@@ -63,7 +64,7 @@ export function completionCommand(commands: () => readonly Command[]): Command {
   source <(sidelog completion bash)
   source <(sidelog completion zsh)      # after compinit
   sidelog completion fish | source
-Names of logs come from the server of --to, if that is typed first, or of SIDELOG_TO.`,
+Names come from the server of --to, if that is typed first, or of SIDELOG_TO.`,
     async run({ values, operands }) {
       if (values.complete === true) {
         const typed = operands.at(-1)!;
@@ -91,21 +92,26 @@ async function candidates(
     const names = commands.map(({ name }) => name).filter((name) => name.startsWith(start));
     return names.map((name) => name.slice(start.length).split(' ')[0]!);
   }
-  const { values, operandCount, awaited } = readWords(command, before.slice(command.name.split(' ').length));
+  // What follows `--` is another program's.
+  if (before.includes('--')) return [];
+  const { values, operands, awaited } = readWords(command, before.slice(command.name.split(' ').length));
   if (awaited !== null) {
     const hint = command.options[awaited]!.hint ?? '';
+    if (awaited === 'position') return askServer(values, 'NAME', operands[0], typed);
     return hint.includes('|') ? hint.split('|') : [];
   }
   if (typed.startsWith('-')) return [...listed(command).map(([name]) => `--${name}`), '--help'];
-  const operand = (command.operands ?? '').split(' ')[operandCount];
+  const operand = (command.operands ?? '').split(' ')[operands.length]?.replace(/^\[|\]$/g, '') ?? '';
+  if (/^[a-z]+(\|[a-z]+)+$/.test(operand)) return operand.split('|');
   if (operand === 'SHELL') return [...SCRIPTS.keys()];
-  const wantsLog = operand === 'LOG' && command.options.to === CONNECTION_OPTIONS.to;
-  return wantsLog && command.name !== 'log create' ? logNames(values, typed) : [];
+  const isNew = command.name === 'log create' || (command.name === 'group create' && operand === 'GROUP');
+  if (isNew || command.options.to !== CONNECTION_OPTIONS.to) return [];
+  return askServer(values, operand, operands[0], typed);
 }
 
 interface Words {
   readonly values: OptionValues;
-  readonly operandCount: number;
+  readonly operands: readonly string[];
   /** The option whose value comes next. */
   readonly awaited: string | null;
 }
@@ -113,7 +119,7 @@ interface Words {
 /** Unlike `parseCommand`, it takes a line that is not complete yet. */
 function readWords({ options }: Command, words: readonly string[]): Words {
   const values: OptionValues = {};
-  let operandCount = 0;
+  const operands: string[] = [];
   let awaited: string | null = null;
   for (const word of words) {
     const [, name, value] = /^--([\w-]+)(?:=(.*))?$/.exec(word) ?? [];
@@ -121,27 +127,56 @@ function readWords({ options }: Command, words: readonly string[]): Words {
       values[awaited] = word;
       awaited = null;
     } else if (name === undefined) {
-      if (!word.startsWith('-')) operandCount++;
+      if (!word.startsWith('-')) operands.push(word);
     } else if (options[name]?.type === 'string' && value === undefined) {
       awaited = name;
     } else {
       values[name] = value ?? true;
     }
   }
-  return { values, operandCount, awaited };
+  return { values, operands, awaited };
 }
 
-/** Empty if the server does not answer at once, or refuses. */
-async function logNames(values: OptionValues, prefix: string): Promise<string[]> {
+/** The names for a placeholder. Empty if the server does not answer at once, or refuses. */
+async function askServer(
+  values: OptionValues,
+  placeholder: string,
+  log: string | undefined,
+  prefix: string,
+): Promise<string[]> {
   const patience = new Promise<[]>((resolve) => setTimeout(resolve, LIST_WAIT_MS, []));
   try {
-    const client = new Client(connectOptions(values));
-    const logs = await Promise.race([client.logs.list({ prefix }), patience]);
+    const names = await Promise.race([
+      namesOf(connectOptions(values), placeholder, log ?? '', prefix),
+      patience,
+    ]);
     // The shell gets these words, so none may mean anything to it, whatever the server says.
-    return logs
-      .map(({ log }) => log)
-      .filter((log) => isNameRange(Buffer.from(log), 0, Buffer.byteLength(log)));
+    return names.filter((name) => isNameRange(Buffer.from(name), 0, Buffer.byteLength(name)));
   } catch {
     return [];
+  }
+}
+
+async function namesOf(
+  server: ServerOptions,
+  placeholder: string,
+  log: string,
+  prefix: string,
+): Promise<string[]> {
+  switch (placeholder) {
+    case 'LOG':
+      return (await new Client(server).logs.list({ prefix })).map((one) => one.log);
+    case 'GROUP':
+      return (await new Client(server).groups.list(log)).map(({ group }) => group);
+    case 'NAME':
+      return (await new Client(server).positions.list(log)).map(({ name }) => name);
+    case 'NODE':
+      return (await new Client(server).describeCluster()).nodes.map(({ node }) => node);
+    case 'FORWARD': {
+      const page = await fetchPage<{ forwards: { name: string }[] }>(server, '/v1/forwards', 'forwards');
+      return page.forwards.map(({ name }) => name);
+    }
+    default:
+      return [];
   }
 }
