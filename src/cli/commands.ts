@@ -7,6 +7,8 @@ import { clusterCommands } from './cluster.ts';
 import { completionCommand } from './completion.ts';
 import { consumeCommand } from './consume.ts';
 import { dumpCommand } from './offline/dump.ts';
+import { groupCommands } from './groups/group.ts';
+import { workCommand } from './groups/work.ts';
 import { levelCommand } from './level.ts';
 import { logCommands } from './log.ts';
 import { nearest } from './nearest.ts';
@@ -31,6 +33,8 @@ export const COMMANDS: readonly Command[] = [
   consumeCommand,
   ...logCommands,
   ...positionCommands,
+  workCommand,
+  ...groupCommands,
   statusCommand,
   readyCommand,
   levelCommand,
@@ -48,6 +52,7 @@ export const COMMANDS: readonly Command[] = [
 /** The groups of the help, each by its first command. */
 export const HEADINGS: ReadonlyMap<Command | undefined, string> = new Map([
   [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and their readers'], [statusCommand, 'a running server'],
+  [workCommand, 'workers that share a log'],
   [clusterCommands[0], 'a cluster'], [certsCommands[0], 'who may do what'], [verifyCommand, 'a data directory'],
 ]);
 
