@@ -30,6 +30,7 @@ import type {
   Claim, ClaimOptions, JobHandler, Settlement, TokenOutcome, WorkOptions,
 } from './groups/types.ts';
 import { Workers } from './groups/workers.ts';
+import { Forwards } from './forwards/forwards.ts';
 import { Link } from './link.ts';
 import { LogAdmin, Positions } from './logs.ts';
 import {
@@ -59,6 +60,7 @@ export { RawProducer } from './raw-producer.ts';
 export { serve } from './serve.ts';
 export type { EmbeddedSidecar, ServeOptions } from './serve.ts';
 export { Subscription } from './subscription.ts';
+export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
 export type { LogAdmin } from './logs.ts';
 export type { PositionOptions, Positions } from './logs.ts';
 export type { RawProducerOptions } from './raw-producer.ts';
@@ -103,6 +105,8 @@ export class Client {
   /** Appends that move a cursor of their sender, for copying records from elsewhere exactly once. */
   readonly origins: Origins;
   readonly #workers: Workers;
+  /** Watching and steering the forwards of the server. */
+  readonly forwards: Forwards;
   readonly #link: Link;
   readonly #routes: Routes | undefined;
   readonly #context: ClientContext;
@@ -141,6 +145,7 @@ export class Client {
     this.groups = new GroupAdmin(this.#context);
     this.origins = new Origins(this.#context);
     this.#workers = new Workers(this.#context);
+    this.forwards = new Forwards(this.#context);
     if (options.direct) {
       // With pins of its own: a look at who leads must not decide which log a name means.
       const logs = new LogAdmin({ ...this.#context, pins: new LogPins() });

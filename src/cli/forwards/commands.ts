@@ -1,0 +1,204 @@
+// `sidelog forward …`: watching and steering the forwards of a running server.
+import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
+import type { ForwardStatus } from '../../client/forwards/forwards.ts';
+import { printable } from '../../text/printable.ts';
+import { parseDuration } from '../../text/units.ts';
+import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
+import { CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from '../connection.ts';
+import { confirm } from '../log.ts';
+import { checkName } from '../operands.ts';
+import {
+  type Columns,
+  counted,
+  formatAge,
+  JSON_OPTION,
+  printResult,
+  printRows,
+  wantsJson,
+} from '../output.ts';
+import { writeStdout } from '../stdout.ts';
+
+const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
+const YES = { yes: { type: 'boolean', help: 'do it without a question' } } as const;
+const NONE_YET = 'There are no forwards. Add one with: sidelog serve --forward NAME=URL';
+
+const COLUMNS: Columns<ForwardStatus> = {
+  FORWARD: ({ name }) => name,
+  LOG: ({ log }) => log,
+  STATE: ({ state }) => state,
+  SENT: ({ sent }) => sent,
+  BEHIND: ({ behind }) => behind,
+  OLDEST: ({ behind, oldestAgeMs }) => formatAge(behind === 0 ? null : oldestAgeMs),
+  DEAD: ({ dead }) => dead,
+  LOST: ({ lost }) => lost,
+  TARGET: ({ target }) => target || '-',
+};
+
+export const forwardCommands: readonly Command[] = [
+  {
+    name: 'forward list',
+    summary: 'list the forwards: sent, behind, age of the oldest record, state, dead, lost, last error',
+    options: COMMON,
+    run: list,
+  },
+  {
+    name: 'forward wait',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'wait until the upstream has all that is in the log now',
+    options: {
+      timeout: { type: 'string', hint: 'TIME', help: 'exit with 1 after this long (default: no limit)' },
+      ...COMMON,
+    },
+    details:
+      'Records that became dead letters or were lost count as passed. The result says how many there are.',
+    run: wait,
+  },
+  {
+    name: 'forward skip',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'give up the record that a forward is stuck at, and put it into the dead-letter log',
+    options: {
+      offset: { type: 'string', hint: 'N', help: 'only if the next record to send has this offset' },
+      discard: { type: 'boolean', help: 'write no dead letter: the record is gone' },
+      // --discard says it in words already.
+      yes: { ...YES.yes, unlisted: true },
+      ...COMMON,
+    },
+    run: skip,
+  },
+  {
+    name: 'forward move',
+    operands: 'FORWARD WHERE',
+    arity: [2, 2],
+    summary: 'set the next record to send: an offset, earliest or next',
+    options: { ...YES, ...COMMON },
+    details: 'Records that the position passes are never sent. Moving it back sends records again.',
+    run: move,
+  },
+  {
+    name: 'forward new-origin',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'go on under a new origin, when a forward holds because two logs share one identity',
+    options: COMMON,
+    details:
+      'For a data directory that was cloned. Records that both clones had not yet sent may arrive twice.',
+    run: (input) =>
+      withForward(input, async (client, name) => {
+        const status = await client.forwards.newOrigin(name);
+        const sentence = `Forward ${name} goes on at offset ${status.position}, under a new origin.`;
+        printResult(input.values, status, sentence);
+      }),
+  },
+  {
+    name: 'forward forget',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'delete the position of a forward that has left the settings, and so release its backlog',
+    options: { ...YES, ...COMMON },
+    run: forget,
+  },
+];
+
+async function withForward(
+  { values, operands }: CommandInput,
+  use: (client: Client, name: string) => Promise<void>,
+): Promise<ExitCode> {
+  const name = operands[0]!;
+  checkName('FORWARD', name);
+  await withClient(values, (client) => use(client, name));
+  return Exit.ok;
+}
+
+async function list({ values }: CommandInput): Promise<ExitCode> {
+  const forwards = await withClient(values, (client) => client.forwards.list());
+  printRows(values, forwards, COLUMNS, NONE_YET);
+  const notes = wantsJson(values) ? [] : forwards.flatMap(notesOf);
+  if (notes.length > 0) void writeStdout(`\n${notes.map((note) => `${printable(note)}\n`).join('')}`);
+  return Exit.ok;
+}
+
+/** What is too long for a table. */
+function notesOf(status: ForwardStatus): string[] {
+  const { name, state, lastError, lastErrorAt, dead, lost, discarded, deadLetterLog } = status;
+  const isPast = (state === 'idle' || state === 'sending') && lastErrorAt > 0;
+  const when = isPast ? `last error ${formatAge(Date.now() - lastErrorAt)} ago: ` : '';
+  return [
+    lastError === '' ? '' : `${when}${lastError}`,
+    dead + lost === 0 ? '' : `see what has not arrived with: sidelog consume ${deadLetterLog} --format json`,
+    discarded === 0 ? '' : `${counted(discarded, 'record')} discarded by hand`,
+  ].flatMap((note) => (note === '' ? [] : [`${name}: ${note}`]));
+}
+
+function wait(input: CommandInput): Promise<ExitCode> {
+  const timeoutMs = parsedOption(input.values, 'timeout', parseDuration);
+  return withForward(input, async (client, name) => {
+    const status = await client.forwards.wait(name, { timeoutMs }).catch((error: unknown) => {
+      if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) throw error;
+      throw new CliError(`timed out: ${error.message}`);
+    });
+    const { sent, dead, lost, deadLetterLog } = status;
+    const missing = dead + lost === 0 ? '' : `; ${dead} dead and ${lost} lost, see log ${deadLetterLog}`;
+    printResult(
+      input.values,
+      status,
+      `Forward ${name} has caught up: ${counted(sent, 'record')} sent${missing}.`,
+    );
+  });
+}
+
+function skip(input: CommandInput): Promise<ExitCode> {
+  const options = { offset: numberOption(input.values, 'offset'), discard: input.values.discard === true };
+  return withForward(input, async (client, name) => {
+    const status = await client.forwards.skip(name, options);
+    const fate = options.discard ? 'discarded' : `moved to log ${status.deadLetterLog}`;
+    printResult(input.values, status, `Forward ${name} skipped offset ${status.skipped}, which was ${fate}.`);
+  });
+}
+
+function placeOf(text: string): number | 'earliest' | 'next' {
+  if (text === 'earliest' || text === 'next') return text;
+  // As `position put` calls it.
+  if (text === 'end') return 'next';
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new CliError(`WHERE: "${text}" is not accepted; expected an offset, earliest or next`, Exit.usage);
+}
+
+function move(input: CommandInput): Promise<ExitCode> {
+  const place = placeOf(input.operands[1]!);
+  return withForward(input, async (client, name) => {
+    const { position, end, log } = await client.forwards.status(name);
+    // Records that come in while the question is open are not given up.
+    const to = place === 'next' ? end : place;
+    if (to !== 'earliest' && to > end) {
+      throw new CliError(
+        `offset ${to} is beyond the end of log "${log}", which is ${end}; to mean that, say next`,
+      );
+    }
+    if (to === 'earliest' || to < position) {
+      await confirm(input.values, `forward ${name} will send records again that the upstream has already`);
+    } else if (to > position) {
+      await confirm(input.values, `forward ${name} will never send ${counted(to - position, 'record')}`);
+    }
+    const status = await client.forwards.move(name, to);
+    printResult(input.values, status, `Forward ${name} goes on at offset ${status.position}.`);
+  });
+}
+
+function forget(input: CommandInput): Promise<ExitCode> {
+  return withForward(input, async (client, name) => {
+    const { state, behind, log } = await client.forwards.status(name);
+    // The server refuses to forget any other, and says why.
+    if (state === 'unknown' || (state === 'unconfigured' && behind > 0)) {
+      const unsent = state === 'unknown' ? 'records' : counted(behind, 'record');
+      await confirm(
+        input.values,
+        `${unsent} of log "${log}" that forward ${name} has not sent may be deleted`,
+      );
+    }
+    await client.forwards.forget(name);
+    printResult(input.values, { name, log, forgotten: true }, `Forgot the position of forward ${name}.`);
+  });
+}
