@@ -7,6 +7,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -29,6 +30,10 @@ const options = readOptions({
 const beside = (path) => fileURLToPath(new URL(path, import.meta.url));
 const home = mkdtempSync(join(tmpdir(), 'sidelog-openapi-'));
 const flags = ['--listen', '127.0.0.1:0', '--data-dir', join(home, 'data'), '--log-level', 'error'];
+// The target of the forward that the document's examples name. It takes everything.
+const target = createServer((request, response) => request.resume().on('end', () => response.end()));
+await once(target.listen(0, '127.0.0.1'), 'listening');
+flags.push('--forward', `hooks=http://127.0.0.1:${target.address().port}`);
 const server = spawn(process.execPath, [beside('../../dist/sidelog.cjs'), 'serve', ...flags], {
   stdio: ['ignore', 'pipe', 'ignore'],
 });
@@ -48,6 +53,7 @@ const records = [
 const headers = { 'content-type': 'application/json' };
 await fetch(`${base}/v1/logs/default/records`, { method: 'POST', headers, body: JSON.stringify(records) });
 await fetch(`${base}/v1/logs/default/positions/reader`, { method: 'PUT', body: '{"offset":1}' });
+await fetch(`${base}/v1/logs/default/groups/workers`, { method: 'PUT' });
 
 const judge = spawn(
   resolve(options.schemathesis),
