@@ -1,5 +1,6 @@
 // The features that bring routes of their own. One line here serves them and describes them.
 import { FORWARD_ROUTES } from './forwards/table.ts';
+import { GROUP_ROUTES } from './groups/table.ts';
 import type { RouteTable } from './route-table.ts';
 
-export const ROUTE_TABLES: readonly RouteTable[] = [FORWARD_ROUTES];
+export const ROUTE_TABLES: readonly RouteTable[] = [GROUP_ROUTES, FORWARD_ROUTES];
