@@ -113,9 +113,10 @@ export function listed({ options }: Command): [string, OptionSpec][] {
 }
 
 export function usageLine({ name, operands = '', options }: Command): string {
-  const words = [operands, Object.keys(options).length > 0 ? '[OPTIONS]' : ''];
   // Behind `--` no options are read.
-  if (operands.startsWith('--')) words.reverse();
+  const end = operands.includes('-- ') ? operands.indexOf('-- ') : operands.length;
+  const hasOptions = Object.keys(options).length > 0;
+  const words = [operands.slice(0, end).trim(), hasOptions ? '[OPTIONS]' : '', operands.slice(end)];
   return `usage: sidelog ${[name, ...words].filter((word) => word !== '').join(' ')}`;
 }
 
