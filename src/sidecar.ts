@@ -49,6 +49,7 @@ import { lockDirectory } from './segment/lock.ts';
 import { NodeDisk } from './segment/node-disk.ts';
 import { Descriptors } from './segment/node-disk-descriptors.ts';
 import { LockWatch, OwnedDisk } from './segment/ownership.ts';
+import { SERVER_IDENTITY } from './serve/policy.ts';
 import { RequestLog } from './serve/request-log.ts';
 import { NodeService } from './serve/service.ts';
 import { checkCluster, checkReach, checkReserve, listenError, makeDataDirectory, StartError, threadPoolSize } from './start/start-checks.ts';
@@ -475,6 +476,7 @@ class RunningSidecar implements Sidecar {
     return {
       settings, node, threadPool, listener: this.listener, peers: this.peers, gossip: this.#parts.gossip, indexBackend: disk.mapBackend, version: __SIDELOG_VERSION__,
       certificateExpiresMs: this.tls?.expiresMs ?? null,
+      work: { forwards: this.forwards, groups: this.#parts.service.groups, identity: SERVER_IDENTITY },
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,
     };
   }
