@@ -69,7 +69,18 @@ export const MUTANTS: readonly Mutant[] = [
   byOperator('restored-node-acks-at-once', 'a restored directory does not listen for its cluster first'),
   byOperator('giving-way-forgotten', 'a node that gave way acks again after a restart'),
   byOperator('empty-node-founds', 'an empty node founds a cluster beside one that has records'),
+  among('groups', 'done-acked-before-commit', 'a settlement is answered before its entry is committed'),
+  among('groups', 'lease-ends-with-its-leader', 'a new leader ends the leases that it finds'),
+  among('groups', 'delayed-key-passed', 'the next record of a key is handed out while the one before it is delayed'),
+  among('groups', 'row-goes-without-its-letter', 'a dying record is removed although its dead letter was not written'),
+  among('groups', 'open-records-dropped-as-read', 'drop-read deletes records that a group still has open'),
+  among('groups', 'attempts-not-stored', 'a snapshot forgets all attempts but the first'),
+  among('groups', 'cursor-not-compared', 'an append with an origin is taken whatever the cursor is'),
 ];
+
+function among(kind: WorldKind, name: string, what: string): Mutant {
+  return { name, what, nodes: 3, kind };
+}
 
 function byOperator(name: string, what: string, standstill?: true): Mutant {
   return { name, what, nodes: 3, kind: 'operator', ...(standstill && { standstill }) };

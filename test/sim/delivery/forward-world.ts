@@ -52,6 +52,8 @@ export class ForwardWorld {
     this.#deliveries = new Deliveries(this.feeder, this.endpoint);
     this.#hook = { joinRecords: prng.pick([1, 8, 100]), parallel: prng.pick([1, 1, 4]) };
     this.edge.onUp = (node) => this.#startForwards(node);
+    this.edge.onSettled = (node) => void this.#engines.get(node)!.forwards.begin();
+    this.edge.onClosing = (node) => this.#engines.get(node)!.forwards.stop();
     this.edge.onLogged = (text) => this.#guard(() => this.#deliveries.checkText(text));
   }
 

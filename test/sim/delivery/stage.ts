@@ -94,6 +94,8 @@ export class Installation {
   readonly options: SimOptions;
   /** A node's process has begun to serve. */
   onUp: (node: SimNode) => void = () => {};
+  onSettled: (node: SimNode) => void = () => {};
+  onClosing: (node: SimNode) => void = () => {};
   onLogged: (text: string) => void = () => {};
   readonly #nemesis: Nemesis;
 
@@ -172,6 +174,8 @@ export class Installation {
     };
     const events = {
       up: (started: SimNode) => this.onUp(started),
+      settled: (started: SimNode) => this.onSettled(started),
+      closing: (stopping: SimNode) => this.onClosing(stopping),
       down: (gone: SimNode) => this.#nemesis.wentDown(gone),
       crashed: (_: SimNode, error: unknown) => stage.failed(error),
       logged: (_: SimNode, _level: string, event: string, fields: object) =>

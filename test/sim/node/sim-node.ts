@@ -72,8 +72,12 @@ export interface NodePeers extends PeerWorld {
 export interface SimNodeEvents {
   /** Clients are served from now on. */
   up(node: SimNode): void;
+  /** It knows its cluster, if it has one. */
+  settled?(node: SimNode): void;
   /** The process has gone; `why` is said in the trace. */
   down(node: SimNode, why: string): void;
+  /** Its clients are gone, and its logs are about to be closed. */
+  closing?(node: SimNode): void;
   /** The program threw: a bug. */
   crashed(node: SimNode, error: unknown): void;
   logged(node: SimNode, level: string, event: string, fields: Record<string, unknown>): void;
@@ -294,12 +298,14 @@ export class SimNode {
     this.#tick(process);
     this.#events.up(this);
     if (node.cluster !== null) this.#settleIn(node).catch((error: unknown) => this.#startFailed(process, error));
+    else this.#events.settled?.(this);
   }
 
   async #settleIn(node: Node): Promise<void> {
     const identity = this.#identity;
     await node.settleIn(this.#nodeConfig(identity));
     if (identity.fresh) await settleIdentity(this.disk, identity);
+    if (node === this.node) this.#events.settled?.(this);
   }
 
   #startFailed(process: SimProcess, error: unknown): void {
@@ -339,6 +345,7 @@ export class SimNode {
     const close = (): void => {
       if (cut || process !== this.process) return;
       cut = true;
+      this.#events.closing?.(this);
       this.#drained = null;
       for (const connection of [...this.#connections]) connection.destroy();
       node.stop(this.#prng.chance(0.3) ? 0 : Infinity).then(
