@@ -76,6 +76,11 @@ export const MUTANTS: readonly Mutant[] = [
   among('groups', 'open-records-dropped-as-read', 'drop-read deletes records that a group still has open'),
   among('groups', 'attempts-not-stored', 'a snapshot forgets all attempts but the first'),
   among('groups', 'cursor-not-compared', 'an append with an origin is taken whatever the cursor is'),
+  among('forwards', 'wrong-password-counts-as-sent', 'a request that got 401 counts as delivered'),
+  among('forwards', 'position-passes-open-requests', 'the position moves past parallel requests that have no answer yet'),
+  among('forwards', 'lost-answer-sent-again', 'records whose answer was lost are sent again under a new origin'),
+  among('forwards', 'echoed-secret-shown', 'a secret that the upstream echoes is shown'),
+  among('forwards', 'no-lag-while-retrying', 'a forward that retries reports no lag'),
 ];
 
 function among(kind: WorldKind, name: string, what: string): Mutant {

@@ -48,9 +48,8 @@ export class Feeder {
   }
 
   /** Ends after `isStopping`, once it knows how many records the log has. */
-  async run(): Promise<void> {
+  async run(pauseMsMax = this.#stage.prng.pick([30, 150, 600])): Promise<void> {
     const { prng } = this.#stage;
-    const pauseMsMax = prng.pick([30, 150, 600]);
     while (!this.isStopping && this.acked < RECORDS_MAX) {
       await this.#append();
       await this.#stage.sleep(prng.next(pauseMsMax));

@@ -1,0 +1,34 @@
+// Planted bugs against what forwards promise. The worlds of `--forwards` must show every one.
+import type { Patch } from './plant.ts';
+
+export const forwardBugs: readonly Patch[] = [
+  {
+    file: 'src/forward/http-sender.ts',
+    find: 'failure = failureOf(request.answer);',
+    replace:
+      "failure = MUT('wrong-password-counts-as-sent') && request.answer.status === 401 ? null : failureOf(request.answer);",
+  },
+  {
+    file: 'src/forward/http-sender.ts',
+    find: "const open = this.#requests.find(({ state }) => state !== 'delivered');",
+    replace:
+      "const open = this.#requests.find(({ state }) => state !== 'delivered' && !MUT('position-passes-open-requests'));",
+  },
+  {
+    file: 'src/forward/sidelog-sender.ts',
+    find: 'position.advance(row, verdict.offset);',
+    replace:
+      "if (MUT('lost-answer-sent-again')) position.renewOrigin(row); else position.advance(row, verdict.offset);",
+  },
+  {
+    file: 'src/upstream/http.ts',
+    find: 'shownText(body, secrets);',
+    replace: "shownText(body, MUT('echoed-secret-shown') ? [] : secrets);",
+  },
+  {
+    file: 'src/forward/status.ts',
+    find: 'behind: Math.max(0, end - position),',
+    replace:
+      "behind: MUT('no-lag-while-retrying') && state === 'retrying' ? 0 : Math.max(0, end - position),",
+  },
+];
