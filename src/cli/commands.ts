@@ -9,6 +9,7 @@ import { consumeCommand } from './consume.ts';
 import { dumpCommand } from './offline/dump.ts';
 import { groupCommands } from './groups/group.ts';
 import { workCommand } from './groups/work.ts';
+import { forwardCommands } from './forwards/commands.ts';
 import { levelCommand } from './level.ts';
 import { logCommands } from './log.ts';
 import { nearest } from './nearest.ts';
@@ -35,6 +36,7 @@ export const COMMANDS: readonly Command[] = [
   ...positionCommands,
   workCommand,
   ...groupCommands,
+  ...forwardCommands,
   statusCommand,
   readyCommand,
   levelCommand,
@@ -54,6 +56,7 @@ export const HEADINGS: ReadonlyMap<Command | undefined, string> = new Map([
   [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and their readers'], [statusCommand, 'a running server'],
   [workCommand, 'workers that share a log'],
   [clusterCommands[0], 'a cluster'], [certsCommands[0], 'who may do what'], [verifyCommand, 'a data directory'],
+  [forwardCommands[0], 'forwards'],
 ]);
 
 /** The command that was probably meant: its words are mistyped, in the wrong order, or only the second was given. */
