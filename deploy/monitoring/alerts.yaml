@@ -1,5 +1,5 @@
 # Alerts for Prometheus: name this file under `rule_files`, or take it as the `spec` of a PrometheusRule.
-# critical: records are refused or unreadable now. warning: they may be soon.
+# critical: records are refused, unreadable, undelivered or lost now. warning: they may be soon.
 groups:
   - name: sidelog
     rules:
@@ -9,23 +9,29 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: Read its log, and start it again with its data directory.
+          description: >-
+            A single node takes no writes; a cluster goes on while it has a majority. Read the node's log,
+            and start it again with its data directory.
 
       - alert: SidelogNodeUnheard
         expr: sidelog_peer_alive == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not hear {{ $labels.peer }}"
-          description: One more failure may stop logs. `sidelog cluster status` says which.
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}"
+          description: >-
+            Writes continue while a majority is left, but one more failure may stop them. Bring the node
+            back; `sidelog cluster status` lists the logs at risk.
 
       - alert: SidelogNoMajority
         expr: 2 * (1 + sum without (peer) (sidelog_peer_alive)) <= 1 + count without (peer) (sidelog_peer_alive)
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} hears no majority of its cluster"
-          description: Bring the other nodes, or the network to them, back. `sidelog cluster status` says which logs wait.
+          summary: "{{ $labels.instance }} cannot reach a majority of its cluster"
+          description: >-
+            Writes through this node fail. Restore the other nodes, or the network to them; `sidelog cluster
+            status` lists the logs that wait.
 
       - alert: SidelogLogUnwritable
         expr: sidelog_cluster_logs_unwritable > 0
@@ -33,7 +39,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} logs take no records, as {{ $labels.instance }} sees it"
-          description: Ask `sidelog cluster status` which, and what to do.
+          description: >-
+            Writes to these logs fail; other logs are not affected. `sidelog cluster status` names them, and
+            says what to do.
 
       - alert: SidelogClusterUnwell
         expr: sidelog_cluster_well == 0
@@ -41,7 +49,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster of {{ $labels.instance }} has a problem"
-          description: Restart no other node now. `sidelog cluster status` says what is wrong, and what helps.
+          description: >-
+            Writes continue unless SidelogLogUnwritable fires too. Restart no other node now. `sidelog
+            cluster status` says what is wrong, and what to do.
 
       - alert: SidelogNotReady
         expr: sidelog_ready == 0
@@ -49,7 +59,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not ready"
-          description: Ask `sidelog status` why. A new server is not ready while replicas are being filled.
+          description: >-
+            It may still serve requests, as a new node does while its replicas fill. Restart no other node
+            now. `sidelog status` gives the reason.
 
       - alert: SidelogNoLeader
         expr: rate(sidelog_errors_total{code="NO_LEADER"}[2m]) > 0
@@ -57,7 +69,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} keeps refusing requests because a log has no leader"
-          description: Ask `sidelog cluster status` which log it is, and why.
+          description: >-
+            Writes to that log fail until a majority of its replicas is back. `sidelog cluster status` names
+            the log and the missing nodes.
 
       - alert: SidelogLogStopped
         expr: sidelog_logs_stopped > 0
@@ -65,15 +79,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A log on {{ $labels.instance }} takes no records until you act"
-          description: Ask `sidelog status` which log it is, and what to do.
+          description: >-
+            Other logs are not affected. `sidelog status` names the log, and says what to do.
 
       - alert: SidelogStorageFull
         expr: sidelog_storage_full == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} refuses records for lack of room"
-          description: Free space or trim logs. It goes on by itself.
+          summary: "{{ $labels.instance }} refuses records because its disk is full"
+          description: >-
+            Reads continue. Free some space or trim logs; writes then resume by themselves.
 
       - alert: SidelogDiskFillsUp
         expr: predict_linear(sidelog_disk_free_bytes[1h], 4 * 3600) < sidelog_disk_reserve_bytes
@@ -81,14 +97,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within four hours"
-          description: Make it larger, or lower the retention of its logs.
+          description: >-
+            Writes continue until then. Enlarge the disk, or lower the retention of its logs.
 
       - alert: SidelogDamage
         expr: sidelog_damage_found_total > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has found damaged bytes since its start"
-          description: Check its disk. A cluster repairs the copy; for a single node see docs/operating/damage.md.
+          description: >-
+            Writes continue unless SidelogLogStopped fires too. Check the disk. A cluster repairs the
+            replica; for a single node see docs/operating/damage.md.
 
       - alert: SidelogErrors
         expr: |
@@ -98,7 +117,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has answered {{ $labels.code }}"
-          description: Read its log.
+          description: >-
+            Those requests failed; others continue. Read the node's log. For DATA_LOSS see
+            docs/operating/damage.md.
 
       - alert: SidelogReaderFallsBehind
         expr: min_over_time(sidelog_position_lag_records[10m]) > max_over_time(sidelog_position_lag_records[10m] offset 15m) > 1000
@@ -106,7 +127,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.position }} falls further and further behind in {{ $labels.log }}"
-          description: Look at this reader before retention deletes what it has not read.
+          description: >-
+            Writes continue. Check this consumer before retention deletes what it has not read.
 
       - alert: SidelogSlowDisk
         expr: histogram_quantile(0.99, rate(sidelog_fsync_seconds_bucket[5m])) > 0.25
@@ -114,36 +136,43 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Syncs on {{ $labels.instance }} take more than 250 ms"
-          description: Acks wait for them. Look at what else uses the disk.
+          description: >-
+            Writes continue, but each acknowledgement waits for a sync. Find out what else uses the disk.
 
       - alert: SidelogStalls
         expr: histogram_quantile(0.99, rate(sidelog_event_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} often stands still for more than 100 ms"
-          description: Longer stalls cause elections. Give it more processor time.
+          summary: "The event loop of {{ $labels.instance }} often stalls for more than 100 ms"
+          description: >-
+            Writes continue, but longer stalls cause elections. Give the node more processor time.
 
       - alert: SidelogRestarts
         expr: resets(sidelog_uptime_seconds[30m]) > 2
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} restarts again and again"
-          description: Read its log, and check its limit of memory.
+          description: >-
+            Writes through it fail during each restart. Read its log, and check its memory limit.
 
       - alert: SidelogConnectionsRefused
         expr: increase(sidelog_connections_refused_total[10m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has too many connections"
-          description: Find the client that leaks them, or raise --max-connections and the limit of open files.
+          description: >-
+            Connected clients continue; new ones are refused. Find the client that leaks connections, or
+            raise --max-connections and the limit of open files.
 
       - alert: SidelogCertificateEnds
         expr: sidelog_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends within a week"
-          description: Renew it, by `sidelog certs renew` or `helm upgrade`. It needs no restart.
+          summary: "The certificate of {{ $labels.instance }} expires within a week"
+          description: >-
+            After that, new TLS connections fail. Renew it with `sidelog certs renew` or `helm upgrade`; no
+            restart is needed.
 
       - alert: SidelogClockSuspect
         expr: sidelog_clock_suspect == 1
@@ -151,4 +180,91 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The clock of {{ $labels.instance }} keeps jumping"
-          description: Check the time service of its host.
+          description: >-
+            Writes continue, but retention by age is suspended. Check the time service of its host.
+
+      - alert: SidelogBudgetFillsUp
+        expr: sidelog_log_bytes / sidelog_log_budget_bytes > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.log }} on {{ $labels.instance }} has used over 90 % of its budget"
+          description: >-
+            Writes to it are refused at 100 %, and nothing is deleted. Check its forwards, groups and
+            consumers, or raise the budget with `sidelog log buffer {{ $labels.log }} --budget SIZE`.
+
+      - alert: SidelogForwardBehind
+        expr: sidelog_forward_oldest_age_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Forward {{ $labels.forward }} is more than 15 minutes behind"
+          description: >-
+            The upstream is away, refuses them or is too slow. Writes continue until the log's budget or the
+            disk is full, and delivery is retried. `sidelog forward list` shows the last error.
+
+      - alert: SidelogForwardStopped
+        expr: sidelog_forward_state{state=~"held|unconfigured|starting"} == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Forward {{ $labels.forward }} sends nothing: it is {{ $labels.state }}"
+          description: >-
+            Records stay in {{ $labels.log }}, and writes continue until its budget or the disk is full.
+            `sidelog forward list` says why, and what to do.
+
+      - alert: SidelogForwardDeadLetters
+        expr: increase(sidelog_forward_dead_records_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Forward {{ $labels.forward }} has written dead letters"
+          description: >-
+            The upstream rejected these records, or they were skipped. Delivery and writes continue. Read
+            the dead-letter log, which has each record with the reason.
+
+      - alert: SidelogForwardLostRecords
+        expr: increase(sidelog_forward_lost_records_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Forward {{ $labels.forward }} has lost records before it could send them"
+          description: >-
+            Retention or a trim deleted them, or they were unreadable. Delivery and writes continue. The
+            dead-letter log has their offsets. Give {{ $labels.log }} a budget in place of retention.
+
+      - alert: SidelogGroupBehind
+        expr: sidelog_group_oldest_age_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.log }} has records waiting for over 15 minutes"
+          description: >-
+            Its workers are away or too few, or one record keeps failing. Writes continue. `sidelog group
+            show {{ $labels.log }} {{ $labels.group }}` lists the oldest records and their errors.
+
+      - alert: SidelogGroupBlocked
+        expr: sidelog_group_blocked == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.log }} cannot move on to new records"
+          description: >-
+            Writes continue, and the backlog grows. `sidelog group show {{ $labels.log }} {{ $labels.group
+            }}` says what blocks it.
+
+      - alert: SidelogGroupDeadLetters
+        expr: increase(sidelog_group_dead_records_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.log }} has given up on records"
+          description: >-
+            They are in its dead-letter log, with their last errors. Other work and writes continue. Fix the
+            cause, then run `sidelog group retry-dead {{ $labels.log }} {{ $labels.group }}`.
+
+      - alert: SidelogGroupLostRecords
+        expr: increase(sidelog_group_lost_records_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.log }} has lost records before they were done"
+          description: >-
+            Retention or a trim deleted them, or they were unreadable. Other work and writes continue. Raise
+            the log's retention, or add workers.

@@ -139,7 +139,7 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Sight> 
 function workOf(
   { node, work, settings }: SidecarFacts, status: Status, remote: RemoteWork, logs: readonly LogSight[],
 ): Pick<Sight, 'forwards' | 'groups'> {
-  if (node.cluster === null || work === undefined) return { forwards: status.forwards, groups: status.groups };
+  if (node.cluster === null) return { forwards: status.forwards, groups: status.groups };
   const elsewhere = logs.filter(({ name, leader }) => name !== CATALOG && leader !== status.node);
   return {
     forwards: remote.forwards(work, status.forwards, settings.httpOpen),

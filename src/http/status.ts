@@ -63,7 +63,7 @@ export interface SidecarFacts {
   readonly settings: Settings;
   readonly node: Node;
   readonly listener: Listener;
-  readonly work?: Work;
+  readonly work: Work;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;
@@ -97,7 +97,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
   const { space, clock } = node.context;
   const slots = slotsByName(node);
   const forwards = localForwards(facts.work, settings.httpOpen);
-  const configured = facts.work?.forwards.configured.map(({ name }) => name) ?? [];
+  const configured = facts.work.forwards.configured.map(({ name }) => name);
   return {
     node: settings.nodeName,
     version: facts.version,

@@ -44,7 +44,7 @@ const GROUP_METRICS: readonly Metric<GroupSight>[] = [
   ['lost_records_total', 'Records deleted or unreadable before they were done.', ({ lost }) => lost],
 ];
 
-export function addWork(text: MetricsText, work: Work | undefined): void {
+export function addWork(text: MetricsText, work: Work): void {
   const forwards = localForwards(work, true);
   text.metric('sidelog_forward_state', 'gauge', '1 for the state that a forward is in, 0 for the others.');
   for (const { name, log, state: present } of forwards) {

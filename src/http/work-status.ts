@@ -62,13 +62,13 @@ function ageOf(backlog: number, ageMs: number): number | null {
 }
 
 /** Of the logs that this node leads, by log and name. */
-export function localGroups(work: Work | undefined): GroupSight[] {
-  const figures = work?.groups.figures() ?? [];
+export function localGroups(work: Work): GroupSight[] {
+  const figures = work.groups.figures();
   return figures.flatMap(({ log, groups }) => groups.map((info) => groupSightOf(log, info)));
 }
 
-export function localForwards(work: Work | undefined, isPublic: boolean): ForwardSight[] {
-  return work?.forwards.local().map((status) => forwardSightOf(status, isPublic)) ?? [];
+export function localForwards(work: Work, isPublic: boolean): ForwardSight[] {
+  return work.forwards.local().map((status) => forwardSightOf(status, isPublic));
 }
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */

@@ -6,7 +6,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, hasProgram, run, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import {
+  endAll, freePort, hasProgram, run, serve, skipUnless, temporaryFolder, until,
+} from '../support/sidecar.ts';
 
 const test = suite('deploy/monitoring');
 test.after(endAll);
@@ -27,6 +29,7 @@ const WELL: Course = {
   sidelog_cluster_logs: '0x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
+const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
 
 /** An hour, and the alerts that fire at its end. */
 const HOURS: [Course, ...string[]][] = [
@@ -55,6 +58,20 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_connections_refused: '0+1x60' }, 'ConnectionsRefused'],
   [{ sidelog_certificate: '86400x60' }, 'CertificateEnds'],
   [{ sidelog_clock_suspect: '1x60' }, 'ClockSuspect'],
+  [{ sidelog_log_bytes: '95x60', sidelog_log_budget: '100x60' }, 'BudgetFillsUp'],
+  // A short outage of the upstream, a burst of jobs, and dead letters of long ago.
+  [{ sidelog_forward_oldest: '0x50 0+60x10', sidelog_group_oldest: '0x50 0+60x10' }],
+  [{ sidelog_forward_dead: '7x60', sidelog_group_dead: '7x60' }],
+  [{ sidelog_forward_oldest: '0+60x60' }, 'ForwardBehind'],
+  [{ [forwardIn('held')]: '1x60' }, 'ForwardStopped'],
+  [{ [forwardIn('unconfigured')]: '1x60' }, 'ForwardStopped'],
+  [{ sidelog_forward_dead: '0x55 1x5' }, 'ForwardDeadLetters'],
+  // It was lost while the node was down.
+  [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
+  [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
+  [{ sidelog_group_blocked: '1x60' }, 'GroupBlocked'],
+  [{ sidelog_group_dead: '0x55 1x5' }, 'GroupDeadLetters'],
+  [{ sidelog_group_lost: '0x55 1x5' }, 'GroupLostRecords'],
 ];
 
 let scrape = '';
@@ -73,10 +90,22 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
     const wanted = ['position="reader"', 'peer="n2"', 'peer="n3"', '\nsidelog_cluster_well 1\n'];
     return wanted.every((text) => scrape.includes(text));
   }, 60_000);
+  scrape += await samplesOfWork();
   await endAll();
   // Which errors a start meets is chance.
   scrape = scrape.replace(/^sidelog_errors_total\{code="(?!LOG_NOT_FOUND).*\n/gm, '');
 });
+
+/** Of a node with an idle forward and a group. Only a log's leader has them. */
+async function samplesOfWork(): Promise<string> {
+  const { address } = await serve({ args: ['--forward', `out=http://127.0.0.1:${await freePort()}`] });
+  await until(async () => (await run(['group', 'create', 'out', 'mail', '--to', address])).code === 0, 60_000);
+  const text = await until(async () => {
+    const found = await (await fetch(`http://${address}/metrics`)).text();
+    return found.includes('state="idle"} 1') && found;
+  }, 60_000);
+  return `${text.match(/^sidelog_(forward_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+}
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */
 function seriesOf(course: Course): object[] {

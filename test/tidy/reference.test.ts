@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, freePort, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import { FILES, referenceText } from './reference.ts';
 
 const test = suite('tidy/reference');
@@ -16,13 +16,19 @@ let files: string[] = [];
 test.before(async () => {
   const cwd = temporaryFolder();
   await run(['certs', 'init'], { cwd });
-  const server = await serve({ cwd, args: ['--tls-cert', 'certs/server.pem', '--tls-key', 'certs/server-key.pem', '--insecure-peers'] });
+  const tls = ['--tls-cert', 'certs/server.pem', '--tls-key', 'certs/server-key.pem'];
+  const forward = ['--forward', `out=http://127.0.0.1:${await freePort()}`];
+  const server = await serve({ cwd, args: [...tls, ...forward, '--insecure-peers'] });
   const client = await connect(server.address);
   await client.produce('default', { value: 'x' });
   await client.positions.put('default', 'reader', 0);
   await client.logs.describe('none').catch(() => null);
+  await client.groups.create('default', 'workers', { from: 'next' });
   await client.close();
-  scrape = await (await fetch(`http://${server.address}/metrics`)).text();
+  await until(async () => {
+    scrape = await (await fetch(`http://${server.address}/metrics`)).text();
+    return scrape.includes('state="idle"} 1');
+  }, 60_000);
   await server.end();
   files = readdirSync(server.dataDir, { recursive: true, encoding: 'utf8' });
 });
