@@ -1,0 +1,27 @@
+# A worker over HTTP: python3 worker.py LOG GROUP. Put your own work into handle().
+import http.client, json, os, signal, sys, threading, urllib.request
+
+GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.0.1:8400"), *sys.argv[1:3])
+stop = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stop.set())
+
+def handle(record):
+    print("sent", json.loads(record["value"])["to"], flush=True)
+
+def post(path, body):  # Tries again while the server is away. Both requests are safe to repeat.
+    while True:
+        try:
+            with urllib.request.urlopen(GROUP + path, json.dumps(body).encode(), timeout=40) as answer:
+                return json.load(answer)
+        except (OSError, http.client.HTTPException) as error:
+            if getattr(error, "code", 503) < 500: sys.exit(error.read().decode())
+            if stop.wait(0.5): sys.exit("stopped while the server was away")
+
+while not stop.is_set():
+    for record in post("/claim?wait=2s", {})["records"]:
+        result = {"action": "release" if stop.is_set() else "done"}
+        try:
+            if result["action"] == "done": handle(record)
+        except Exception as error:
+            result = {"action": "again", "error": repr(error)}
+        post("/settle", [{"token": record["token"], **result}])
