@@ -37,8 +37,8 @@ export const groupBugs: readonly Patch[] = [
       "for (const row of this.rows()) rowCodec.write(w, MUT('attempts-not-stored') && row.attempts > 1 ? { ...row, attempts: 1 } : row);",
   },
   {
-    file: 'src/serve/origins.ts',
-    find: 'if ((stored?.next ?? NONE) !== expected) {',
-    replace: "if ((stored?.next ?? NONE) !== expected && !MUT('cursor-not-compared')) {",
+    file: 'src/replica/modules/states.ts',
+    find: 'if (isAnnouncement) return;',
+    replace: "if (isAnnouncement && !MUT('cursor-moves-without-records')) return;",
   },
 ];

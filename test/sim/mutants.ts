@@ -75,7 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('groups', 'row-goes-without-its-letter', 'a dying record is removed although its dead letter was not written'),
   among('groups', 'open-records-dropped-as-read', 'drop-read deletes records that a group still has open'),
   among('groups', 'attempts-not-stored', 'a snapshot forgets all attempts but the first'),
-  among('groups', 'cursor-not-compared', 'an append with an origin is taken whatever the cursor is'),
+  among('groups', 'cursor-moves-without-records', 'a cursor moves with its announcement, before its records are there'),
   among('forwards', 'wrong-password-counts-as-sent', 'a request that got 401 counts as delivered'),
   among('forwards', 'position-passes-open-requests', 'the position moves past parallel requests that have no answer yet'),
   among('forwards', 'lost-answer-sent-again', 'records whose answer was lost are sent again under a new origin'),
