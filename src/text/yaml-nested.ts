@@ -8,7 +8,8 @@ export type ScalarReader = (line: number, head: string, rest: readonly Line[]) =
 
 const KEY = /^(?:"([^"]+)"|'([^']+)'|([\w.-]+))\s*:(?:\s+|$)/;
 const ITEM = /^-(?:\s+|$)/;
-const COMMENT = /(^|\s+)#.*$/;
+const COMMENT = /(^|\s)#.*$/;
+const FLOW_TOKENS_MAX = 50_000;
 /** A quoted text, a mark, or a plain text up to a mark. A colon is a mark only before a space or a bracket. */
 const FLOW_TOKEN = /\s*("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[{}[\],:]|(?:[^{}[\],:]|:(?![\s{[]|$))+)/y;
 
@@ -24,7 +25,7 @@ export function nestedValue(
   depth = 0,
 ): unknown {
   if (depth > NESTING_MAX) throw fault(line, 'the settings nest too deeply');
-  const hasHead = head.replace(COMMENT, '') !== '';
+  const hasHead = head.replace(COMMENT, '').trim() !== '';
   const first = hasHead ? head : (body[0]?.text.trim() ?? '');
   if (first === '') return null;
   if (/^[{[]/.test(first)) return new FlowReader([{ number: line, text: head }, ...body], scalar).whole();
@@ -43,7 +44,8 @@ function groupsOf(lines: readonly Line[], isList: boolean): Line[][] {
   const indent = indentOf(lines[0]!);
   const groups: Line[][] = [];
   for (const line of lines) {
-    if (indentOf(line) < indent) throw fault(line.number, 'its indentation fits none of the lines above');
+    if (indentOf(line) < indent)
+      throw fault(line.number, 'its indentation fits none of the lines above; indent with spaces');
     const content = line.text.trim();
     const continues = indentOf(line) > indent || /^[\]}]/.test(content) || (!isList && ITEM.test(content));
     if (continues) groups.at(-1)!.push(line);
@@ -80,6 +82,7 @@ class FlowReader {
     for (const { number, text } of lines) {
       const content = text.replace(/("[^"]*"|'[^']*')|(^|\s)#.*$/g, '$1').trim();
       for (let at = 0; at < content.length; at = FLOW_TOKEN.lastIndex) {
+        if (this.#tokens.length === FLOW_TOKENS_MAX) throw fault(number, 'it has too many values');
         FLOW_TOKEN.lastIndex = at;
         this.#tokens.push({ number, text: FLOW_TOKEN.exec(content)![1]!.trim() });
       }

@@ -148,7 +148,7 @@ test('a mistake in the file names its own line', () => {
   );
   assertRefused(() => inFile('{"forward":\n{"a":\n{"url":"x"}}}'), /line 3: forward a: the target/);
   assertRefused(() => inFile(`forward: {a: ${HTTPS}/${SECRET}`), /line 1: a bracket is not closed/);
-  assertRefused(() => inFile(`forward: ${'['.repeat(100_000)}`), /nest too deeply/);
+  assertRefused(() => inFile(`forward: ${'['.repeat(1000)}`), /nest too deeply/);
 });
 
 test('files with secrets are read as editors save them', () => {
@@ -166,6 +166,9 @@ test('files with secrets are read as editors save them', () => {
   }
   const headers = parseHeaders('# keys\r\nX-A: "a # b" # c\r\n\r\nX-B=b=#1\r\n');
   assert.equal(headers, { 'x-a': 'a # b', 'x-b': 'b=#1' });
+  const ofVendor = 'export OTEL_EXPORTER_OTLP_HEADERS="Authorization=Basic%20eDp5==,x-team=a"';
+  assert.equal(parseHeaders(ofVendor), { authorization: 'Basic eDp5==', 'x-team': 'a' });
+  assert.throws(() => parseHeaders('a=b%0D%0Ac'), /line 1: .*invisible/);
 });
 
 test.run();

@@ -32,6 +32,7 @@ export const FORWARDS_MAX = 256;
 /** Leaves room in a log's name for `.dead`. */
 export const FORWARD_NAME_SIZE_MAX = 100;
 
+const VALUE_SIZE_MAX = 16 * 1024;
 const NAME = new RegExp(`^[\\w-][\\w.-]{0,${FORWARD_NAME_SIZE_MAX - 1}}$`);
 const NAME_RULE = `1 to ${FORWARD_NAME_SIZE_MAX} of the characters A-Z a-z 0-9 . _ - and no dot in front`;
 const EXAMPLE = 'NAME=URL, such as otel=https://otlp.example or orders=sidelog://hub.example:8400/orders';
@@ -179,6 +180,9 @@ function membersOf(raw: unknown, source: string): Member[] | null {
 }
 
 function textOf(raw: unknown, source: string): string {
-  if (['string', 'number', 'boolean'].includes(typeof raw) || raw instanceof URL) return String(raw);
-  throw new RangeError(`${source}: expected one plain value`);
+  const isPlain = ['string', 'number', 'boolean'].includes(typeof raw) || raw instanceof URL;
+  if (!isPlain) throw new RangeError(`${source}: expected one plain value`);
+  const text = String(raw);
+  if (text.length <= VALUE_SIZE_MAX) return text;
+  throw new RangeError(`${source}: a value has more than ${VALUE_SIZE_MAX} characters`);
 }

@@ -5,6 +5,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { checkCharacters, decodeText, excerpt, type Line, linesOf } from '../../text/lines.ts';
+import { percentDecoded } from '../../upstream/redact.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../input-file.ts';
 
 const LOOK_EVERY_MS = 1000;
@@ -72,29 +73,36 @@ function plainValue(number: number, written: string): string {
   return value;
 }
 
-/** `Name: value` or `Name=value` on each line. The names come back in lower case. */
+/** The names come back in lower case. */
 export function parseHeaders(text: string): Record<string, string> {
   const headers = new Map<string, string>();
   let size = 0;
   for (const { number, text: line } of contentLines(text)) {
-    const match = /^([\w!#$%&*+.^`|~-]+)\s*[:=]\s*(.+)$/s.exec(line) ?? refuseHeader(number, line);
-    const name = match[1]!.toLowerCase();
-    // The padding of a bare secret in base64 is no value.
-    if (match[2] === '=') refuseHeader(number, line);
-    if (OWN_HEADERS.test(name))
-      throw new RangeError(`line ${number}: sidelog sets this header; leave it out`);
-    if (headers.has(name)) throw new RangeError(`line ${number}: this header is there twice`);
     size += line.length;
     if (size > HEADERS_SIZE_MAX) throw new RangeError(`the headers have more than ${HEADERS_SIZE_MAX} bytes`);
-    headers.set(name, plainValue(number, match[2]!));
+    for (const [written, value] of headersOnLine(number, line)) {
+      const name = written.toLowerCase();
+      if (OWN_HEADERS.test(name))
+        throw new RangeError(`line ${number}: sidelog sets this header; leave it out`);
+      if (headers.has(name)) throw new RangeError(`line ${number}: this header is there twice`);
+      headers.set(name, plainValue(number, value));
+    }
   }
   if (headers.size === 0) throw new RangeError('it has no headers; expected lines such as "X-Api-Key: KEY"');
   return Object.fromEntries(headers);
 }
 
-function refuseHeader(number: number, line: string): never {
-  plainValue(number, line);
-  throw new RangeError(`line ${number}: expected a header and its value, such as "X-Api-Key: KEY"`);
+/** `Name: value`, or `a=1,b=2` with percent-encoded values, as vendors give it for OpenTelemetry. */
+function headersOnLine(number: number, line: string): [string, string][] {
+  const header = /^([\w.-]+)\s*:\s*(.+)$/s.exec(line);
+  if (header !== null) return [[header[1]!, header[2]!]];
+  const list = plainValue(number, line.replace(/^(export\s+)?OTEL_\w*HEADERS=/, ''));
+  return list.split(',').map((item) => {
+    // The padding of a bare secret in base64 is no value.
+    const pair = /^([\w.-]+)\s*=\s*([^=].*)$/.exec(item.trim());
+    if (pair !== null) return [pair[1]!, percentDecoded(pair[2]!)];
+    throw new RangeError(`line ${number}: expected a header and its value, such as "X-Api-Key: KEY"`);
+  });
 }
 
 export function parseToken(text: string): string {
