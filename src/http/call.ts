@@ -168,6 +168,14 @@ export class Call implements Receiver {
     return chunk;
   }
 
+  /** Whether an answer of this size can be sent now, besides those that their clients have not taken yet. */
+  hasRoomToSend(size: number): boolean {
+    const { outgoing } = this.#shared;
+    const hasRoom = outgoing.take(size);
+    if (hasRoom) outgoing.release(size);
+    return hasRoom;
+  }
+
   /** Counts bytes that go to the client, and gives it time to take them. Returns what ends the count. */
   sending(size: number): () => void {
     const { outgoing } = this.#shared;

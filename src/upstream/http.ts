@@ -24,7 +24,6 @@ declare const __SIDELOG_VERSION__: string;
 const TEXT_SIZE_MAX = 1024;
 /** Below the 60 s after which common load balancers drop a silent connection. */
 const IDLE_MS = 30_000;
-const REDIRECTED = 'redirects are not followed: make the new URL the target of the forward';
 
 export interface HttpCredentials {
   /** By their names in lower case. They replace those of a record. */
@@ -84,7 +83,8 @@ export class NodeHttpUpstream implements HttpUpstream {
     // A status line may say 000, which must not be taken for UNSENDABLE.
     if (status < 100) throw new Error(`the answer is not HTTP (status ${status})`);
     const secrets = [...credentials.secrets, ...secretsOfUrl(this.#target.url)];
-    const text = status >= 300 && status < 400 ? REDIRECTED : shownText(body, secrets);
+    // The body of a redirect repeats its Location, which may be signed.
+    const text = status >= 300 && status < 400 ? '' : shownText(body, secrets);
     return { status, retryAfterMs: retryAfterMs(headers), text };
   }
 

@@ -37,9 +37,8 @@ async function spool(call: Call): Promise<void> {
     throw error instanceof ProtocolError ? spoolErrorOf(error, log, isForwarded) : error;
   }
   // OTLP wants an empty message in the encoding of the request.
-  const type = mediaTypeOf(request.headers['content-type'] ?? '');
-  if (type === JSON_TYPE) answer(response, 200, { 'Content-Type': JSON_TYPE }, '{}');
-  else answer(response, 200, type === PROTOBUF_TYPE ? { 'Content-Type': PROTOBUF_TYPE } : {}, '');
+  const isProtobuf = mediaTypeOf(request.headers['content-type'] ?? '').endsWith('protobuf');
+  answer(response, 200, { 'Content-Type': isProtobuf ? PROTOBUF_TYPE : JSON_TYPE }, isProtobuf ? '' : '{}');
 }
 
 /** Only what is listed is stored, so `Authorization` and cookies never are. */

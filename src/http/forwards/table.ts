@@ -43,7 +43,7 @@ const THE_FORWARD = { 200: ok('The forward.', 'Forward') };
 
 function spoolRoute(operationId: string, summary: string, ...parameters: object[]): RouteEntry {
   const stored = {
-    description: 'It is synced to disk. The body is {} for a JSON request, and else empty.',
+    description: 'It is synced to disk. The body is empty for a request in protobuf, and else {}.',
     content: { ...json({ type: 'object' }), 'application/x-protobuf': {} },
   };
   const post = {
