@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TestCluster } from '../support/cluster.ts';
 import { endAll, freePort, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import { answerWithoutEnd, ask, drained, fileWith, Receiver, recordsOf, statusOf } from './support.ts';
 
@@ -84,6 +85,28 @@ test('through kills and every kind of bad answer, all that was acknowledged arri
   // A request that is joined anew after a kill has another key.
   assert.is(checksum([...new Set(joined.values())]), checksum(values));
   assert.is(checksum(parallel.values().sort()), checksum(values.toSorted()));
+});
+
+test('a follower spools through the death of the leader, and refuses only with 503', async () => {
+  const receiver = await flakyReceiver(Number.POSITIVE_INFINITY);
+  const cluster = await TestCluster.start(3, { args: () => ['--forward', `a=${receiver.url}`] });
+  const offer = async ({ server }, value) => {
+    const { status, headers, text } = await ask(server, 'POST', '/v1/spool/a', value);
+    assert.ok(status === 200 || (status === 503 && 'retry-after' in headers), `${status} ${text}`);
+    return status === 200;
+  };
+  const values = Array.from({ length: 30 }, (_, i) => valueAt(i));
+  await until(() => offer(cluster.nodes[0], values[0]), 30_000);
+  await cluster.voters('a', 3);
+  const leader = await cluster.leaderOf('a');
+  const follower = cluster.nodes.find((node) => node !== leader);
+  for (const value of values.slice(1)) {
+    if (value === values[15]) await leader.end('SIGKILL');
+    await until(() => offer(follower, value), 60_000);
+  }
+  await drained(follower.server, 'a');
+  // A request that was sent again after 503 may be stored twice.
+  assert.is(checksum([...new Set(receiver.values())]), checksum(values));
 });
 
 test('400, 413 and 422 cost only the records that are at fault, and 401 costs none', async () => {

@@ -1,4 +1,5 @@
 // The HTTP upstream against real servers on loopback: what it sends, and what it does with any answer.
+import { createHook } from 'node:async_hooks';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
@@ -206,6 +207,16 @@ test('a changed token is used without a restart, and nothing is sent while its f
   writeFileSync(tokenFile, 'second\n');
   await send();
   assert.is(receiver.requests.at(-1).headers.authorization, 'Bearer second');
+});
+
+test('a name is looked up without the thread pool', async () => {
+  const { receiver } = await setUp();
+  const upstream = upstreamTo(receiver.url.replace('127.0.0.1', 'localhost'));
+  const kinds = new Set();
+  const hook = createHook({ init: (_id, kind) => kinds.add(kind) }).enable();
+  assert.is((await upstream.send(delivery(record('v')))).status, 200);
+  hook.disable();
+  assert.equal([kinds.has('TCPCONNECTWRAP'), kinds.has('GETADDRINFOREQWRAP')], [true, false]);
 });
 
 test('over TLS the server is verified, and is shown the certificate of the forward', async () => {
