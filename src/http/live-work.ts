@@ -1,5 +1,5 @@
-// The forwards and groups of logs that other nodes lead, for the dashboard. They are asked for beside its
-// events, which must not wait for a log without a leader.
+// The forwards and groups of logs that other nodes lead, for the dashboard. Its events wait only a moment
+// for them, since a log may have no leader.
 import type { ForwardSight, GroupSight } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { LogService } from '../wire/session/logs.ts';
@@ -10,6 +10,8 @@ const SEARCH_EVERY_MS = 10_000;
 /** Older figures are shown as unknown. */
 const STALE_MS = 4000;
 const SEARCHES_AT_ONCE = 16;
+/** An answer that takes longer is in the next event. */
+const PATIENCE_MS = 200;
 
 /** The last answer to one question. */
 interface Heard<Row> {
@@ -51,14 +53,24 @@ export class RemoteWork {
     this.#service = service;
   }
 
+  /** Asks what is due, and waits a moment for it. `logs` are those that this node does not lead. */
+  async refresh(work: Work, logs: readonly string[], isPublic: boolean): Promise<void> {
+    this.#groups = new Map(logs.map((log) => [log, this.#groups.get(log) ?? unheard()]));
+    const due = [...this.#groups].filter(([, heard]) => isDue(heard));
+    const known = due.filter(([, { rows }]) => rows.length > 0);
+    const unknown = due.filter(([, { rows }]) => rows.length === 0);
+    unknown.sort(([, a], [, b]) => a.askedMs - b.askedMs);
+    const answers = [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)].map(([log, heard]) => {
+      return ask(heard, () => this.#groupsOf(work, log));
+    });
+    if (isDue(this.#forwards)) answers.push(ask(this.#forwards, () => forwardsOf(work, isPublic)));
+    const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS).unref());
+    await Promise.race([Promise.all(answers), patience]);
+  }
+
   /** `local` are those of this node, which are fresher than what it has heard of them. */
-  forwards(work: Work, local: readonly ForwardSight[], isPublic: boolean): ForwardSight[] {
+  forwards(local: readonly ForwardSight[]): ForwardSight[] {
     const heard = this.#forwards;
-    if (isDue(heard)) {
-      void ask(heard, async () => {
-        return (await work.forwards.list(work.identity)).map((status) => forwardSightOf(status, isPublic));
-      });
-    }
     const unknown = isStale(heard) ? { state: 'unknown', behind: null, oldestAgeMs: null } : {};
     const others = heard.rows.filter(
       (one) => !local.some(({ name, log }) => name === one.name && log === one.log),
@@ -67,16 +79,7 @@ export class RemoteWork {
     return all.sort((a, b) => a.name.localeCompare(b.name));
   }
 
-  /** `logs` are those that this node does not lead. */
-  groups(work: Work, local: readonly GroupSight[], logs: readonly string[]): GroupSight[] {
-    this.#groups = new Map(logs.map((log) => [log, this.#groups.get(log) ?? unheard()]));
-    const due = [...this.#groups].filter(([, heard]) => isDue(heard));
-    const known = due.filter(([, { rows }]) => rows.length > 0);
-    const unknown = due.filter(([, { rows }]) => rows.length === 0);
-    unknown.sort(([, a], [, b]) => a.askedMs - b.askedMs);
-    for (const [log, heard] of [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)]) {
-      void ask(heard, () => this.#groupsOf(work, log));
-    }
+  groups(local: readonly GroupSight[]): GroupSight[] {
     const others = [...this.#groups]
       .filter(([log]) => !local.some((one) => one.log === log))
       .flatMap(([, heard]) => heard.rows.map((one) => ({ ...one, isStale: isStale(heard) })));
@@ -91,4 +94,8 @@ export class RemoteWork {
       logs.end();
     }
   }
+}
+
+async function forwardsOf({ forwards, identity }: Work, isPublic: boolean): Promise<ForwardSight[]> {
+  return (await forwards.list(identity)).map((status) => forwardSightOf(status, isPublic));
 }

@@ -13,7 +13,7 @@ import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
 import { RemoteWork } from './live-work.ts';
 import { GROUPS_SHOWN, nodeStatus, slotsByName } from './status.ts';
-import type { SidecarFacts, Status } from './status.ts';
+import type { SidecarFacts } from './status.ts';
 import { busiest } from './work-status.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
@@ -84,11 +84,17 @@ export class Live {
 
   async #tell(): Promise<void> {
     this.#last = '';
-    const { node } = this.#facts();
+    const { node, work, settings } = this.#facts();
     void node.replicas.opener.makeKnown(slotsByName(node).slice(0, LOGS_SHOWN));
     const remote = new RemoteWork(this.#ports.service);
+    let elsewhere: string[] = [];
     while (this.#viewers.size > 0) {
-      this.#last = eventOf(await sightOf(this.#facts(), remote));
+      // First, so that no backlog is counted from an end that the logs' figures have not reached.
+      if (node.cluster !== null) await remote.refresh(work, elsewhere, settings.httpOpen);
+      const sight = await sightOf(this.#facts(), remote);
+      const others = sight.logs.filter(({ leader }) => leader !== sight.status.node);
+      elsewhere = others.map(({ name }) => name).filter((name) => name !== CATALOG);
+      this.#last = eventOf(sight);
       for (const viewer of this.#viewers) viewer(this.#last);
       await new Promise((resolve) => setTimeout(resolve, EVERY_MS).unref());
     }
@@ -130,20 +136,10 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Sight> 
     logs: shown.map((log) => ({ ...log, figures: log.figures ?? here.get(log.name) ?? undefined })),
     logCount: ofUsers.length,
     isWell: cluster?.isWell,
-    ...workOf(facts, status, remote, shown),
+    forwards: remote.forwards(status.forwards),
+    groups: busiest(remote.groups(status.groups), GROUPS_SHOWN),
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
-  };
-}
-
-function workOf(
-  { node, work, settings }: SidecarFacts, status: Status, remote: RemoteWork, logs: readonly LogSight[],
-): Pick<Sight, 'forwards' | 'groups'> {
-  if (node.cluster === null) return { forwards: status.forwards, groups: status.groups };
-  const elsewhere = logs.filter(({ name, leader }) => name !== CATALOG && leader !== status.node);
-  return {
-    forwards: remote.forwards(work, status.forwards, settings.httpOpen),
-    groups: busiest(remote.groups(work, status.groups, elsewhere.map(({ name }) => name)), GROUPS_SHOWN),
   };
 }
 

@@ -73,7 +73,7 @@ function addLogs(text: MetricsText, { node }: SidecarFacts): void {
     const bytes = slotBytes(slot);
     if (bytes > 0) text.sample('sidelog_log_bytes', bytes, { log: slot.name });
   }
-  text.metric('sidelog_log_budget_bytes', 'gauge', 'Size at which an open log refuses records, if it has one.');
+  text.metric('sidelog_log_budget_bytes', 'gauge', 'Size at which an open log refuses records.');
   for (const { name, replica } of slots) {
     const budgetBytes = replica?.state.stream.rules.budgetBytes ?? 0;
     if (budgetBytes > 0) text.sample('sidelog_log_budget_bytes', budgetBytes, { log: name });

@@ -25,6 +25,7 @@ export function forwardSightOf(status: ForwardStatus, isPublic: boolean): Forwar
     target: isPublic ? '' : status.target,
     deadLetterLog,
     state,
+    end: status.end,
     behind: isKnown ? behind : null,
     oldestAgeMs: isKnown ? ageOf(behind, oldestAgeMs) : null,
     sent,
@@ -38,12 +39,14 @@ export function forwardSightOf(status: ForwardStatus, isPublic: boolean): Forwar
 export function groupSightOf(log: string, info: GroupInfo): GroupSight {
   const { group, backlog, held, attempts, redeliveries, done, dead, lost, blockedReason } = info;
   const failed = info.delayed + info.dying;
+  const unread = backlog - info.waiting - held - failed;
   return {
     log,
     group,
     deadLetterLog: info.deadLog,
+    end: info.nextOffset + unread,
     backlog,
-    waiting: backlog - held - failed,
+    waiting: info.waiting + unread,
     inWork: held,
     failed,
     oldestAgeMs: ageOf(backlog, info.oldestAgeMs),

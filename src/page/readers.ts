@@ -30,8 +30,8 @@ const ofLog = <Row extends { log: string }>(rows: readonly Row[], log: string): 
 
 const trendColumn = (head: string, top: number): Column => ({ head, kind: 'number', scale: scaleOf(top) });
 
-function ageOf(count: number | null, ms: number | null): string {
-  if (!count || ms === null) return UNKNOWN;
+function ageOf(backlog: Series, ms: number | null): string {
+  if (!backlog.at(-1)?.[1] || ms === null) return UNKNOWN;
   return ms < 1000 ? '< 1 s' : duration(ms);
 }
 
@@ -44,10 +44,18 @@ function showSection(id: string, title: string, columns: readonly Column[], rows
   show(id, ...(rows.length > 0 ? [heading(title), table(columns, made)] : []));
 }
 
+/** Records that the page shows in the log, and that came after these figures were taken. */
+function newerThan(sight: Sight, { log, end }: { log: string; end: number }): number {
+  return Math.max(0, (figuresOf(sight, log)?.committedEnd ?? end) - end);
+}
+
 export function showForwards(sight: Sight, log: string): void {
   const forwards = ofLog(sight.forwards, log);
   const backlogs = forwards.map(({ name }) => {
-    return levels((one) => one.forwards.find((forward) => forward.name === name)?.behind ?? Number.NaN);
+    return levels((one) => {
+      const found = one.forwards.find((forward) => forward.name === name);
+      return found === undefined || found.behind === null ? Number.NaN : found.behind + newerThan(one, found);
+    });
   });
   const top = topOf(backlogs);
   const columns = [
@@ -62,7 +70,7 @@ export function showForwards(sight: Sight, log: string): void {
       stacked(forward.name, logLink(forward.log), forward.target && ` → ${forward.target}`),
       badge(MOODS[forward.state] ?? 'warn', forward.state),
       trend(backlogs[i]!, top),
-      ageOf(behind, forward.oldestAgeMs),
+      ageOf(backlogs[i]!, forward.oldestAgeMs),
       ...(behind === null ? totals.map(() => UNKNOWN) : totals),
     ];
   });
@@ -74,7 +82,7 @@ export function showGroups(sight: Sight, log: string): void {
   const backlogs = groups.map((mine) =>
     levels((one) => {
       const found = one.groups.find((other) => other.log === mine.log && other.group === mine.group);
-      return found === undefined || found.isStale ? Number.NaN : found.backlog;
+      return found === undefined || found.isStale ? Number.NaN : found.backlog + newerThan(one, found);
     }),
   );
   const top = topOf(backlogs);
@@ -82,8 +90,8 @@ export function showGroups(sight: Sight, log: string): void {
   const columns = [textColumn('Group'), trendColumn('Backlog', top), ...heads.map(numberColumn)];
   const rows = groups.map((group, i) => {
     const figures = [
-      ...[group.waiting, group.inWork, group.failed].map(number),
-      ageOf(group.backlog, group.oldestAgeMs),
+      ...[group.waiting + newerThan(sight, group), group.inWork, group.failed].map(number),
+      ageOf(backlogs[i]!, group.oldestAgeMs),
       ...[group.attempts, group.done].map(number),
       deadOf(group.dead, group.deadLetterLog),
       lostOf(group.lost),

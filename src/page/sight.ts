@@ -40,6 +40,8 @@ export interface ForwardSight {
   readonly target: string;
   readonly deadLetterLog: string;
   readonly state: string;
+  /** The log's next offset when these figures were taken. */
+  readonly end: number;
   /** Null = unknown, which is not the same as none. */
   readonly behind: number | null;
   readonly oldestAgeMs: number | null;
@@ -55,6 +57,8 @@ export interface GroupSight {
   readonly log: string;
   readonly group: string;
   readonly deadLetterLog: string;
+  /** The log's next offset when these figures were taken. */
+  readonly end: number;
   /** The sum of the next three. */
   readonly backlog: number;
   readonly waiting: number;

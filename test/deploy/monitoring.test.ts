@@ -99,7 +99,8 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
 /** Of a node with an idle forward and a group. Only a log's leader has them. */
 async function samplesOfWork(): Promise<string> {
   const { address } = await serve({ args: ['--forward', `out=http://127.0.0.1:${await freePort()}`] });
-  await until(async () => (await run(['group', 'create', 'out', 'mail', '--to', address])).code === 0, 60_000);
+  const create = ['group', 'create', 'out', 'mail', '--to', address];
+  await until(async () => (await run(create)).code === 0, 60_000);
   const text = await until(async () => {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;

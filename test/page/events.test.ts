@@ -1,6 +1,9 @@
 // The events behind the page, without a browser.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/client.ts';
 import { endAll, exitOf, run, serve, until } from '../support/sidecar.ts';
 
 const test = suite('page/events');
@@ -28,7 +31,26 @@ test('has a page of records however large they are, and the figures of a log tha
   const { records } = JSON.parse(/"page":(.*)}/.exec(text)![1]!);
   assert.equal(records.map(({ offset }) => offset), Array.from({ length: 20 }, (_, i) => 21 - i));
   assert.ok(text.length < 20_000);
-  for (const log of ['none', '%ff%00', 'x'.repeat(5000), '$cluster']) await told(`http://${address}/events?log=${log}`, /"page":"/);
+  for (const log of ['none', '%ff%00', 'x'.repeat(5000), '$cluster']) {
+    await told(`http://${address}/events?log=${log}`, /"page":"/);
+  }
+});
+
+test('a page has the records around a damaged one, and says what is missing', async () => {
+  const first = await serve();
+  const client = await connect(first.address);
+  for (const value of ['before', 'damaged', 'after']) await client.produce('default', { value });
+  await client.close();
+  await first.end();
+  const files = readdirSync(first.dataDir, { recursive: true, encoding: 'utf8' });
+  for (const path of files.filter((file) => file.endsWith('.seg')).map((file) => join(first.dataDir, file))) {
+    writeFileSync(path, readFileSync(path, 'latin1').replace('damaged', 'DAMAGED'), 'latin1');
+  }
+  const { address } = await serve({ dataDir: first.dataDir });
+  const text = await told(`http://${address}/events?log=default`, /"page":.*\n/);
+  const { records, fault } = JSON.parse(/"page":(.*)}/.exec(text)![1]!);
+  assert.equal(records.map(({ value }) => value.text), ['after', 'before']);
+  assert.match(fault, /damage|cannot be read/);
 });
 
 test('--http-open shows figures to a stranger, and no records', async () => {

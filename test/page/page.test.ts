@@ -94,6 +94,26 @@ inBrowser('pages through records, pauses, and goes to an offset or a time', asyn
   assert.equal(browser.faults, []);
 });
 
+inBrowser('adds up the logs that it lists, and finds one among many', async () => {
+  const server = await serve();
+  const client = await connect(server.address);
+  for (let i = 1; i <= 11; i++) {
+    await client.logs.create(`log-${i}`);
+    await client.produce(`log-${i}`, Array(i).fill({ value: 'x' }));
+  }
+  await client.close();
+  await browser.open(`http://${server.address}/`);
+  await browser.sees('#overview', /^\s?Logs 12 .* Total 66 /);
+  await browser.sees('#nodes', /single node 12 /);
+  await browser.enter('filter', 'log-1');
+  await browser.sees('#range', /1 of 1 record$/);
+  await browser.click('sidelog');
+  await browser.sees('#overview', /^\s?Logs 3 of 12 .* Total 22 /);
+  await browser.enter('filter', 'none');
+  await browser.sees('#records', /there is no log of this name/);
+  assert.equal(browser.faults, []);
+});
+
 inBrowser('shows a record: JSON as written, headers as text, binary in hex, huge on request', async () => {
   const server = await serve({ args: ['--max-batch', '3MiB'] });
   const client = await connect(server.address);

@@ -1,11 +1,15 @@
-// `npm run pictures`: takes the README's pictures of the page, with three real nodes under a small load.
+// `npm run pictures`: takes the manual's pictures of the dashboard, with three real nodes under a small load.
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
+import { serve, until } from '../support/sidecar.ts';
 import { Browser } from './browser.ts';
 
-const cluster = await TestCluster.start(3);
+const hub = await serve();
+const cluster = await TestCluster.start(3, {
+  args: () => ['--forward', `clicks=sidelog://${hub.address}/default`],
+});
 const { address } = cluster.nodes[0]!;
 const client = await connect(address);
 const browser = await Browser.start();
@@ -18,7 +22,6 @@ function order(id: number) {
 
 /** Appends about `count` records five times a second; the reader catches up now and then. */
 async function load(log: string, reader: string, count: number): Promise<never> {
-  await client.logs.create(log);
   const producer = client.producer(log, { name: 'shop' });
   for (let round = 0, id = 0; ; round++) {
     for (let i = count * (1.5 + Math.sin(round / 11 + count)); i > 0; i--) producer.append(order(id++));
@@ -28,26 +31,28 @@ async function load(log: string, reader: string, count: number): Promise<never> 
   }
 }
 
-async function take(name: string, width: number, height: number, scheme: 'light' | 'dark'): Promise<void> {
-  await browser.screen(width, height, scheme);
+/** Without a height, all of the page. */
+async function take(name: string, scheme: 'light' | 'dark', width: number, height = 0): Promise<void> {
+  await browser.screen(width, 600, scheme);
+  await browser.screen(width, height || (await browser.evaluate('document.body.scrollHeight')), scheme);
   await browser.evaluate('scrollTo(0, 0)');
   const { data } = await browser.send<{ data: string }>('Page.captureScreenshot');
-  writeFileSync(`${process.env['PICTURES'] ?? 'docs/pictures'}/${name}.png`, data, 'base64');
+  writeFileSync(`docs/pictures/${name}.png`, data, 'base64');
 }
 
-void Promise.all([load('orders', 'billing', 20), load('clicks', 'warehouse', 150), load('payments', 'audit', 8)]);
+await until(() => client.logs.describe('clicks').catch(() => null), 60_000);
+await client.logs.create('orders');
+await client.groups.create('orders', 'invoices', { deadLog: 'orders.dead' });
+void client.work('orders', 'invoices', () => sleep(60), { parallel: 16 });
+void Promise.all([load('orders', 'billing', 25), load('clicks', 'warehouse', 60)]);
 await browser.open(`http://${address}/`);
 await sleep(62_000);
-await take('page', 1120, 900, 'light');
-await take('page-phone', 390, 800, 'light');
+await take('page', 'light', 1120);
+await take('page-phone', 'light', 390, 800);
 await browser.click('orders');
 await browser.sees('#records', /user-/);
 await browser.evaluate('document.querySelectorAll(".record a")[2].click()');
 await browser.sees('#detail', /region/);
-await take('page-dark', 1120, 900, 'dark');
-if (process.env['PICTURES']) {
-  await take('x1', 390, 1500, 'dark');
-  await take('x2', 800, 1700, 'light');
-}
+await take('page-dark', 'dark', 1120, 810);
 await browser.close();
 process.exit(0);
