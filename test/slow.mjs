@@ -24,6 +24,7 @@ export const SLOW = [
   'test/cli/round-trip',
   'test/cli/serve',
   'test/cli/server-log',
+  'test/cli/terminal',
   'test/cli/verify',
   'test/client/direct',
   'test/client/failover',

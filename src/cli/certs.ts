@@ -179,7 +179,7 @@ export function parseLife(text: string): number {
 function span(key: KeyObject, lifeMs: number, issuer: Issuer | null = null, former: X509Certificate | null = null): Issue {
   const nowMs = Date.now();
   const endMs = issuer?.certificate == null ? Infinity : Date.parse(new X509Certificate(issuer.certificate).validTo);
-  if (endMs <= nowMs) throw new CliError('the authority holds no longer: give it more time with `sidelog certs renew --authority`');
+  if (endMs <= nowMs) throw new CliError('the authority has expired: extend it with `sidelog certs renew --authority`');
   return { serial: serialNumber(key, former === null ? 0 : formerSerials(former).length), fromMs: nowMs - CLOCKS_DIFFER_MS, untilMs: Math.min(nowMs + lifeMs, endMs) };
 }
 

@@ -21,15 +21,15 @@ export const clusterRemoveCommand: Command = {
   name: 'cluster remove',
   operands: 'NODE',
   arity: [1, 1],
-  summary: 'take a node that was stopped out of the cluster for good',
+  summary: 'remove a stopped node from the cluster',
   options: {
     'dry-run': { type: 'boolean', help: 'only say what would be left; exits 1 if a log needs the node' },
-    force: { type: 'boolean', help: 'although a log then has no whole replica, no majority, or one replica' },
-    yes: { type: 'boolean', help: 'with --force: no question if it may be alive' },
+    force: { type: 'boolean', help: 'even if a log is left with one whole replica or none, or no majority' },
+    yes: { type: 'boolean', help: 'with --force: do not ask, even if it may be alive' },
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `Says first which whole replicas would be left. Its replicas are made anew on other nodes.
+  details: `Says first which whole replicas would be left. Its replicas are rebuilt on other nodes.
 Without --force it is refused while the node is alive, or where a log cannot do without it.`,
   async run({ values, operands: [node = ''] }): Promise<ExitCode> {
     if (values['dry-run'] === true) return dryRun(values, node);

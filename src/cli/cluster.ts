@@ -20,7 +20,7 @@ const WATCH_MS = 1_000;
 
 const transferCommand: Command = {
   name: 'cluster transfer', operands: 'LOG [NODE]', arity: [1, 2],
-  summary: 'hand the lead of a log to another node', options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
+  summary: 'move the leadership of a log to another node', options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
   async run({ values, operands: [log, node] }) {
     await withClient(values, async (client) => {
       const now = await client.logs.transferLeader(log!, node);
@@ -34,7 +34,7 @@ const membersCommand: Command = {
   name: 'members',
   summary: 'show the nodes of a cluster, and whether each is alive, suspect, dead or left',
   options: {
-    watch: { type: 'boolean', short: 'w', help: 'go on, with a line for each change' },
+    watch: { type: 'boolean', short: 'w', help: 'keep running, and print each change' },
     json: { type: 'boolean', help: 'a JSON object per line' },
     ...CONNECTION_OPTIONS,
   },
@@ -56,10 +56,11 @@ const membersCommand: Command = {
 
 const keyringCommand: Command = {
   name: 'keyring', operands: 'list|install|use|remove [KEY_ID]', arity: [1, 2],
-  summary: 'change the key of the datagrams between nodes, while they run',
+  summary: 'rotate the gossip key of a running cluster',
   options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
-  details: `Takes three steps: "install" makes a new key, "use KEY_ID" lets all nodes speak with it, "remove KEY_ID" ends the old one. Each prints
-the ids of all keys, the one in use first; their beginning is enough. Exits 1 when a node does not have the change yet.`,
+  details: `Takes three steps: "install" adds a new key, "use KEY_ID" makes all nodes send with it, and
+"remove KEY_ID" retires the old one. Each prints the ids of all keys, the active one first.
+A prefix of an id is enough. Exits 1 if a node does not have the change yet.`,
   async run({ values, operands }) {
     const report = await fetchPage<RingReport>(connectOptions(values), KEYRING_PATH + operands.map(encodeURIComponent).join('/'), 'keys', 'POST');
     const keys = report.keys.map((key, i) => `${key}  ${i === 0 ? 'in use' : 'accepted'}`);
@@ -72,15 +73,15 @@ the ids of all keys, the one in use first; their beginning is enough. Exits 1 wh
 
 const recoverCommand: Command = {
   name: 'cluster recover', operands: 'LOG', arity: [1, 1],
-  summary: 'go on with a log most of whose copies are gone for good',
+  summary: 'continue a log that has permanently lost most of its replicas',
   options: {
     'accept-loss': { type: 'boolean', help: 'do it; without this it only says which nodes are missing' },
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `Takes its silent nodes out of the cluster, and makes a log under the same name of a copy that is left. What was acked and is only on
-those nodes is lost. The log has a new log_uid, by which clients notice. A log without a whole copy is deleted.
-When the cluster itself has no majority, see sidelog recover.`,
+  details: `Removes the silent nodes of the log from the cluster, and continues from a remaining replica
+under a new log_uid. Acknowledged records that only those nodes had are lost. A log without
+a whole replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);

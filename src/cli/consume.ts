@@ -35,7 +35,7 @@ export const consumeCommand: Command = {
     offset: { type: 'string', help: 'the old name of --from', unlisted: true },
     since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
     last: { type: 'string', hint: 'N', help: 'begin with the last N records' },
-    position: { type: 'string', hint: 'NAME', help: 'go on where the last reader of this name ended, and store how far it went' },
+    position: { type: 'string', hint: 'NAME', help: 'continue from this named position, and store the progress' },
     exec: {
       type: 'string', hint: 'COMMAND',
       help: 'with --position: give the records to this shell command, and move on only if it exits with 0',
@@ -45,7 +45,7 @@ export const consumeCommand: Command = {
       help: 'stop before this offset, or before the first record of this time: ISO, or how long ago',
     },
     count: { type: 'string', hint: 'N', help: 'stop after N records' },
-    follow: { type: 'boolean', short: 'f', help: 'go on with records as they come, until interrupted' },
+    follow: { type: 'boolean', short: 'f', help: 'wait for new records until interrupted' },
     format: { type: 'string', hint: 'FORMAT', help: 'value (default): the bytes and a newline; json: an object per record' },
     template: { type: 'string', hint: 'TEXT', help: "a line per record, as in '{offset} {key} {value}'" },
     json: { type: 'boolean', help: 'the same as --format json' },
@@ -57,11 +57,11 @@ interrupted, and 0 when the reader of stdout leaves. On a terminal, control char
 
 ${TEMPLATE_HELP}
 
---position begins a new name at the earliest record. What stdout took is stored every second and at the
-end, so after a crash the last second may come again. One reader per name: a second one ends.
+A new --position starts at the earliest record. It is stored every second and at the end, so a
+crash may repeat a second of records. If two consumers use one name, one of them exits.
 
-What a pipe took counts as read, so records are lost to a reader of the pipe that fails. --exec loses none:
-it runs COMMAND once for each portion of about 1 MiB, and repeats a portion next time if COMMAND failed.
+Whatever a pipe accepts counts as read, so records are lost if its reader fails. --exec loses
+none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time.
   sidelog consume readings --position shipper --exec 'sidelog produce readings --to central:8400'`,
   run(input) {
     const plan = planOf(input);

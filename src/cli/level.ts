@@ -9,11 +9,11 @@ import { fetchPage } from './page.ts';
 
 export const levelCommand: Command = {
   name: 'logs level', operands: '[debug|info|warn|error]', arity: [0, 1],
-  summary: 'show or change how much a running server writes to stderr',
+  summary: 'show or change the log level of a running server',
   options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
-  details: 'Level debug tells who asks for what. It holds for this one node, until its next start, and needs an administrator.',
+  details: 'Level debug logs every request. A change needs admin, and lasts until this node restarts.',
   async run({ values, operands: [wished] }) {
-    if (wished !== undefined && !isLevel(wished)) throw new CliError(`"${wished}" is no level; expected debug, info, warn or error`, Exit.usage);
+    if (wished !== undefined && !isLevel(wished)) throw new CliError(`"${wished}" is not a level; expected debug, info, warn or error`, Exit.usage);
     const path = `${LEVEL_PATH}?to=${wished ?? ''}`;
     const isAnswer = ({ level }: { level: string }): boolean => isLevel(level);
     const answer = await fetchPage(connectOptions(values), path, isAnswer, wished ? 'POST' : 'GET');

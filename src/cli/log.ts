@@ -21,10 +21,10 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
   'retain-bytes': { type: 'string', hint: 'SIZE', help: 'data to keep, for example 10GiB; 0 keeps all' },
   'retain-time': { type: 'string', hint: 'TIME', help: 'time to keep records, for example 7d; 0 keeps them for ever' },
   compressions: { type: 'string', hint: 'LIST', help: 'compressions producers may use, for example none,gzip' },
-  replication: { type: 'string', hint: '1|3|5', help: 'copies on different nodes of a cluster; without it as many as there are nodes, up to 3' },
+  replication: { type: 'string', hint: '1|3|5', help: 'number of replicas; by default as many as there are nodes, up to 3' },
 };
 
-const YES_OPTION = { type: 'boolean', help: 'delete without a question' } as const;
+const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 
 const CREATE_OPTIONS: OptionSpecs = {
   durability: { type: 'string', hint: 'MODE', help: 'fsync (default), interval:TIME (for example interval:50ms) or memory' },
@@ -62,7 +62,7 @@ const COMMANDS: readonly LogCommand[] = [
     name: 'log list', operands: '[PREFIX]', arity: [0, 1],
     summary: 'list the logs',
     options: {
-      deleted: { type: 'boolean', help: 'list deleted logs that can still be brought back' },
+      deleted: { type: 'boolean', help: 'list the logs in the trash' },
     },
     prepare: ({ values, operands }) => async (client) => {
       const trash = values['deleted'] === true;
@@ -87,9 +87,9 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log alter', operands: 'LOG', arity: [1, 1],
-    summary: 'change how long records are kept, the compressions, or the number of copies',
+    summary: 'change the retention, compressions or replication of a log',
     options: { ...ALTERABLE_OPTIONS, yes: YES_OPTION },
-    details: 'Asks before it deletes records that there are already, or copies; where nobody can answer, it wants --yes.',
+    details: 'Asks for confirmation before it deletes records or replicas; scripts pass --yes.',
     prepare({ values, operands }) {
       const [log] = operands as [string];
       const changes = alteration(values);
@@ -112,7 +112,7 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log buffer', operands: 'LOG', arity: [1, 1],
-    summary: 'show or set the disk budget of a log, and whether records go once they are read',
+    summary: 'show or set the disk budget of a log, and whether read records are deleted',
     options: {
       budget: { type: 'string', hint: 'SIZE', help: 'refuse new records while the log takes this much; 0 for no limit' },
       'drop-read': { type: 'boolean', help: 'delete records that all named positions have passed' },
@@ -123,8 +123,8 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log delete', operands: 'LOG', arity: [1, 1],
-    summary: 'delete a log; it can be brought back for a while', options: {},
-    details: 'Prints the log_uid, with which `sidelog log undelete` brings the records back until --trash-after of the server is over.',
+    summary: 'move a log to the trash', options: {},
+    details: 'Prints the log_uid for `sidelog log undelete`, which works until --trash-after is over.',
     prepare: ({ values, operands }) => async (client) => {
       const [log] = operands as [string];
       // A list is answered also when no node of the log is left.
@@ -137,7 +137,7 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log undelete', operands: 'UID', arity: [1, 1],
-    summary: 'bring a deleted log back, under a new log_uid',
+    summary: 'restore a log from the trash, under a new log_uid',
     options: { as: { type: 'string', hint: 'LOG', help: 'under this name instead of its old one' } },
     prepare({ values, operands }) {
       const uid = operands[0]!.toLowerCase();
@@ -153,8 +153,8 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log trim', operands: 'LOG OFFSET', arity: [2, 2],
-    summary: 'forget the records before an offset; before end, all of them', options: {},
-    details: 'The offset is rounded down to the border of a batch. One beyond the end is refused.',
+    summary: 'delete the records before an offset; "end" deletes all', options: {},
+    details: 'The offset is rounded down to the start of its batch. One beyond the end is refused.',
     prepare({ values, operands }) {
       const [log, text] = operands as [string, string];
       const place = placeOperand(text);

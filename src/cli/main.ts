@@ -123,7 +123,7 @@ function groupOf(word: string): readonly Command[] {
 }
 
 function groupHelp(word: string, group: readonly Command[]): string {
-  return [`usage: sidelog ${word} COMMAND [OPTIONS]`, '', 'commands:', ...table(group), '', `sidelog ${word} COMMAND --help tells more.`, ''].join('\n');
+  return [`usage: sidelog ${word} COMMAND [OPTIONS]`, '', 'commands:', ...table(group), '', `sidelog ${word} COMMAND --help shows its options.`, ''].join('\n');
 }
 
 function table(commands: readonly Command[]): string[] {
@@ -142,7 +142,7 @@ function overview(): string {
     '  $ sidelog consume default',
     ...table(COMMANDS).map((line, i) => (HEADINGS.has(COMMANDS[i]) ? `\n${HEADINGS.get(COMMANDS[i])}:\n${line}` : line)),
     '',
-    'sidelog COMMAND --help tells more. Every setting can also come from the environment',
+    'sidelog COMMAND --help shows its options. Every setting can also come from the environment',
     '(--data-dir is SIDELOG_DATA_DIR) or, for serve, from a file (--config).',
     '',
     EXIT_CODES,

@@ -32,7 +32,7 @@ export const positionCommands: readonly Command[] = [
     summary: 'set a named position: an offset or end; none deletes it',
     arity: [3, 3],
     options: {
-      expected: { type: 'string', hint: 'OFFSET', help: 'only if it stands there now (0 when there is none)' },
+      expected: { type: 'string', hint: 'OFFSET', help: 'only if it has this value now (0 if it does not exist)' },
       ...JSON_OPTION,
       ...CONNECTION_OPTIONS,
     },
@@ -56,7 +56,7 @@ export const positionCommands: readonly Command[] = [
   {
     name: 'position list',
     operands: 'LOG',
-    summary: 'list the named positions of a log, and how many records each is behind its end',
+    summary: 'list the named positions of a log, with their lag',
     arity: [1, 1],
     options: { json: { type: 'boolean', help: 'a JSON object per position, as in a pipe' }, ...CONNECTION_OPTIONS },
     run: ({ values, operands }) => withClient(values, async (client) => {

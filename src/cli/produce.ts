@@ -57,14 +57,15 @@ in the input wins over --key, and headers in the input follow those of --header.
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
 arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
 
-At the end a pipe gets one line: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}; records counts those
-that were acked: always the first ones of the input. Exits 0 only if that is all of them. Without --producer a lost
-connection ends it, and the next few records may be stored, too; with it they are sent again and never doubled.
-Ctrl-C stops reading, waits a moment for what was sent, and exits 130.
+At the end a pipe gets one line: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
+The acknowledged records are always a prefix of the input, and the exit code is 0 only if they
+are all of it. Without --producer a lost connection ends the command, and a few more records
+may have been stored; with it they are retried without duplicates. Ctrl-C stops reading,
+waits briefly for what was sent, and exits 130.
 
---resume NAME stores each line of an input once, however often it is begun again: NAME stands for this input, which
-is given from its first line each time, and the server knows how many lines of it are in. A last line without a newline
-is left out, since it may be half-written; it comes when it is whole. Each line is a batch of its own.`,
+--resume NAME stores each line once, however often you restart the command. Always give the
+input from its first line; the server knows how many lines it has under NAME. A last line
+without a newline is skipped until it is complete. Each line is a batch of its own.`,
   run(input) {
     const plan = planOf(input);
     return withClient(input.values, (client) => produce(client, plan, input.values));

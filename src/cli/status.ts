@@ -21,7 +21,7 @@ export const statusCommand: Command = {
   name: 'status',
   summary: 'show how a server is doing',
   options: {
-    wait: { type: 'string', hint: 'DURATION', help: 'ask again for so long, such as 30s, until the server is ready' },
+    wait: { type: 'string', hint: 'DURATION', help: 'wait up to this long, such as 30s, until the server is ready' },
     json: { type: 'boolean', help: 'the whole answer as JSON, as in a pipe' },
     ...CONNECTION_OPTIONS,
   },

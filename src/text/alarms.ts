@@ -170,6 +170,32 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     remedy: 'fix the command; it is not run again for this event',
   },
 
+  // Forwards and groups
+  'forward is not set up': {
+    effect: 'nothing is sent, and the spool refuses requests for this log; other writes continue',
+    remedy: 'act on the reason; the forward then starts by itself',
+  },
+  'dead-letter log is not ready': {
+    effect: 'the forward holds at the first record that is refused or lost',
+    remedy: 'act on the reason, or name another deadLetterLog',
+  },
+  'forward has lost records': {
+    effect: 'these records may never reach the upstream; the forward continues after them',
+    remedy: 'see the dead-letter log; give the log a budget instead of a retention limit',
+  },
+  'forward wrote a dead letter': {
+    effect: 'the forward continues after this record',
+    remedy: 'read the dead-letter log; at most one such line is logged per second',
+  },
+  'forward changed by an administrator': {
+    effect: 'the position or origin of the forward has changed',
+    remedy: 'none, if this was intended',
+  },
+  'forward goes back: the upstream has lost records': {
+    effect: 'they are sent again, as far as this log still has them',
+    remedy: 'check whether the upstream was restored from a backup',
+  },
+
   // Clocks
   'wall clock jumped': {
     remedy: 'correct the clock if it is wrong; writes continue',

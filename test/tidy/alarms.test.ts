@@ -19,11 +19,14 @@ function logged(level, event, fields) {
 test('every warning and error has an effect and a remedy, from its caller or the table', () => {
   const calls = globSync('src', '.ts').flatMap((path) => [...readFileSync(path, 'utf8').matchAll(CALL)]);
   assert.ok(calls.length > 40);
-  const missing = calls.flatMap(([, event, fields]) =>
-    ['effect', 'remedy']
+  const missing = calls.flatMap((call) => {
+    const [, event, given] = call;
+    // Fields that are passed by name are made a few lines above.
+    const fields = given.includes('fields') ? call.input.slice(call.index - 600, call.index) + given : given;
+    return ['effect', 'remedy']
       .filter((name) => !fields.includes(name) && ALARMS[event]?.[name] === undefined)
-      .map((name) => `"${event}" has no ${name}: add it to src/text/alarms.ts`),
-  );
+      .map((name) => `"${event}" has no ${name}: add it to src/text/alarms.ts`);
+  });
   assert.equal(missing, []);
 });
 

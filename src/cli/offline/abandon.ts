@@ -10,10 +10,10 @@ import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 
 export const abandonCommand: Command = {
   name: 'cluster abandon',
-  summary: 'free a stopped node that waits for a founder who is gone for good',
+  summary: 'reset a stopped node that waits for a founder that is lost',
   options: {
     'data-dir': DATA_DIR_OPTION,
-    yes: { type: 'boolean', help: 'do it without a question' },
+    yes: { type: 'boolean', help: 'do not ask for confirmation' },
     ...JSON_OPTION,
   },
   details: 'For a node that was never in a cluster; its log says when this is needed. It deletes nothing.',

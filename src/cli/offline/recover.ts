@@ -10,16 +10,17 @@ import { DATA_DIR_OPTION, newId, withDataDirectory, yieldTurn } from './data-dir
 
 export const recoverCommand: Command = {
   name: 'recover',
-  summary: 'make a new cluster of what this node has, when most nodes of the old one are gone for good',
+  summary: 'start a new cluster from this node, after most others are permanently lost',
   options: {
     'data-dir': DATA_DIR_OPTION,
     'accept-loss': { type: 'boolean', help: 'do it; without this it only says what would be kept and lost' },
-    'audit-log': { type: 'string', hint: 'FILE', help: 'where to note it (default audit.log in the data directory)' },
+    'audit-log': { type: 'string', hint: 'FILE', help: 'where to record it (default audit.log in the data directory)' },
     ...JSON_OPTION,
   },
-  details: `Not for nodes that can come back: a majority of them is a cluster again by itself. Run it once, on the node that has the most
-("sidelog verify" says how far each log goes), then start that node as ever, and the others with empty directories.
-What was acked and had not reached this node is lost. Each log gets a new log_uid, by which clients notice.`,
+  details: `If a majority of the nodes can come back, start them instead. Otherwise run this once, on the
+node with the most data ("sidelog verify" shows how far each log goes). Then start that node
+as usual, and the others with empty directories. Acknowledged records that never reached this
+node are lost. Each log gets a new log_uid, so that clients notice.`,
   run: ({ values }) => withDataDirectory(values, async (disk) => {
     const { kept, lost, earlier, others, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
     const isDone = values['accept-loss'] === true;
