@@ -79,7 +79,9 @@ export const SLOW = [
   'test/http/deadlines',
   'test/http/small-heap',
   'test/manual/guides',
+  'test/manual/readme',
   'test/page/page',
+  'test/page/work',
   'test/raft-driver/catch-up',
   'test/raft-driver/catch-up-flow',
   'test/raft-driver/soak',
@@ -90,8 +92,12 @@ export const SLOW = [
   'test/releases/surface-complete',
   'test/replica/clock',
   'test/replica/logs',
+  'test/sim/outage',
   'test/sim/sim',
   'test/tls/chains',
+  'test/workers/examples',
+  'test/workers/guide',
+  'test/workers/proof',
 ];
 
 export const isSlow = (path) => SLOW.includes(path.replace(/\.test\.ts$/, ''));

@@ -1,0 +1,56 @@
+// The README's commands, one after the other in one folder, with the replacement of a node that it suggests.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { blocksOf, promisedBy, readersFolder, runScript } from '../support/manual.ts';
+import { endAll, freePort, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
+
+const test = suite('manual/readme');
+test.after(endAll);
+
+const REPLACING = 'docs/operating/replacing-a-node.md';
+
+/** Moves the ports 8400 to 8410 to free ones, also where the shell computes the last digit. */
+function withPorts(script, served, first) {
+  return script
+    .replace(/840(\$n|\$\{1#n\})/g, (_, digit) => `$((${first} + ${digit}))`)
+    .replace(/\b84[01]\d\b/g, (port) => (port === '8400' ? served : first + Number(port) - 8400));
+}
+
+test('its commands work in their order, and its last one stops what they have started', async () => {
+  if (!skipUnless(hasProgram('curl'), 'it needs curl')) return;
+  const server = await serve();
+  const folder = readersFolder();
+  const [program] = blocksOf('README.md', 'js');
+  writeFileSync(join(folder, 'app.mjs'), program);
+  const [first, log, workers, ...rest] = blocksOf('README.md', 'sh');
+  const stop = rest.pop();
+  const steps = [
+    first,
+    log,
+    'node app.mjs\n',
+    `{ ${workers} } > worked\n`,
+    'until grep -q salt worked; do kill -0 $!; sleep 0.1; done\n',
+    ...rest,
+    'sidelog consume default\n',
+    ...blocksOf(REPLACING, 'bash'),
+    ...blocksOf(REPLACING, 'sh', 'Replace a node'),
+    'test $? = 0\n',
+    stop,
+  ];
+  const script = withPorts(steps.join(''), server.address.split(':')[1], await freePort(11));
+  const result = await runScript(script, folder, { SIDELOG_TO: server.address });
+  assert.is(result.code, 0, result.stderr);
+  assert.match(result.stdout, /^hello\n/);
+  assert.match(result.stdout, `\ntea\nrice\n${promisedBy(program)}`);
+  assert.match(result.stdout, '\nhello\n21.5\n');
+  assert.not(result.leftRunning);
+});
+
+test('CI runs the test command that it names', () => {
+  const [command] = /^npm test\b/m.exec(readFileSync('README.md', 'utf8'));
+  assert.match(readFileSync('.ci/run', 'utf8'), new RegExp(`^step .* ${command}$`, 'm'));
+});
+
+test.run();
