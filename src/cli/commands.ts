@@ -53,9 +53,9 @@ export const COMMANDS: readonly Command[] = [
 
 /** The groups of the help, each by its first command. */
 export const HEADINGS: ReadonlyMap<Command | undefined, string> = new Map([
-  [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and their readers'], [statusCommand, 'a running server'],
+  [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and positions'], [statusCommand, 'a running server'],
   [workCommand, 'workers that share a log'],
-  [clusterCommands[0], 'a cluster'], [certsCommands[0], 'who may do what'], [verifyCommand, 'a data directory'],
+  [clusterCommands[0], 'a cluster'], [certsCommands[0], 'security'], [verifyCommand, 'a data directory'],
   [forwardCommands[0], 'forwards'],
 ]);
 
