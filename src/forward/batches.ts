@@ -141,6 +141,8 @@ export interface Joined {
 }
 
 export interface JoinLimits {
+  /** A border between batches that is not crossed. */
+  readonly end: number;
   /** A single record may exceed it. */
   readonly sizeMax: number;
   readonly keepsCompressed: boolean;
@@ -153,6 +155,7 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
   let next = from;
   let last: SourceBatch | undefined;
   for (const source of batchesOf(runs)) {
+    if (next >= limits.end) break;
     if (source.baseOffset === next && travelsCompressed(source, limits)) {
       if (last !== undefined) break;
       w.raw(source.body);

@@ -62,6 +62,8 @@ export class HttpSender implements Sender {
     if (row.position < replica.logStart && this.#requests[0]?.state !== 'sent') {
       throw new UnreadableError(replica.logStart, TRIMMED);
     }
+    // What failed has been given up, and there is nothing left to try.
+    if (row.position >= replica.committedEnd) backoff.failure = null;
     if (backoff.isPausing) return { untilMs: backoff.untilMs, wantsRecords: false };
     await this.#fill(row.position);
     if (!position.isAt(row)) return null;

@@ -1,7 +1,15 @@
 // Where a forward goes on, given what an upstream sidelog remembers of it. A pure rule.
-import type { ForwardRow } from '../replica/modules/forwards.ts';
+import type { FormerOrigin, ForwardRow } from '../replica/modules/forwards.ts';
 
-/** The cursor of the forward's origin or, if it has none, of its newest former origin that has one. */
+/**
+ * A record travels under the origin that its log had when it was appended, also after a restore. So the cursor
+ * refuses a late request from before the restore, or the original log if that still runs.
+ */
+export function originAt({ origin, formerOrigins }: ForwardRow, offset: number): FormerOrigin {
+  return formerOrigins.findLast(({ end }) => end > offset) ?? { origin, end: Infinity };
+}
+
+/** The cursor of the newest of the forward's origins that has one. */
 export interface FoundCursor {
   readonly next: number;
   /** The end of what this log had under that origin: its end now, or its end when it was restored. */

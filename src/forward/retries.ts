@@ -120,10 +120,9 @@ export class Backoff {
 
   /** A pause that has begun goes on. */
   succeeded(): void {
-    if (this.failure === null) return;
+    if (this.failure !== null) this.#log.recovered();
     this.failure = null;
     this.#failures = 0;
-    this.#log.recovered();
   }
 
   /** Ends the pause, except for what the upstream has asked for. */

@@ -7,7 +7,7 @@ import type { ForwardRow } from '../replica/modules/forwards.ts';
 import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
 import { joinBatches, UnreadableError } from './batches.ts';
 import type { Joined } from './batches.ts';
-import { needsFit, resume } from './resume.ts';
+import { needsFit, originAt, resume } from './resume.ts';
 import type { Fit, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
@@ -25,6 +25,10 @@ interface Known {
   readonly origin: string;
   readonly next: number | null;
   readonly atMs: number;
+}
+
+interface Found extends FoundCursor, UpstreamCursor {
+  readonly origin: string;
 }
 
 export class SidelogSender implements Sender {
@@ -72,9 +76,9 @@ export class SidelogSender implements Sender {
     return { untilMs: this.#known!.atMs + RECHECK_EVERY_MS, wantsRecords: true };
   }
 
-  #mustAsk({ origin, position }: ForwardRow): boolean {
+  #mustAsk(row: ForwardRow): boolean {
     const known = this.#known;
-    if (known === null || known.origin !== origin || (known.next ?? 0) > position) return true;
+    if (known?.origin !== originAt(row, row.position).origin || (known.next ?? 0) > row.position) return true;
     return this.#clockMs() - known.atMs >= RECHECK_EVERY_MS;
   }
 
@@ -85,23 +89,23 @@ export class SidelogSender implements Sender {
       const remedy = 'name another log as the target';
       throw new ForwardError('held', `the target is ${replica.name} itself, or a clone of it: ${remedy}`);
     }
-    const own = await this.#call(() => this.#upstream.cursor(row.origin));
-    const found =
-      own === null ? await this.#formerCursor(row) : { ...own, end: replica.committedEnd, isFormer: false };
+    const found = await this.#newestCursor(row);
     if (found !== null) await this.#resumeAt(row, found);
-    // A former origin's verdict must be applied before the new origin gets a cursor.
-    if (position.isAt(row)) this.#know(row, own?.next ?? null);
+    if (!position.isAt(row)) return;
+    this.#know(row, found?.origin === originAt(row, row.position).origin ? found.next : null);
   }
 
-  async #formerCursor({ formerOrigins }: ForwardRow): Promise<(FoundCursor & UpstreamCursor) | null> {
-    for (const { origin, end } of formerOrigins) {
+  async #newestCursor(row: ForwardRow): Promise<Found | null> {
+    for (const { origin, end } of [{ origin: row.origin, end: Infinity }, ...row.formerOrigins]) {
       const cursor = await this.#call(() => this.#upstream.cursor(origin));
-      if (cursor !== null) return { ...cursor, end, isFormer: true };
+      if (cursor === null) continue;
+      const isFormer = origin !== row.origin;
+      return { ...cursor, origin, isFormer, end: isFormer ? end : this.#parts.replica.committedEnd };
     }
     return null;
   }
 
-  async #resumeAt(row: ForwardRow, cursor: FoundCursor & UpstreamCursor): Promise<void> {
+  async #resumeAt(row: ForwardRow, cursor: Found): Promise<void> {
     const { position, replica, settings } = this.#parts;
     const verdict = resume(row, cursor, needsFit(row, cursor) ? await this.#fitOf(cursor) : 'fits');
     if (verdict.kind === 'advance') {
@@ -130,12 +134,12 @@ export class SidelogSender implements Sender {
     const { replica, position } = this.#parts;
     const ahead = this.#ahead?.from === row.position ? this.#ahead.joined : null;
     this.#ahead = null;
-    const joined = (await ahead) ?? (await this.#join(row.position));
+    const joined = (await ahead) ?? (await this.#join(row, row.position));
     if (!position.isAt(row)) return;
     const sizeMax = this.#sizeMax;
     if (joined.batch.length * 2 > sizeMax && joined.next < replica.committedEnd) {
       // Its failure is met again when the position gets there.
-      this.#ahead = { from: joined.next, joined: this.#join(joined.next).catch(() => null) };
+      this.#ahead = { from: joined.next, joined: this.#join(row, joined.next).catch(() => null) };
     }
     this.#sizeMax = Math.min(this.#sizeLimit, Math.max(SLOW_LINK_SIZE, Math.floor(sizeMax / 2)));
     const refusal = await this.#append(row, joined);
@@ -143,8 +147,9 @@ export class SidelogSender implements Sender {
     if (refusal !== null) this.#refused(row, joined, refusal);
   }
 
-  async #join(from: number): Promise<Joined> {
-    const limits = { sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed };
+  async #join(row: ForwardRow, from: number): Promise<Joined> {
+    const { end } = originAt(row, from);
+    const limits = { end, sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed };
     return joinBatches(await readRuns(this.#parts.replica, from, limits.sizeMax), from, limits);
   }
 
@@ -173,7 +178,8 @@ export class SidelogSender implements Sender {
     { batch, next, check }: Omit<Joined, 'isCompressed'>,
   ): Promise<string | null> {
     const { position, backoff } = this.#parts;
-    const request = { origin: row.origin, expected: this.#known!.next, next, check, batch };
+    const { origin, next: expected } = this.#known!;
+    const request = { origin, expected, next, check, batch };
     const answer = await this.#call(() => this.#upstream.append(request));
     if (answer.outcome === 'refused') return answer.reason;
     if (answer.outcome === 'mismatch') {
@@ -186,7 +192,8 @@ export class SidelogSender implements Sender {
     return null;
   }
 
-  #know({ origin }: ForwardRow, next: number | null): void {
+  #know(row: ForwardRow, next: number | null): void {
+    const { origin } = originAt(row, row.position);
     this.#known = { origin, next, atMs: this.#clockMs() };
   }
 

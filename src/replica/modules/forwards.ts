@@ -25,7 +25,7 @@ const FORMER_ORIGINS_MAX = 16;
 /** The origin that a forward had before the log was restored, recovered or undeleted. */
 export interface FormerOrigin {
   readonly origin: string;
-  /** The log's end at that moment. Records from here on never had this origin. */
+  /** The log's end at that moment. The records below it keep this origin. */
   readonly end: number;
 }
 
