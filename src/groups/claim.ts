@@ -17,13 +17,15 @@ import { Op } from '../wire/ops.ts';
 import type { Claimant, Dispatcher } from './dispatcher.ts';
 
 /**
- * How long a claim waits at another node before it is renewed. That node does not hear when this one dies,
- * and would hand records to nobody.
+ * How long a claim waits at another node before it is renewed. That node hears of neither a CANCEL nor a
+ * silent death of this one, and would hand records to nobody.
  */
 const WAIT_ELSEWHERE_MS = 1_000;
 /** Each takes one of the calls between two nodes, which writes need too. Further claims look now and then. */
 const WAITS_ELSEWHERE_MAX = 256;
 const LOOK_AGAIN_MS = 250;
+/** What the claims of one connection together ask other nodes for. Their answers may all come at once. */
+const BYTES_ELSEWHERE_MAX = 16 * 1024 * 1024;
 
 abstract class Claim implements Fetching, Waiting {
   bucket = NOT_QUEUED;
@@ -204,11 +206,12 @@ export class ForwardedClaim extends Claim {
 
   async #askOnce(errand: Errand): Promise<void> {
     const { groups } = this.service;
-    while (!this.isOver && !this.#hasRoom) await this.#pause(0);
+    while (!this.isOver && !this.client.session.wantsData) await this.#pause(0);
     if (this.isOver) return;
     const mayWait = groups.waitsElsewhere < WAITS_ELSEWHERE_MAX;
     const waitMs = mayWait ? Math.min(this.#waitMs, WAIT_ELSEWHERE_MS) : 0;
-    const request = { ...this.request, waitMs, maxBytes: this.maxBytes, worker: this.worker };
+    const maxBytes = Math.min(this.maxBytes, Math.ceil(BYTES_ELSEWHERE_MAX / this.client.fetches.size));
+    const request = { ...this.request, waitMs, maxBytes, worker: this.worker };
     groups.waitsElsewhere++;
     const answer = await errand
       .ask(Op.CLAIM, (w) => claimRequest.write(w, request))
@@ -230,10 +233,6 @@ export class ForwardedClaim extends Claim {
     } else if (!mayWait) {
       await this.#pause(Math.min(this.#waitMs, LOOK_AGAIN_MS));
     }
-  }
-
-  get #hasRoom(): boolean {
-    return this.client.session.wantsData;
   }
 
   #pause(ms: number): Promise<void> {

@@ -1,13 +1,11 @@
 // What a group's dead letters say beyond the common form (wire/dead-letter.ts), and the way back from a
 // letter to its record.
 import type { GroupRows, Row } from '../replica/modules/group-rows.ts';
-import { Writer } from '../wire/bytes.ts';
 import type { DeadLetter } from '../wire/dead-letter.ts';
 import { splitDeadHeaders } from '../wire/dead-letter.ts';
 import { contentOf } from '../wire/groups.ts';
-import { encodeRecord } from '../wire/record.ts';
 import type { StoredRecord } from './records.ts';
-import { bytesOf } from './records.ts';
+import { bytesOf, withContent } from './records.ts';
 
 /** A letter of this very group, as it was read back. */
 export interface OwnLetter {
@@ -44,11 +42,8 @@ export function readLetter({ series }: GroupRows, stored: StoredRecord): OwnLett
   const offset = wholeNumber(facts.offset);
   if (facts.series !== series || number === null || offset === null) return null;
   if (facts.record !== 'whole') return { number, offset, record: null };
-  const w = new Writer(stored.end - stored.start);
-  encodeRecord(w, { ...content, headers: own.length === 0 ? undefined : own });
   const appendTime = wholeNumber(facts['append-time']) ?? stored.appendTime;
-  const record = { appendTime, term: 0, body: w.view(), start: 0, end: w.length, fault: '' };
-  return { number, offset, record };
+  return { number, offset, record: withContent({ appendTime, term: 0 }, content, own) };
 }
 
 function wholeNumber(text = ''): number | null {

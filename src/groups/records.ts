@@ -3,12 +3,15 @@
 import * as zlib from 'node:zlib';
 import { NO_KEY } from '../replica/modules/group-rows.ts';
 import * as batch from '../wire/batch.ts';
-import { readU32 } from '../wire/bytes.ts';
+import { readU32, Writer } from '../wire/bytes.ts';
 import { crc32 } from '../wire/checksum.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { Compression } from '../wire/ops.ts';
-import { RecordReader } from '../wire/record.ts';
+import { contentOf } from '../wire/groups.ts';
+import type { RecordBytes } from '../wire/record.ts';
+import { encodeRecord, RecordReader, recordSize } from '../wire/record.ts';
+import { isNoted } from '../wire/stream.ts';
 
 /** One record as it lies in an uncompressed batch: body[start, end). */
 export interface StoredRecord {
@@ -123,9 +126,28 @@ function addRecords(records: StoredRecord[], buffer: Buffer, at: number, body: B
   for (let start = 0; start < body.length; ) {
     const end = start + 4 + readU32(body, start);
     const fault = reader.reset(body, start, end).next() ? '' : 'the record is malformed';
-    records.push({ appendTime, term, body, start, end, fault });
+    const record = { appendTime, term, body, start, end, fault };
+    records.push(start === 0 && fault === '' && isNoted(buffer, at) ? withoutNote(record) : record);
     start = end;
   }
+}
+
+/** The first record of a noted batch begins with a header of the server's own (wire/stream.ts). */
+function withoutNote(record: StoredRecord): StoredRecord {
+  const content = contentOf(bytesOf(record))!;
+  return withContent(record, content, content.headers.slice(1));
+}
+
+/** A record with these parts, and the time and term of `like`. */
+export function withContent(
+  { appendTime, term }: Pick<StoredRecord, 'appendTime' | 'term'>,
+  content: RecordBytes,
+  headers: NonNullable<RecordBytes['headers']>,
+): StoredRecord {
+  const record = { ...content, headers: headers.length === 0 ? undefined : headers };
+  const w = new Writer(recordSize(record));
+  encodeRecord(w, record);
+  return { appendTime, term, body: w.view(), start: 0, end: w.length, fault: '' };
 }
 
 /** The chunks that were used last. */

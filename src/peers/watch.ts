@@ -47,6 +47,8 @@ interface Followed {
 }
 
 export class PeerWatch implements IdleWatch {
+  /** Told after the groups that a connection to a node has ended. */
+  onPeerReset: (nodeId: NodeId) => void = () => {};
   /** How often a group has woken up or was closed. */
   wakeCount = 0;
   readonly #options: WatchOptions;
@@ -68,6 +70,7 @@ export class PeerWatch implements IdleWatch {
   /** The connection to a node broke, so its process has probably died. */
   peerReset(nodeId: NodeId): void {
     for (const group of [...this.#groups.values()]) group.peerReset(nodeId);
+    this.onPeerReset(nodeId);
   }
 
   /** A group that this node leads is idle at `nodeId`. */

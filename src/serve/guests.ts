@@ -147,6 +147,8 @@ class Guest extends Exchange {
 export class Guests {
   readonly #service: NodeService;
   readonly #channels = new Map<string, Guest>();
+  /** Open claims, and the node that each came from. */
+  readonly #claims = new Map<Exchange, string>();
   /** Released when this node may lead another log, and at each tick. */
   readonly moved = new Latch();
   /** The clock begins anew with each process. 0 = nobody has asked yet. */
@@ -154,6 +156,11 @@ export class Guests {
 
   constructor(service: NodeService) {
     this.#service = service;
+  }
+
+  /** A connection to that node has ended. Its claims stop waiting, since their records might reach nobody. */
+  peerReset(nodeId: string): void {
+    for (const [session, from] of this.#claims) if (from === nodeId) session.goAway();
   }
 
   /** `from`: the node that asks. Rejects with ProtocolError for a question of another version. */
@@ -172,7 +179,7 @@ export class Guests {
     const head = r.str('head');
     try {
       if (channel !== 0) return await this.#produce(`${from} ${channel}`, number, head, r, isLate);
-      return isLate() ? null : await this.#request(number as Op, JSON.parse(head) as RequestHead, r);
+      return isLate() ? null : await this.#request(from, number as Op, JSON.parse(head) as RequestHead, r);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       const w = unstamped();
@@ -182,9 +189,10 @@ export class Guests {
     }
   }
 
-  async #request(op: Op, { log, term = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+  async #request(from: string, op: Op, { log, term = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
     if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const session = new Exchange(this.#service, identity, true);
+    if (op === Op.CLAIM) this.#claims.set(session, from);
     try {
       const { payload: head, data } = await session.ask(op, (w) => w.raw(payload.rest()));
       const w = unstamped(head.remaining);
@@ -192,6 +200,7 @@ export class Guests {
       w.bytes(head.rest());
       return Buffer.concat([w.view(), ...data]);
     } finally {
+      this.#claims.delete(session);
       session.end();
     }
   }

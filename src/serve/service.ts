@@ -92,6 +92,7 @@ export class NodeService implements Service, LogService {
     this.parts = { context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax };
     this.#standing = node.cluster?.standing ?? null;
     this.groups = new GroupService(this, node);
+    context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);

@@ -9,6 +9,8 @@ import {
   makeToken,
   readToken,
 } from '../../src/wire/groups.ts';
+import { NONE } from '../../src/wire/limits.ts';
+import { buildStreamBatch, NO_NOTE } from '../../src/wire/stream.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import {
   AGAIN,
@@ -59,6 +61,18 @@ test('workers share the records, and each comes with all that was appended', asy
   await world.advance(2_000);
   const { backlog, held, done, lowestOffset, oldestAgeMs } = await worker.show();
   assert.equal([backlog, held, done, lowestOffset, oldestAgeMs], [1, 1, 3, 0, 2_000]);
+});
+
+test("a record that came over HTTP has its producer's headers and no other", async () => {
+  const { world, worker } = await withGroup();
+  const headers = [['trace', Buffer.from('t1')]];
+  const note = { ...NO_NOTE, streamSeq: '1' };
+  const logs = world.service.open({ name: 'http', mechanism: 'local', admin: false });
+  const batch = buildStreamBatch([Buffer.from('a')], note, headers);
+  const appending = logs.append({ log: 'jobs' }, { batch, note, expectedOffset: NONE });
+  await world.settle();
+  await appending;
+  assert.equal(contentOf((await worker.claim())[0].record).headers, headers);
 });
 
 test('a record that is appended reaches a waiting worker with one sync', async () => {
