@@ -411,8 +411,8 @@ export function readerLags(
     if (offset > limit || (offset === limit && at.length === most)) continue;
     (offset === limit ? at : before).push({ log: descriptor.name, position: name, offset, lag: Math.max(0, committedEnd - offset) });
   }
-  const ofModules = moduleReaders(state.modules).map(({ name, offset }) => {
-    return { log: descriptor.name, position: name, offset, lag: Math.max(0, committedEnd - offset) };
+  const ofModules = moduleReaders(state.modules, committedEnd).map(({ name, offset, lag }) => {
+    return { log: descriptor.name, position: name, offset, lag };
   });
   return [...before, ...at].slice(0, most).concat(ofModules);
 }

@@ -93,15 +93,23 @@ export function makeToken(logUid: Buffer, { groupId, claim, offset }: TokenParts
   writeU32(token, AT_GROUP, groupId);
   writeU64(token, AT_CLAIM, claim);
   writeU64(token, AT_OFFSET, offset);
-  writeU32(token, AT_CHECKSUM, crc32(token, 0, AT_CHECKSUM));
+  writeU32(token, AT_CHECKSUM, checksumOf(token));
   return token;
 }
 
 /** Null unless the token is intact and comes from this log. */
 export function readToken(token: Buffer, logUid: Buffer): TokenParts | null {
-  if (readU32(token, AT_CHECKSUM) !== crc32(token, 0, AT_CHECKSUM)) return null;
+  if (readU32(token, AT_CHECKSUM) !== checksumOf(token)) return null;
   for (let i = 0; i < ID_SIZE; i++) if (token[i] !== logUid[i]) return null;
   return { groupId: readU32(token, AT_GROUP), claim: fenceOf(token), offset: readU64(token, AT_OFFSET) };
+}
+
+/** `crc32` makes a view of each buffer that is new to it, which takes longer than this copy. */
+const checksummed = Buffer.alloc(TOKEN_SIZE);
+
+function checksumOf(token: Buffer): number {
+  checksummed.set(token);
+  return crc32(checksummed, 0, AT_CHECKSUM);
 }
 
 /** The number of a token's claim. Of two claims on one log the later has the higher one. */

@@ -2,11 +2,12 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { readerLags } from '../../src/replica/read.ts';
 import { BatchBuilder, buildBatch } from '../../src/wire/batch.ts';
 import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../src/wire/groups.ts';
 import { Compression, Durability } from '../../src/wire/ops.ts';
 import { World } from '../replica/support.ts';
-import { AGAIN, DEAD, numbered, offsetsOf, ok, textOf, Worker, withGroup } from './support.ts';
+import { AGAIN, DEAD, numbered, offsetsOf, ok, replicaOf, textOf, Worker, withGroup } from './support.ts';
 
 const test = suite('groups: dead letters');
 
@@ -74,6 +75,17 @@ test('retry-dead brings each letter back once, as it was, also when the original
   assert.is(ok(await back.retryDead()).retried, 1);
   assert.equal(seen((await back.claim())[0]), seen(first[0]));
   assert.is(ok(await back.client.describe('jobs')).committedEnd, 3, 'other readers see nothing twice');
+});
+
+test('a record that has come back counts as lag until it is done', async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b']);
+  const lags = () => readerLags(replicaOf(world), 10).map(({ position, lag }) => [position, lag]);
+  assert.equal(lags(), [['group:mail', 2]]);
+  await worker.settle(await worker.claim(2), DEAD);
+  ok(await worker.retryDead(1));
+  assert.equal(lags(), [['group:mail', 1]]);
+  await worker.settle(await worker.claim());
+  assert.equal(lags(), [['group:mail', 0]]);
 });
 
 test('by key, a record that comes back waits for the one that is in work', async () => {

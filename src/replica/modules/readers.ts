@@ -6,13 +6,18 @@ import type { ModuleStates } from './states.ts';
 export interface ModuleReader {
   readonly name: string;
   readonly offset: number;
+  readonly lag: number;
 }
 
-export function moduleReaders(modules: ModuleStates): ModuleReader[] {
+export function moduleReaders(modules: ModuleStates, committedEnd: number): ModuleReader[] {
   const forwards = modules.has(FORWARDS) ? modules.of(FORWARDS).list() : [];
   const groups = modules.has(GROUPS) ? [...modules.of(GROUPS).groups()] : [];
+  const reader = (name: string, offset: number, lagMin: number): ModuleReader => {
+    return { name, offset, lag: Math.max(lagMin, committedEnd - offset) };
+  };
   return [
-    ...forwards.map(({ name, position }) => ({ name: FORWARD_POSITION_PREFIX + name, offset: position })),
-    ...groups.map(({ name, lowestOffset }) => ({ name: `group:${name}`, offset: lowestOffset })),
+    ...forwards.map(({ name, position }) => reader(FORWARD_POSITION_PREFIX + name, position, 0)),
+    // Records that came back from the dead letters are open though the position is past them.
+    ...groups.map((group) => reader(`group:${group.name}`, group.lowestOffset, group.backlog(committedEnd))),
   ];
 }
