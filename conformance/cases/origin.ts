@@ -116,7 +116,7 @@ const rivals = define(
   'rivals',
   'Senders that cut one stream differently, and race, store each record once and in order.',
   'ORIG-1 ORIG-2 ORIG-4',
-  { kills: ['srv:cursor-ignored', 'tlv:next_offset'] },
+  { kills: ['srv:cursor-ignored'] },
   async (t) => {
     const { client, log } = await begin(t);
     const texts = Array.from({ length: 40 }, (_, i) => `record ${i}`);

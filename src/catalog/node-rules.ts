@@ -139,7 +139,9 @@ export function upgrade(catalog: Catalog, { activeVersion }: Commands['upgrade']
   if (activeVersion <= catalog.activeVersion) return done();
   for (const node of catalog.nodes.values()) {
     const tooOld = node.standing === 'removed' ? null : faultOfBuild(node, activeVersion);
-    if (tooOld !== null) return tooOld;
+    if (tooOld === null) continue;
+    const message = `${tooOld.options.message}: start it with a newer sidelog, or remove it from the cluster`;
+    return refuse(tooOld.code, { ...tooOld.options, message });
   }
   catalog.activeVersion = activeVersion;
   return done();

@@ -17,7 +17,7 @@ export const clusterUpgradeCommand: Command = {
   name: 'cluster upgrade',
   summary: 'let a cluster or a single node use what is new in the build that it runs',
   options: {
-    yes: { type: 'boolean', help: 'do it without a question' },
+    yes: { type: 'boolean', help: 'do not ask for confirmation' },
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },

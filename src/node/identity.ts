@@ -4,7 +4,7 @@
 //
 // The file has a checksum, because a flipped digit of an id would make this another node. Fields that this version does
 // not know are kept when it is written again, because a newer version may have stored a promise there.
-import { isShortage, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
+import { DiskError, isShortage, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { crc32 } from '../wire/checksum.ts';
 import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
@@ -31,6 +31,9 @@ const STARTS_MAX = 64;
 export class IdentityError extends Error {
   override name = 'IdentityError';
 }
+
+/** A newer build has written to it. What this one cannot read there is no damage, and must not be mended. */
+export class NewerDirectoryError extends IdentityError {}
 
 /** The fields of `node.json`; at run time also those that this version does not know. */
 export interface NodeIdentity {
@@ -159,6 +162,16 @@ export async function findIdentity(disk: Disk): Promise<NodeIdentity | null> {
   return (await disk.exists(PATH)) ? readIdentity(disk) : null;
 }
 
+/** Rejects with NewerDirectoryError. Any other fault of the file is left to those who need it. */
+export async function refuseNewer(disk: Disk): Promise<void> {
+  try {
+    await readIdentity(disk);
+  } catch (error) {
+    const isFault = error instanceof IdentityError || error instanceof DiskError;
+    if (!isFault || error instanceof NewerDirectoryError) throw error;
+  }
+}
+
 export function versionOf({ activeVersion = 1 }: NodeIdentity): number {
   return activeVersion;
 }
@@ -221,13 +234,13 @@ function parse(text: string): NodeIdentity {
   const { format, ...identity } = fields;
   if (!isKnownFormat(format)) {
     const known = `this version reads up to ${FORMAT_WITH_VERSION}`;
-    throw new IdentityError(`${PATH} has format ${String(format)}; ${known}: use a newer sidelog`);
+    throw new NewerDirectoryError(`${PATH} has format ${String(format)}; ${known}: use a newer sidelog`);
   }
   const { activeVersion = 1 } = identity;
   if (typeof activeVersion !== 'number' || activeVersion < 1) throw damaged();
   if (activeVersion > ACTIVE_VERSION_MAX) {
     const known = `this build understands up to ${ACTIVE_VERSION_MAX}`;
-    throw new IdentityError(`${PATH} has active version ${activeVersion}; ${known}: use a newer sidelog`);
+    throw new NewerDirectoryError(`${PATH} has active version ${activeVersion}; ${known}: use a newer sidelog`);
   }
   // The first versions stored no ids of starts.
   const { nodeId, clusterId, startCount, fresh, starts = [] } = identity;

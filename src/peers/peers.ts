@@ -144,6 +144,8 @@ class Peer {
   readonly incoming = new Map<number, PeerLink>();
   /** Of the process that counts: the id of its start; '' = none was seen yet. */
   start = '';
+  /** Of the build that was let in last. */
+  activeVersionMax = Infinity;
   heardMs = -Infinity;
   said: Beat | null = null;
   clockAheadMs: number | null = null;
@@ -465,6 +467,7 @@ export class Peers implements Transport {
     // A certificate proves a name, and the catalog says whose it is. Without one the secret says enough: a host may be renamed.
     if (needsCertificate && name !== peer.node.name) return Verdict.OTHER_NAME;
     if (activeVersionMax < (this.#ports.activeVersion?.() ?? 1)) return Verdict.OLD_BUILD;
+    peer.activeVersionMax = activeVersionMax;
     const start = starts.at(-1)!;
     if (peer.start === start) return Verdict.OK;
     // A copy of a data directory does not know of the starts that came after it was made.
@@ -484,7 +487,12 @@ export class Peers implements Transport {
     this.#tickBytes = 0;
     this.#hold(this.#ports.overfull());
     if (isBeat) this.#beatAll();
+    const activeVersion = this.#ports.activeVersion?.() ?? 1;
     for (const peer of this.#peers.values()) {
+      // An old build may have come back just before the upgrade, when the catalog still listed the new one.
+      if (peer.activeVersionMax < activeVersion) {
+        for (const link of peer.links()) link.close('its build is too old');
+      }
       for (const plane of Object.values(Plane)) {
         const { link, dialing, nextMs, isOld } = peer.lanes[plane];
         const isDue = link === null || (isOld && Object.values(peer.lanes).every((lane) => lane.link !== null && lane.dialing === null && lane.former === null));

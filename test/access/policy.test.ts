@@ -37,7 +37,9 @@ const CLIENTS: Readonly<Record<string, readonly Right[]>> = {
 };
 
 test('every op for every client: what no line allows is refused, and the refusal names the field, whether the log exists or not', async () => {
-  const asked = Object.entries(Op).filter(([name, op]) => opKind(op) === OpKind.REQUEST && name !== 'LIST_LOGS').map(([name]) => name);
+  // Neither names a log: lists are tested below, and forwards with the sidecar that serves them.
+  const apart = ['LIST_LOGS', 'FORWARD_CONTROL'];
+  const asked = Object.keys(Op).filter((name) => opKind(Op[name]) === OpKind.REQUEST && !apart.includes(name));
   assert.equal(Object.keys(REQUESTS).sort(), asked.sort());
   const world = await World.start({ policy: new FilePolicy(parseRules(POLICY)) });
   const root = await world.connect({ name: 'root' });

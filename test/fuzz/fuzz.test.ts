@@ -11,7 +11,7 @@ for (const target of TARGETS) {
   test(`${target.name}: whatever comes is taken, or refused with a reason`, async () => {
     const fuzzer = new Fuzzer(target, seed);
     await fuzzer.replayKept();
-    await fuzzer.run(300);
+    await fuzzer.run(target.inputsInTest ?? 300);
     assert.is(fuzzer.failures.join('\n'), '');
   });
 }

@@ -4,18 +4,21 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prng } from '../support/prng.ts';
 import { certificates, configuration, policy } from './files.ts';
+import { modules, stories } from './modules.ts';
 import { Mutator } from './mutator.ts';
 import { batches, frames, peers } from './wires.ts';
 
 export interface Target {
   readonly name: string;
+  /** Fewer than usual, where one input takes long. */
+  readonly inputsInTest?: number;
   /** Makes one input: something right, more or less spoiled. */
   make(mutator: Mutator): Buffer;
   /** Takes it. Throws, or rejects, when what reads it does what it must not. */
   take(input: Buffer): void | Promise<void>;
 }
 
-export const TARGETS: readonly Target[] = [frames, batches, peers, policy, configuration, certificates];
+export const TARGETS: readonly Target[] = [frames, batches, peers, stories, modules, policy, configuration, certificates];
 
 const KEPT = 'test/fuzz/kept';
 /** No input is so hard. */

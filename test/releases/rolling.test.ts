@@ -1,10 +1,12 @@
-// A cluster of a release goes to this build one node after the other, while its own client writes.
+// A cluster of a release goes to this build one node after the other, while its own client writes,
+// and then to active version 2.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, until } from '../support/sidecar.ts';
 import { checkContents, checkTrash, writeContents } from './contents.ts';
 import { current, hasClusters, readAll, testEachRelease, untilHealthy, withClient } from './release.ts';
+import * as versions from './versions.ts';
 
 const WAIT_MS = 60_000;
 
@@ -43,13 +45,28 @@ function startWriter(client) {
 }
 
 /** Each node leads once, so that old and new builds meet in both roles. */
-async function leadInTurn(cluster, client, writer) {
+async function leadInTurn(cluster, client, writer, whileLeading) {
   for (const { name } of cluster.nodes) {
     const leads = async () =>
       (await client.logs.transferLeader('rolling', name).catch(() => null))?.leader === name;
     await until(leads, WAIT_MS);
     await writer.advances();
+    await whileLeading();
   }
+}
+
+/** Until the upgrade every node refuses what is new, whatever it runs and whoever leads. */
+async function checkRefusedEverywhere({ nodes }) {
+  for (const { address } of nodes) await versions.checkRefused(address, 'rolling', { groupsToo: true });
+}
+
+async function raiseVersion({ nodes: [first, second, third] }) {
+  // It asks again while the catalog has not heard of the last node's new build.
+  const isRaised = async () =>
+    (await versions.upgrade(first.address, '--yes')).stdout.includes('"upgraded":true');
+  await until(isRaised, WAIT_MS);
+  await versions.writeNewState(second.address);
+  await versions.checkNewState(third.address);
 }
 
 async function upgrade(release) {
@@ -70,10 +87,16 @@ async function upgrade(release) {
         node.options = { program: current.program };
         await node.start();
         await untilHealthy(cluster);
-        await leadInTurn(cluster, client, writer);
+        await leadInTurn(cluster, client, writer, () => checkRefusedEverywhere(cluster));
+        if (node !== cluster.nodes.at(-1)) {
+          const { stderr } = await versions.upgrade(node.address, '--yes');
+          assert.match(stderr, /n[23] runs \S+, which is too old for version 2/);
+        }
         // The catalog takes changes while the builds are mixed.
         await current.command(['log', 'create', `made-at-${node.name}`, '--to', node.address]);
       }
+      await raiseVersion(cluster);
+      await writer.advances();
     } catch (error) {
       await writer.stop().catch(() => undefined);
       throw error;
@@ -90,7 +113,10 @@ async function upgrade(release) {
   await checkTrash(addresses[2], written);
   await untilHealthy(cluster);
   await Promise.all(cluster.nodes.map((node) => node.end()));
-  for (const { dataDir } of cluster.nodes) await current.command(['verify', '--data-dir', dataDir]);
+  for (const { dataDir } of cluster.nodes) {
+    await versions.checkTurnedAway(release, dataDir, [['recover', '--accept-loss']]);
+    await current.command(['verify', '--data-dir', dataDir]);
+  }
 }
 
 testEachRelease(test, 'a rolling restart under a writer loses and doubles nothing', upgrade, hasClusters);

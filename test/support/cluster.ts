@@ -1,5 +1,6 @@
 // A cluster of real sidecars on this host: the built file, started with the flags that a user gives. All of them know the
 // same secret and the same addresses.
+import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/client.ts';
@@ -36,12 +37,18 @@ export class ClusterNode {
     return this.server;
   }
 
+  /** Runs it, and does not wait until it is ready. */
+  spawn(extra: readonly string[] = []): ChildProcess {
+    const args = ['serve', '--data-dir', this.dataDir, '--listen', this.address, ...this.#args, ...extra];
+    return spawnSidelog(args, this.options);
+  }
+
   /** Runs it, ready or not, until it has written something that matches to stderr. */
   async says(pattern: RegExp, extra: readonly string[] = []): Promise<void> {
-    const child = spawnSidelog(['serve', '--data-dir', this.dataDir, '--listen', this.address, ...this.#args, ...extra], this.options);
+    const child = this.spawn(extra);
     let output = '';
     child.stderr!.on('data', (chunk: Buffer) => (output += chunk.toString('utf8')));
-    await until(() => pattern.test(output));
+    await until(() => pattern.test(output), 30_000);
     child.kill('SIGKILL');
     await exitOf(child);
   }

@@ -1,5 +1,6 @@
 // A request of each op that concerns a log or a node, with the right that it needs.
 import type { Codec } from '../../src/wire/bytes.ts';
+import * as groups from '../../src/wire/groups.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, deleteLogRequest, describeClusterRequest, describeLogRequest, fenceRequest, fetchRequest, findOffsetRequest,
@@ -7,6 +8,7 @@ import {
   subscribeRequest, transferLeaderRequest, trimRequest, upgradeClusterRequest,
 } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { appendOriginRequest } from '../../src/wire/origin.ts';
 import { encode, records } from '../replica/support.ts';
 
 export const ALL = ['produce', 'consume', 'admin'] as const;
@@ -24,6 +26,10 @@ function ask<T>(needs: Right, codec: Codec<T>, rest: Omit<T, 'log'>, field = 'lo
 }
 
 const read = { from: 1, flags: 0, value: 0, positionName: '' } as const;
+const group = 'g';
+const token = Buffer.alloc(groups.TOKEN_SIZE);
+const groupDefaults = { flags: 0, leaseMs: 0, maxAttempts: 0, delayMs: 0, maxDelayMs: 0, deadLog: '' };
+const move = { origin: 'edge', expected: NONE, next: 1, check: Buffer.alloc(0) };
 export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DESCRIBE_CLUSTER: ask('any', describeClusterRequest, {}, 'op'),
   CREATE_LOG: ask('admin', createLogRequest, { durability: 1, replication: 0, intervalMs: 0, retainBytes: 0, retainMs: 0, segmentBytes: 0, compressions: 0 }),
@@ -42,6 +48,17 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   PUT_POSITION: ask('consume', putPositionRequest, { name: 'r', offset: 0, expected: NONE }),
   GET_POSITION: ask('consume', getPositionRequest, { name: 'r' }),
   LIST_POSITIONS: ask('consume', listPositionsRequest, {}),
+  APPEND_ORIGIN: ask('produce', appendOriginRequest, { ...move, batch: records('a') }),
+  CREATE_GROUP: ask('admin', groups.createGroupRequest, { group, ...groupDefaults, from: 1, value: 0 }),
+  DESCRIBE_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
+  CLAIM: ask('consume', groups.claimRequest, { group, maxRecords: 0, maxBytes: 0, waitMs: 0, leaseMs: 0 }),
+  EXTEND: ask('consume', groups.extendRequest, { group, tokens: [token] }),
+  SETTLE: ask('consume', groups.settleRequest, {
+    group,
+    settlements: [{ token, action: groups.Settle.DONE, delayMs: NONE, error: '' }],
+  }),
+  RETRY_DEAD: ask('admin', groups.retryDeadRequest, { group, maxRecords: 0 }),
+  DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),
   DELETE_LOG: ask('admin', deleteLogRequest, {}),
 };

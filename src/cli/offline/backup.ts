@@ -10,10 +10,10 @@ import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
-import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
+import { ACTIVE_VERSION_MAX, MODULES_VERSION } from '../../node/active-version.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
 import type { FoundLog } from '../../node/files.ts';
-import { IdentityError, readIdentity, versionOf } from '../../node/identity.ts';
+import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { becomeRestored } from '../../node/recover.ts';
 import { RestoreError } from '../../node/restore.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
@@ -59,14 +59,14 @@ Exits 1 when a log is damaged, or lies only on other nodes; all else is in the b
   },
   {
     name: 'restore', operands: 'FOLDER', arity: [1, 1], run: restore,
-    summary: 'make a new data directory of a backup',
+    summary: 'create a data directory from a backup',
     options: {
       'data-dir': DATA_DIR_OPTION,
-      'accept-loss': { type: 'boolean', help: 'although something is missing or damaged in the backup' },
+      'accept-loss': { type: 'boolean', help: 'even if the backup is incomplete or damaged' },
       ...JSON_OPTION,
     },
     details: `The directory must be new or empty. It becomes a node of its own, which others may join. Each log gets a new log_uid, by which
-clients notice. A node whose cluster lives needs no backup: start it with an empty directory.`,
+clients notice. A node of a running cluster needs no backup: start it with an empty directory.`,
   },
 ];
 
@@ -109,6 +109,7 @@ async function storedVersion(source: Disk): Promise<number> {
   try {
     return versionOf(await readIdentity(source));
   } catch (error) {
+    if (error instanceof NewerDirectoryError) throw new CliError(error.message);
     if (error instanceof IdentityError) return ACTIVE_VERSION_MAX;
     throw error;
   }
@@ -120,6 +121,8 @@ function withVersion(manifest: Manifest, activeVersion: number): Manifest {
 
 async function restore({ values, operands: [folder] }: CommandInput): Promise<ExitCode> {
   const { time, ofCluster, activeVersion = 1, logs, faults } = readManifest(folder!);
+  // The manifest may not tell: that of a replica that was set aside has no version.
+  let hasModules = false;
   const source = new NodeDisk(folder!, 'mirror');
   const restored: string[] = [];
   await fillNew(dataDirOf(values), source, async (target) => {
@@ -129,9 +132,10 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       const copy = found && (await tryCopy(source, target, found, faults, 1));
       if (copy?.state.appliedIndex !== lastIndex) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
       if (copy) restored.push(log);
+      hasModules ||= copy?.state.modules.isEmpty === false;
     }
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    await becomeRestored(target, ofCluster, newId, activeVersion);
+    await becomeRestored(target, ofCluster, newId, Math.max(activeVersion, hasModules ? MODULES_VERSION : 1));
   });
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
   printResult(values, { restored, time, faults }, done, ...faults.map(missing));

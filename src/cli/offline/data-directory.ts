@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { environmentName } from '../../start/config.ts';
 import { DiskError } from '../../index/disk.ts';
-import { IdentityError } from '../../node/identity.ts';
+import { IdentityError, refuseNewer } from '../../node/identity.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { lockDirectory } from '../../segment/lock.ts';
 import type { DirectoryLock } from '../../segment/lock.ts';
@@ -39,7 +39,9 @@ export async function withDataDirectory<T>(values: OptionValues, use: (disk: Nod
     // A server that starts on another host of a shared file system asks whether the holder is alive.
     const watch = lock && new LockWatch(lock, () => undefined);
     try {
-      return await use(new NodeDisk(path, 'mirror'));
+      const disk = new NodeDisk(path, 'mirror');
+      await refuseNewer(disk);
+      return await use(disk);
     } finally {
       await watch?.close();
       await lock?.release();

@@ -50,6 +50,7 @@ const ADOPTED_MAX = 500;
 const BEGIN_MS = 30_000;
 /** Less than a joining node waits for its answer, so that it hears why there is none. */
 const ADMIT_MS = 5_000;
+const SAY_TOO_OLD_EVERY_MS = 60_000;
 
 export interface ClusterOptions {
   readonly context: NodeContext;
@@ -85,6 +86,7 @@ export class Cluster {
   readonly #met = new Map<Id, PeerNode>();
   #leaves = false;
   #nodesVersion = -1;
+  #nextTooOldMs = -Infinity;
   /** The nodes as they are in the file, and the end of the last write of it. */
   #kept: KnownNodes | null = null;
   #keeping: Promise<unknown> = Promise.resolve();
@@ -368,8 +370,18 @@ export class Cluster {
       return asJson({ kind: 'joined', clusterId, replicaId, nodes, index, activeVersion } satisfies JoinAnswer);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
+      if (error.detail.field === 'version') this.#sayTooOld(error.message);
       return asJson({ kind: 'refused', reason: error.message } satisfies JoinAnswer);
     }
+  }
+
+  /** Such a node asks several times a second, and a founder waits for it. */
+  #sayTooOld(reason: string): void {
+    const { clock, logEvent } = this.#options.context;
+    if (clock.monotonicMs() < this.#nextTooOldMs) return;
+    this.#nextTooOldMs = clock.monotonicMs() + SAY_TOO_OLD_EVERY_MS;
+    const effect = 'it stays outside; a cluster that is being founded takes no writes until it has three nodes';
+    logEvent('warn', 'node not admitted', { reason, effect, remedy: 'install this release on that node' });
   }
 }
 

@@ -9,7 +9,7 @@ import type { Disk } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { agreedAheadMs } from '../clock.ts';
-import { keepIdentity, versionField } from '../identity.ts';
+import { keepIdentity, versionField, versionOf } from '../identity.ts';
 import type { NodeIdentity } from '../identity.ts';
 import { ownUid } from './cluster.ts';
 import type { JoinAnswer, JoinQuestion } from './ports.ts';
@@ -72,6 +72,8 @@ export class Joining {
   readonly #clocks = new Map<Id, number>();
   /** The highest active version that the build of each node understands which has promised itself. */
   readonly #versions = new Map<Id, number>();
+  /** Addresses of older builds that are in the way of a founding with this node's logs. */
+  readonly #tooOld = new Set<string>();
   /** Why the cluster does not let this node in; '' = it was not asked, or gave no answer. */
   #refusal = '';
   #lastObstacle = '';
@@ -140,7 +142,17 @@ export class Joining {
     const answer = (await this.#ask(address, question, LOOK_MS)) as (FoundingAnswer & Traits) | null;
     if (answer?.kind === 'promised') this.#versions.set(answer.nodeId, answer.activeVersionMax ?? 1);
     if (answer?.kind === 'promised' && answer.wallMs !== undefined) this.#clocks.set(answer.nodeId, answer.wallMs - this.#options.wallMs());
-    if (answer !== null) this.#founding.heard(address, answer, this.#options.monotonicMs());
+    this.#tooOld.delete(address);
+    if (answer === null) return;
+    if (answer.kind === 'waiting' && answer.expect > 0 && this.#options.hasLogs) {
+      const cannotJoin = (answer.activeVersionMax ?? 1) < versionOf(this.#identity);
+      // An older build does not know that the node with logs founds, and may insist on its own proposal.
+      const insists = answer.activeVersionMax === undefined && answer.own?.state === 'open';
+      if (cannotJoin || insists) this.#tooOld.add(address);
+      // A cluster that was founded with it would wait for it, and take no writes.
+      if (cannotJoin) return;
+    }
+    this.#founding.heard(address, answer, this.#options.monotonicMs());
   }
 
   /** Null while the cluster does not let this node in. Rejects with what `forgetLogs` says. */
@@ -213,6 +225,11 @@ export class Joining {
     if (member !== undefined && clusters[0]?.hasLeader !== true) {
       return `a cluster exists at ${member}, but without a leader it cannot let this node in. ` +
         'Start a majority of its nodes. If their disks are lost, do not wipe the rest: see sidelog recover';
+    }
+    const old = founding.addresses.filter((address) => this.#tooOld.has(address));
+    if (member === undefined && old.length > 0) {
+      return `the build at ${old.join(' and ')} is too old to begin a cluster with the logs of this node: ` +
+        'install this release there';
     }
     const founders = [...(this.#options.hasLogs ? ['this node'] : []), ...founding.foundersWithLogs(nowMs)];
     if (member !== undefined || founders.length < 2) return '';

@@ -6,6 +6,7 @@ import { judgeLog, statusOf } from '../../catalog/status.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import type { CatalogNode, Id } from '../../catalog/types.ts';
 import type { LogFigures } from '../../replica/settings.ts';
+import { isVerdict } from '../../peers/proof.ts';
 import { NodeState } from '../../wire/ops.ts';
 import type { ClusterFacts, NodeFigures } from './facts.ts';
 import type { ClusterParts } from './own-catalog.ts';
@@ -109,6 +110,9 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   const cut = [...answers].find(([, { unreached }]) => unreached?.[nodeId] !== undefined);
   const caller = cut && catalog.nodes.get(cut[0])?.name;
   const cause = cut && `${caller} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
+  if (cause && isVerdict(cause)) {
+    return { problem: `it is refused; ${cause}`, remedy: `put that right, and restart ${name}` };
+  }
   if (answer === undefined && state !== NodeState.ALIVE) {
     const remedy = `start it; if it is gone for good: sidelog cluster remove ${name}`;
     return { problem: cause ? `it is down; ${cause}` : 'it is down', remedy };

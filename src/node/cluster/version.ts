@@ -1,6 +1,7 @@
 // The active version of a node in a cluster. The catalog decides it. Each node also notes it in `node.json`,
 // where an older build finds it before it touches any log.
 import { ACTIVE_VERSION_MAX } from '../../catalog/catalog.ts';
+import type { Catalog } from '../../catalog/catalog.ts';
 import { DiskError } from '../../index/disk.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { notUpgraded, sayRaised } from '../active-version.ts';
@@ -71,8 +72,13 @@ export class ClusterVersion implements ActiveVersion {
   }
 
   async raise(activeVersion: number): Promise<void> {
-    const command = { kind: 'upgrade', activeVersion } as const;
-    await this.#own.ask({ ask: 'command', command }, this.#context.clock.monotonicMs() + UPGRADE_MS);
+    const deadlineMs = this.#context.clock.monotonicMs() + UPGRADE_MS;
+    // Right after a start the catalog still lists the build that this node ran before.
+    const isListed = ({ nodes }: Catalog): boolean => {
+      return (nodes.get(this.#context.raft.nodeId)?.activeVersionMax ?? Infinity) >= ACTIVE_VERSION_MAX;
+    };
+    await this.#own.until(isListed, deadlineMs);
+    await this.#own.ask({ ask: 'command', command: { kind: 'upgrade', activeVersion } }, deadlineMs);
     this.#nextNoteMs = -Infinity;
     this.tick(this.#context.clock.monotonicMs());
     await this.#noting;

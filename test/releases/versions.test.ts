@@ -1,0 +1,164 @@
+// Which active version a directory has, seen with the real releases: single nodes, backups and foundings.
+// The upgrade of a running cluster is in rolling.test.ts.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TestCluster } from '../support/cluster.ts';
+import { endAll, exitOf, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
+import { current, hasClusters, testEachRelease, withClient } from './release.ts';
+import {
+  activeVersionAt,
+  checkNewState,
+  checkRefused,
+  checkTurnedAway,
+  upgrade,
+  writeNewState,
+} from './versions.ts';
+
+const test = suite('releases/versions');
+
+test.after.each(endAll);
+
+const newFolder = () => join(temporaryFolder(), 'new');
+const testWithClusters = (name, body) => testEachRelease(test, name, body, hasClusters);
+
+/** A directory with one record, written by a build. */
+async function directoryOf(build) {
+  const server = await serve({ program: build.program });
+  await withClient(build, server.address, (client) => client.produce('default', { value: 'old' }));
+  await server.end();
+  return server.dataDir;
+}
+
+function secretFlags() {
+  const file = join(temporaryFolder(), 'secret');
+  writeFileSync(file, `${'5e'.repeat(32)}\n`, { mode: 0o600 });
+  return ['--cluster-secret-file', file];
+}
+
+testEachRelease(test, 'its directory can go back until "cluster upgrade", and not after', async (release) => {
+  const dataDir = await directoryOf(release);
+  const before = await serve({ dataDir });
+  await checkRefused(before.address, 'default');
+  assert.match((await upgrade(before.address)).stderr, /no way back.*--yes/);
+  await before.end();
+  await (await serve({ dataDir, program: release.program })).end();
+
+  const server = await serve({ dataDir });
+  assert.is((await upgrade(server.address, '--yes')).stdout, '{"activeVersion":2,"upgraded":true}\n');
+  await writeNewState(server.address);
+  await server.end('SIGKILL');
+  await checkTurnedAway(release, dataDir, [['verify']]);
+  await checkNewState((await serve({ dataDir })).address);
+});
+
+testWithClusters(
+  'an administrator raises the version of a single node, also of one with a secret',
+  async (release) => {
+    for (const args of [[], secretFlags()]) {
+      const server = await serve({ dataDir: await directoryOf(release), args });
+      await checkRefused(server.address, 'default');
+      await withClient(current, server.address, async (client) => {
+        const error = await client.groups.create('mistyped', 'mail').catch((refusal) => refusal);
+        assert.is(error.name, 'LOG_NOT_FOUND');
+      });
+      assert.is(await activeVersionAt(server.address), 1);
+      await writeNewState(server.address);
+      await server.end('SIGKILL');
+      await checkTurnedAway(release, server.dataDir);
+    }
+  },
+);
+
+testWithClusters('so does a forward, at the very start', async (release) => {
+  const upstream = await serve();
+  for (const flags of [[], secretFlags()]) {
+    const args = [...flags, '--forward', `out=sidelog://${upstream.address}/default`];
+    const server = await serve({ dataDir: await directoryOf(release), args });
+    await until(async () => (await activeVersionAt(server.address)) === 2);
+    assert.not.match(server.output.stderr, 'cluster upgrade');
+  }
+});
+
+testWithClusters('a backup carries its version', async (release) => {
+  const restoredFrom = async (backup) => {
+    const dataDir = newFolder();
+    await current.command(['restore', backup, '--data-dir', dataDir]);
+    return serve({ dataDir });
+  };
+  const [older, newer] = [newFolder(), newFolder()];
+  await current.command(['backup', older, '--data-dir', await directoryOf(release)]);
+  const server = await restoredFrom(older);
+  await checkRefused(server.address, 'default');
+
+  await writeNewState(server.address);
+  await current.command(['backup', newer, '--data-dir', server.dataDir]);
+  const refused = await run(['restore', newer, '--data-dir', newFolder()], { program: release.program });
+  assert.match(refused.stderr, 'backup.json is of another version');
+  await checkNewState((await restoredFrom(newer)).address);
+
+  // A replica that was set aside has a manifest without a version.
+  const manifest = join(newer, 'backup.json');
+  const { activeVersion: _, ...rest } = JSON.parse(readFileSync(manifest, 'utf8'));
+  writeFileSync(manifest, JSON.stringify({ ...rest, format: 1 }));
+  assert.is(await activeVersionAt((await restoredFrom(newer)).address), 2);
+});
+
+testWithClusters('a new cluster has version 1 if a release founds it too', async (release) => {
+  const { nodes } = await TestCluster.prepare(3);
+  // The lowest node id proposes, so the new build has to have it.
+  const { dataDir } = nodes[0];
+  await nodes[0].says(/waiting for a cluster/);
+  const identity = {
+    format: 1,
+    nodeId: '00'.repeat(15).concat('01'),
+    clusterId: 'c1'.repeat(16),
+    startCount: 1,
+    fresh: true,
+  };
+  writeFileSync(join(dataDir, 'node.json'), JSON.stringify(identity));
+  nodes[2].options = { program: release.program };
+  await Promise.all(nodes.map((node) => node.start()));
+  assert.not.match(nodes[0].log, 'joined a cluster');
+  await checkRefused(nodes[0].address, 'default', { groupsToo: true, says: 'on n3,' });
+});
+
+testWithClusters('a node of version 2 that grows lets no release in, and says why', async (release) => {
+  const { nodes } = await TestCluster.prepare(3);
+  const [first, second, third] = nodes;
+  const single = await serve({ dataDir: first.dataDir });
+  await writeNewState(single.address);
+  await single.end();
+
+  third.options = { program: release.program };
+  const running = third.spawn();
+  await first.says(new RegExp(`the build at ${third.address} is too old to begin a cluster`));
+  running.kill('SIGKILL');
+  await exitOf(running);
+  third.options = {};
+  await Promise.all(nodes.map((node) => node.start()));
+  await checkNewState(second.address);
+
+  await third.end();
+  third.wipe();
+  third.options = { program: release.program };
+  await third.says(/n3 runs \S+, which is too old for version 2/);
+  await until(() => /node not admitted.*too old/.test(first.log + second.log));
+
+  await first.end();
+  await current.command(['recover', '--accept-loss', '--data-dir', first.dataDir]);
+  await checkTurnedAway(release, first.dataDir);
+});
+
+test('no command mends or copies a directory of a newer build', async () => {
+  const dataDir = await directoryOf(current);
+  writeFileSync(join(dataDir, 'node.json'), '{"format":99}');
+  await checkTurnedAway(current, dataDir, [
+    ['verify', '--accept-loss'],
+    ['backup', newFolder()],
+  ]);
+  assert.not.match((await run(['verify', '--data-dir', dataDir])).stdout, 'DAMAGE');
+});
+
+test.run();
