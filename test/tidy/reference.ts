@@ -59,16 +59,17 @@ export const referenceText = (scrape: string): string => `# Reference
 
 [Settings](#settings) · [Commands](#commands) · [Metrics](#metrics) · [Error codes](#error-codes) · [Files](#files)
 
-\`npm run reference\` makes this page from the code. Do not edit it; after a conflict in a merge, run that again.
+\`npm run reference\` generates this page from the code. Do not edit it by hand.
 
 ## Settings
 
-Of \`sidelog serve\` and \`sidelog run\`. [settings.md](operating/settings.md#settings) tells about the file, units, and which source wins.
+These apply to \`sidelog serve\` and \`sidelog run\`.
+[Settings](operating/settings.md) explains the file, units and precedence.
 ${settings()}
 
 ## Commands
 
-Those that talk to a server take these options too, or the variables \`SIDELOG_TO\`, \`SIDELOG_TLS_CA\` and so on:
+Commands that talk to a server also take these options, or the variables \`SIDELOG_TO\`, \`SIDELOG_TLS_CA\` and so on:
 
 ${options(Object.entries(CONNECTION_OPTIONS))}
 
@@ -76,8 +77,8 @@ ${COMMANDS.map(command).join('\n\n')}
 
 ## Metrics
 
-At \`/metrics\`; those of certificates only with TLS, those of peers, members and gossip only in a cluster.
-[monitoring.md](operating/monitoring.md#health-and-metrics) says which are worth an alert.
+Certificate metrics appear only with TLS, and those of peers, members and gossip only in a cluster.
+[Monitoring](operating/monitoring.md#alerts) says which are worth an alert.
 
 ${head('metric', 'type', 'labels', 'what it is')}
 ${metrics(scrape)}
@@ -85,14 +86,16 @@ ${metrics(scrape)}
 ## Error codes
 
 *Retriable*: the request may be sent again. *Outcome unknown*: it may have had its effect. *Fatal*: the connection ends. *Redirect*: another node
-may answer. § is of [protocol.md](protocol.md); [writing-a-client.md](guides/writing-a-client.md) says what to do about each, and [http.md](guides/http.md#errors) has the statuses of HTTP.
+may answer. § refers to [the protocol](protocol.md). See also
+[what to do about each](guides/client-retries.md#errors) and [HTTP statuses](guides/http.md#errors).
 
 ${head('code', 'name', 'class', 'when')}
 ${errors()}
 
 ## Files
 
-[storage-format.md](storage-format.md) has their bytes, and [security.md](operating/security.md) the files that you give: certificates, tokens, policy.
+[The storage format](storage-format.md) describes their bytes. For the files that you provide, see
+[Security](operating/security.md) and [Access control](operating/access-control.md).
 
 \`\`\`text
 ${FILES}\`\`\`
