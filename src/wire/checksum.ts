@@ -7,6 +7,8 @@ import { viewOf } from './bytes.ts';
 
 /** Bytes from which the native implementation wins (measured: about equal at 256). */
 const NATIVE_SIZE_MIN = 288;
+/** Up to here a range often has a buffer of its own, as a token has, whose view costs more than the sum. */
+const VIEWLESS_SIZE_MAX = 48;
 const POLYNOMIAL = 0xedb8_8320;
 
 const TABLE = /* @__PURE__ */ makeTables();
@@ -14,7 +16,19 @@ const TABLE = /* @__PURE__ */ makeTables();
 /** CRC-32 of buffer[start, end), as a u32. */
 export function crc32(buffer: Buffer, start: number, end: number): number {
   const isShort = end - start < NATIVE_SIZE_MIN && end <= buffer.length;
-  return isShort ? crc32Short(viewOf(buffer), start, end) : zlibCrc32(buffer.subarray(start, end));
+  if (!isShort) return zlibCrc32(buffer.subarray(start, end));
+  if (end - start <= VIEWLESS_SIZE_MAX) return crc32Tiny(buffer, start, end);
+  return crc32Short(viewOf(buffer), start, end);
+}
+
+function crc32Tiny(bytes: Buffer, at: number, end: number): number {
+  let crc = -1;
+  for (; at + 4 <= end; at += 4) {
+    const word = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
+    crc = advance(word ^ crc, 0);
+  }
+  for (; at < end; at++) crc = TABLE[(crc ^ bytes[at]!) & 255]! ^ (crc >>> 8);
+  return ~crc >>> 0;
 }
 
 function crc32Short(view: DataView, at: number, end: number): number {
