@@ -33,7 +33,8 @@ async function compare(layout, start) {
   for (const system of systems) await run(system, { task: 'fill' });
   const sides = [...systems, { ...systems[0], label: 'sidelog, through client.work()', task: 'work' }];
   for (const limit of [100, 1]) {
-    const results = await inTurns(sides, { rounds }, (side) => run(side, { task: 'drain', limit }));
+    const drain = (side) => run(side, { task: 'drain', limit });
+    const results = await inTurns(sides, { rounds, warmRounds: values.quick ? 0 : 2 }, drain);
     report(`${layout}: three workers that claim ${limit} at a time`, results, 'rps', 'jobs/s');
   }
   const wakes = await inTurns(systems, { rounds }, (system) => run(system, { task: 'wake' }));
