@@ -2,7 +2,6 @@
 // is the log on stderr.
 import { fstatSync, writeSync } from 'node:fs';
 import { basename, relative, resolve } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import { isSea } from 'node:sea';
 import { environmentName, flagName, loadSettings, SettingError, SETTINGS, unknownVariables } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
@@ -15,7 +14,7 @@ import { CannotLockError, DirectoryInUseError } from '../segment/lock-holds.ts';
 import { startSidecar } from '../sidecar.ts';
 import type { ReadyInfo, Sidecar } from '../sidecar.ts';
 import { StartError } from '../start/start-checks.ts';
-import { avoidFastApiAbort } from '../start/v8-flags.ts';
+import { tuneEngine } from '../start/v8-flags.ts';
 import { parseAddress } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
@@ -31,8 +30,8 @@ const LOG_PATIENCE_MS = 1000;
 
 /** The groups of the help, each by its first setting. */
 const HEADINGS: Partial<Record<keyof Settings, string>> = {
-  dataDir: 'this node', bootstrapExpect: 'a cluster', tlsCert: 'who may do what', httpHost: 'HTTP', indexBackend: 'storage and limits',
-  forward: 'forwards', shutdownGrace: 'how it ends', logFormat: 'its own log',
+  dataDir: 'this node', bootstrapExpect: 'a cluster', tlsCert: 'security', httpHost: 'HTTP', indexBackend: 'storage and limits',
+  forward: 'forwards', shutdownGrace: 'shutdown', logFormat: 'server log',
 };
 
 export const serveCommand: Command = {
@@ -52,7 +51,8 @@ export const serveCommand: Command = {
     ])),
   },
   details: `Precedence: flags, then SIDELOG_* (--data-dir is ${environmentName('dataDir')}), then --config, then defaults.
-SIGTERM finishes what was begun and exits 0; a second one ends at once. SIGHUP reads certificates, tokens and policy again.
+SIGTERM finishes open requests and exits 0; a second one exits at once.
+SIGHUP reloads certificates, tokens and policy.
 SIGUSR2 turns log level debug on, and off again.`,
   run: serve,
 };
@@ -110,19 +110,6 @@ export async function begin(values: OptionValues): Promise<Begun> {
   const { address, node, version, dataDir } = sidecar.ready;
   logger.log('info', 'started', { address, node, version, dataDir });
   return { sidecar, settings, logger };
-}
-
-/** Only up to the newest version that is tested: a later one may not know these flags. Figures: docs/internals/decisions.md. */
-function tuneEngine(): void {
-  avoidFastApiAbort();
-  const major = parseInt(process.versions.node);
-  if (major > 26) return;
-  // The heap is small beside the buffers that pass through it, so V8 would collect all of it many times a second.
-  setFlagsFromString('--heap-growing-percent=300');
-  // A batch is read through many small functions.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2500');
-  // What runs once per sync would stay unoptimized for long.
-  setFlagsFromString(major === 20 ? '--interrupt-budget=30000' : '--invocation-count-for-turbofan=1000');
 }
 
 async function start(settings: Settings, logger: Logger): Promise<Sidecar> {
