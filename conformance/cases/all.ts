@@ -4,6 +4,7 @@ import { alwaysCases } from './always.ts';
 import { authCases } from './auth.ts';
 import { batchCases, recordCases } from './batches.ts';
 import { clusterCases } from './cluster.ts';
+import { clusterFeatureCases } from './cluster-features.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
 import { frameCases } from './frames.ts';
@@ -33,5 +34,6 @@ export const allCases: readonly Case[] = [
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases,
-  ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases, ...alwaysCases,
+  ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
+  ...clusterFeatureCases, ...alwaysCases,
 ];

@@ -46,7 +46,9 @@ export const configuration: Target = {
   make(mutator) {
     const settings = Array.from({ length: 1 + mutator.prng.next(4) }, () => [mutator.pick(SETTINGS).key, mutator.pick(VALUES)]);
     const lines = settings.map(([key, value]) => `${String(key)}: ${String(value)}\n`).join('');
-    const bytes = Buffer.from(mutator.chance(0.5) ? lines : JSON.stringify(Object.fromEntries(settings)));
+    const forwards = 'forward:\n  a:\n    url: https://a.example\n  b: {url: sidelog://h/b}\n';
+    const yaml = mutator.pick([lines, forwards, lines + forwards]);
+    const bytes = Buffer.from(mutator.chance(0.6) ? yaml : JSON.stringify(Object.fromEntries(settings)));
     return mutator.chance(0.7) ? mutator.spoil(bytes) : bytes;
   },
   take(input) {
