@@ -238,22 +238,23 @@ test('a record that may have killed its workers runs with nothing beside it', as
   assert.is((await client.groups.describe(log, 'g')).done, 4);
 });
 
-test('a worker rides out a crash of its server, and settles the job that it had', async () => {
+test('a worker reports a crashed server, rides it out, and settles the job that it had', async () => {
   const listen = `127.0.0.1:${await freePort()}`;
-  let server = await serve({ listen });
+  const server = await serve({ listen });
   const client = await connect({ address: listen, backoff: { maxMs: 50 } });
   await client.groups.create('default', 'g');
   await client.produce('default', [{ value: 'a' }, { value: 'b' }]);
   const seen = [];
-  let restarted = null;
   const handler = async ({ value }, { attempt }) => {
     seen.push(`${value} ${attempt}`);
     if (seen.length > 1) return;
     await server.end('SIGKILL');
-    restarted = serve({ listen, dataDir: server.dataDir });
   };
-  await client.work('default', 'g', handler, TO_THE_END);
-  server = await restarted;
+  const { open, opened } = gate();
+  const working = client.work('default', 'g', handler, { untilEmpty: true, onError: open });
+  assert.match((await opened).message, /^no connection: .*ECONNREFUSED/);
+  await serve({ listen, dataDir: server.dataDir });
+  await working;
   assert.equal(seen, ['a 1', 'b 1']);
   await client.close();
 });

@@ -23,6 +23,7 @@ const JOBS_PER_KILLER = 25_000;
 const JOBS_PER_FAULT = 4_000;
 const SETTINGS = { byKey: true, leaseMs: 500, maxAttempts: 7, delayMs: 10, maxDelayMs: 100 };
 const PATIENCE_MS = 120_000;
+const LOG_SHOWN_SIZE = 3_000;
 
 /** A worker that is started again whenever it is killed. */
 class Supervised {
@@ -133,6 +134,8 @@ test('every job is done, by key in order, and one that kills its workers dies al
     context.history = { claims, jobs, dead, leaseMs: SETTINGS.leaseMs };
     assert.equal(violationsOf(context.history).slice(0, 5), []);
     assert.equal([figures.done, figures.dead, figures.lost], [JOBS - dead.length, dead.length, 0]);
+    for (const { name, server } of cluster.nodes)
+      assert.is(server.child.exitCode, null, `${name} has crashed`);
     const shares = {};
     for (const { worker } of claims) shares[worker] = (shares[worker] ?? 0) + 1;
     assert.equal(Object.keys(shares).sort(), ['node1', 'node2', 'python']);
@@ -141,6 +144,10 @@ test('every job is done, by key in order, and one that kills its workers dies al
     console.log(
       `\n# ${JSON.stringify({ jobs: JOBS, faults, dead, redeliveries, expiredLeases, shares, starts })}`,
     );
+  } catch (error) {
+    for (const { name, log } of cluster.nodes)
+      console.log(`\n${name} said last:\n${log.slice(-LOG_SHOWN_SIZE)}`);
+    throw error;
   } finally {
     for (const worker of workers) worker.stop();
     await client.close();

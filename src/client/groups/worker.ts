@@ -8,7 +8,7 @@ import type { ProtocolError } from '../../wire/errors.ts';
 import { CLAIM_RECORDS_MAX, Settle } from '../../wire/groups.ts';
 import type { Settlement } from '../../wire/groups.ts';
 import { NONE } from '../../wire/limits.ts';
-import { callBack } from '../errors.ts';
+import { callBack, LocalCode, LocalError } from '../errors.ts';
 import type { Link, LinkListener } from '../link.ts';
 import { JobError } from './job-error.ts';
 import { Lease, Leases } from './leases.ts';
@@ -22,6 +22,8 @@ const WAIT_MS = 20_000;
 const SHORT_WAIT_MS = 100;
 /** Before a request is repeated that has failed, or that a stopping server has answered without waiting. */
 const PAUSE_MS = 50;
+/** A server that is away for so long is reported. A failover or a quick restart is not. */
+const ABSENCE_MS = 2_000;
 /**
  * From this attempt on, a record whose lease has run out is run with nothing beside it, so that a record which
  * kills the process uses up no attempts but its own. Not from the second: the records of any worker that
@@ -53,6 +55,7 @@ export class Worker {
   #isIsolating = false;
   /** It is held until nothing else is. */
   #suspect: Lease | null = null;
+  #absence: NodeJS.Timeout | undefined;
   #isStepDue = false;
   #isStopping = false;
   #hasEnded = false;
@@ -97,11 +100,22 @@ export class Worker {
   }
 
   readonly #listener: LinkListener = {
-    linkReady: () => this.#leases.reconnected(),
-    linkLost: () => this.#leases.disconnected(),
+    linkReady: () => {
+      clearTimeout(this.#absence);
+      this.#leases.reconnected();
+    },
+    linkLost: () => {
+      this.#absence = setTimeout(() => this.#reportAbsence(), ABSENCE_MS);
+      this.#leases.disconnected();
+    },
     // The requests that wait for a connection fail with it.
     linkFailed: () => undefined,
   };
+
+  #reportAbsence(): void {
+    const why = this.#link.whyDown();
+    this.#report(new LocalError(LocalCode.CONNECT_FAILED, `no connection: ${why.message}`, 'none', why));
+  }
 
   #stepSoon(): void {
     if (this.#isStepDue) return;
@@ -255,6 +269,7 @@ export class Worker {
 
   #end(): void {
     this.#hasEnded = true;
+    clearTimeout(this.#absence);
     this.#leases.close();
     this.#link.remove(this.#listener);
     this.#options.signal?.removeEventListener('abort', this.stop);

@@ -8,6 +8,7 @@ import { JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { LOG_UID, queryOf, text, whole } from '../fields.ts';
+import { notNow } from '../http-error.ts';
 import { formatJsonRecord } from '../record-json.ts';
 import { READ_QUERY } from '../record-routes.ts';
 import { groupOf, refuseOptionsInBody } from './group-routes.ts';
@@ -46,6 +47,7 @@ async function claim(call: Call): Promise<void> {
   try {
     if (waitMs > 0) call.identifyAgain();
     const body = `{"records":[${records.map(jsonOfClaimed).join(',')}],${JSON.stringify(facts).slice(1)}\n`;
+    if (!call.hasRoomToSend(body.length)) throw notNow('the server is sending too much at once: try again');
     isSent = !call.response.destroyed && !call.response.headersSent;
     call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(body));
   } finally {
