@@ -8,6 +8,7 @@
 // connection is dropped with it, because its sender finds out and sends again.
 import type { NodeId } from '../raft/types.ts';
 import { readU32, writeU32 } from '../wire/bytes.ts';
+import { sentenceFor } from '../wire/error-sentences.ts';
 import { errorName, ErrorCode } from '../wire/errors.ts';
 import { FRAME_SIZE_MAX, PREFACE_SIZE } from '../wire/limits.ts';
 import { decodePrefaceResponse, encodePrefaceRequest, encodePrefaceResponse } from '../wire/messages.ts';
@@ -262,7 +263,10 @@ export class PeerLink {
     const answer = decodePrefaceResponse(bytes);
     if (answer === null) return this.#stop('no sidelog server answers at this address');
     if (answer.status === ErrorCode.FORBIDDEN) return this.#stop('the other node takes no peers: start it with --cluster-secret-file or --cluster-ca');
-    if (answer.status !== 0) return this.#stop(`the other node refuses the connection: ${errorName(answer.status)}`);
+    if (answer.status !== 0) {
+      const code = errorName(answer.status);
+      return this.#stop(`the other node refuses the connection: ${code}: ${sentenceFor(code)}`);
+    }
     return this.#goOn(this.#readChallenge);
   };
 
