@@ -25,6 +25,7 @@ import { Schedule } from './schedule.ts';
 
 /** A read that has failed is tried again after this time. */
 const READ_AGAIN_MS = 2_000;
+const FAILURE_SHOWN_MS = 3 * READ_AGAIN_MS;
 /** A dead-letter log that takes longer to answer holds up no other record. */
 const LETTER_PATIENCE_MS = 1_000;
 
@@ -55,8 +56,6 @@ export class Dispatcher {
   readonly group: GroupRows;
   readonly schedule: Schedule;
   readonly letters: DeadLetters;
-  /** Why the last read has failed; '' = it has not. */
-  readFailure = '';
   readonly #leader: Leader;
   readonly #dispatchSoon: () => void;
   readonly #claims = new Set<Claimant>();
@@ -65,6 +64,7 @@ export class Dispatcher {
   /** Of claims that were never delivered. */
   #toRelease: TokenParts[] = [];
   #reading: { readonly sinceMs: number; readonly isLetter: boolean } | null = null;
+  #failure = { message: '', atMs: 0 };
   #scanAtMs = 0;
   #readLettersAtMs = 0;
 
@@ -78,6 +78,11 @@ export class Dispatcher {
 
   get waitingClaims(): number {
     return this.#claims.size;
+  }
+
+  /** Why a read has failed lately; '' = none has. */
+  get readFailure(): string {
+    return this.#leader.nowMs - this.#failure.atMs < FAILURE_SHOWN_MS ? this.#failure.message : '';
   }
 
   add(claim: Claimant): void {
@@ -245,7 +250,7 @@ export class Dispatcher {
     this.#reading = reading;
     const ended = (failure: string): void => {
       if (this.#reading === reading) this.#reading = null;
-      this.readFailure = failure;
+      if (failure !== '') this.#failure = { message: failure, atMs: this.#leader.nowMs };
       if (this.#leader.table.get(this.group.name) === this.group) this.dispatch();
     };
     load().then(

@@ -16,19 +16,23 @@ import type { Leader } from './leader.ts';
 import { READ_ONE_SIZE } from './log-records.ts';
 import type { StoredRecord } from './records.ts';
 
+/** Each read that finds damage is logged, so one that has failed is not repeated at once. */
+const READ_AGAIN_MS = 30_000;
+
 export class GroupFigures {
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
   /** The oldest record of the backlog, when it was last looked up. */
   #oldest = { offset: NONE, appendTime: 0 };
   #reading: Promise<void> | null = null;
+  #readAtMs = 0;
 
   constructor(leader: Leader, dispatcher: Dispatcher) {
     this.#leader = leader;
     this.#dispatcher = dispatcher;
   }
 
-  /** Looks up the time of the oldest record. Null = that needed no read. Never rejects. */
+  /** Looks up the time of the oldest record. Null = there is nothing to wait for. Never rejects. */
   refresh(): Promise<void> | null {
     const { group, letters } = this.#dispatcher;
     const { records, replica, leads } = this.#leader;
@@ -45,14 +49,17 @@ export class GroupFigures {
       note(known);
       return null;
     }
+    if (this.#leader.nowMs < this.#readAtMs) return null;
     this.#reading ??= (row === undefined ? records.load(offset, READ_ONE_SIZE) : letters.load(row))
       .then(note, (error: unknown) => {
         if (!(error instanceof ProtocolError)) throw error;
+        this.#readAtMs = this.#leader.nowMs + READ_AGAIN_MS;
       })
       .finally(() => {
         this.#reading = null;
       });
-    return this.#reading;
+    // A dead-letter log may be out of reach, and that is when people ask.
+    return row === undefined || row.letterOffset === NONE ? this.#reading : null;
   }
 
   /** Reads nothing. */

@@ -72,18 +72,17 @@ export function chunkOf(batches: readonly Buffer[]): Chunk {
   const buffer = Buffer.concat(batches);
   const first = batch.baseOffset(buffer, 0);
   const records: StoredRecord[] = [];
-  let bytes = buffer.length;
   let unpackedBytes = 0;
   for (let at = 0; at < buffer.length && unpackedBytes < CHUNK_BYTES_MAX; at += batch.batchSize(buffer, at)) {
     const compression = batch.batchCompression(buffer, at);
     if (batch.baseOffset(buffer, at) !== first + records.length) break;
     if (at > 0 && unpackerOf(compression) === undefined) break;
-    const body = bodyOf(buffer, at);
-    addRecords(records, buffer, at, body);
-    if (compression !== Compression.NONE) bytes += body.length;
-    unpackedBytes += body.length;
+    addRecords(records, buffer, at, bodyOf(buffer, at));
+    // By what the batch says of itself, since a broken one costs as much.
+    if (compression !== Compression.NONE) unpackedBytes += readU32(buffer, at + BATCH_HEADER_SIZE);
+    unpackedBytes += batch.batchCount(buffer, at) * RECORD_OVERHEAD_SIZE;
   }
-  bytes += records.length * RECORD_OVERHEAD_SIZE;
+  const bytes = buffer.length + unpackedBytes;
   return { first, end: first + records.length, bytes, at: (offset) => records[offset - first]! };
 }
 

@@ -2,8 +2,9 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { chunkOf } from '../../src/groups/records.ts';
 import { readerLags } from '../../src/replica/read.ts';
-import { BatchBuilder, buildBatch } from '../../src/wire/batch.ts';
+import { BatchBuilder, buildBatch, stampBatch } from '../../src/wire/batch.ts';
 import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../src/wire/groups.ts';
 import { Compression, Durability } from '../../src/wire/ops.ts';
 import { World } from '../replica/support.ts';
@@ -162,6 +163,17 @@ test('compressed batches are shared record by record, and a broken one stops not
     ['3', 'lost'],
   ]);
   assert.is((await worker.show()).lost, 2);
+});
+
+test('small batches that promise very many records are not all unpacked at once', async () => {
+  const broken = Array.from({ length: 50 }, (_, i) => {
+    const builder = new BatchBuilder();
+    builder.count = 65_535;
+    const batch = builder.finish({}, { compression: Compression.GZIP, rawLen: 1, packed: Buffer.alloc(1) });
+    stampBatch(batch, 0, i + 1, 1, i * 65_535, 1);
+    return batch;
+  });
+  assert.is(chunkOf(broken).end, 65_535);
 });
 
 test('a thousand records that die at once, with long errors, all become letters', async () => {

@@ -242,6 +242,43 @@ test('after a start the figures are known though nobody has asked for the log', 
   assert.equal([log, groups[0].backlog, groups[0].held, groups[0].oldestAgeMs], ['jobs', 2, 1, 5_000]);
 });
 
+test('records that cannot be read for now are waited for, and the group says why', async () => {
+  const { world } = await withGroup({}, ['a']);
+  const after = await world.restart();
+  const worker = await Worker.of(after);
+  ok(await worker.client.produce('jobs', jobs('b')));
+  const mend = after.disk.fail(({ call, path }) => (call === 'read' && path.endsWith('.seg') ? 'EIO' : null));
+  assert.equal(await worker.claim(), []);
+  assert.is((await worker.show()).blocked, Blocked.UNREADABLE);
+  mend();
+  await after.advance(7_000);
+  assert.equal((await worker.claim()).map(textOf), ['a']);
+  assert.is((await worker.show()).blocked, Blocked.NO);
+});
+
+test('a claim that a full disk has cut from the log never happened', async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b']);
+  const held = await worker.claim();
+  world.disk.failNext('writeNow', 'ENOSPC', /\.seg$/);
+  assert.ok((await worker.tryClaim()).error.retriable);
+  assert.equal(await worker.settle(held), [OK]);
+  const [next] = await worker.claim();
+  assert.equal([textOf(next), next.attempt], ['b', 1]);
+});
+
+test('a log with open records stays open, and one without keeps its figures when it is closed', async () => {
+  const { world, worker } = await withGroup({ leaseMs: 60_000 }, ['a', 'b'], { openLogsMax: 0 });
+  const held = await worker.claim();
+  await world.advance(30_000);
+  assert.ok(replicaOf(world));
+  await worker.settle(held);
+  await world.advance(30_000);
+  assert.not(replicaOf(world));
+  const [{ backlog, oldestAgeMs }] = world.service.groups.figures()[0].groups;
+  assert.equal([backlog, oldestAgeMs], [1, 60_000]);
+  assert.equal((await worker.claim()).map(textOf), ['b']);
+});
+
 test('a backlog on disk is handed out in order, around damage', async () => {
   const { world, worker } = await withGroup();
   for (const name of numbered(12)) await worker.produce(`<${name}>`.padEnd(300_000));
