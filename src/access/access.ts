@@ -175,8 +175,8 @@ export class Access {
     if (!isAllowed || request.method === 'POST') this.audit.note(identity, op, '', isAllowed);
     if (isAllowed) return null;
     this.countRefusal(ErrorCode.FORBIDDEN);
-    const needed = action === 'admin' ? 'the right admin to *' : 'a right to *: produce, consume or admin';
-    return { status: 403, message: `"${identity.name}" has no right to ${op}: it takes ${needed}` };
+    const needed = action === 'admin' ? 'admin on *' : 'produce, consume or admin on *';
+    return { status: 403, message: `"${identity.name}" has no permission for ${op}: it needs ${needed}` };
   }
 
   mayUsePages(request: IncomingMessage, transport: Transport, action: 'describe' | 'admin'): boolean {

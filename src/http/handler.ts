@@ -19,7 +19,7 @@ const ADMIN_KEYRING_PATH = `${ADMIN_PATH}keyring/`;
 export const KEYRING_PATH = `${STREAM_PATH}$keyring/`;
 
 const UNTRUSTED = { status: 403, message: 'this needs loopback or TLS' } as const;
-const PAGE_RIGHT = 'a known identity and, with a policy, a right to *; or --http-open';
+const PAGE_RIGHT = 'a known identity and, with a policy, a permission on *; or --http-open';
 const ALONE = 'this node runs alone: it takes no other nodes without --cluster-secret-file or --cluster-ca';
 
 export interface PageRefusal {

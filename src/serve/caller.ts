@@ -176,7 +176,7 @@ export class Caller extends Exchange implements Logs {
     const { payload, data: batches } = await this.#read(Op.FETCH_STREAM, messages.fetchRequest, request);
     // The policy may have changed during the wait.
     if (!this.#service.parts.policy.allows(this.identity, 'consume', log)) {
-      const message = `"${this.identity.name}" has lost the right to consume ${log}`;
+      const message = `"${this.identity.name}" has lost its permission to consume ${log}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
     }
     const { startOffset, logStart, committedEnd, closed, unconfirmed } =

@@ -365,7 +365,8 @@ export class NodeService implements Service, LogService {
     const field = op === Op.REMOVE_NODE ? 'node' : op === Op.DESCRIBE_CLUSTER || op === Op.UPGRADE_CLUSTER ? 'op' : 'log';
     const asked = `${opName(op)} ${name}`.trim();
     const right = action === 'describe' ? 'produce, consume or admin' : action === 'manage' ? 'admin' : action;
-    client.fail(id, op, ErrorCode.FORBIDDEN, { field, message: `"${identity.name}" has no right to ${asked}: it takes the right ${right}` });
+    const message = `"${identity.name}" has no permission for ${asked}: it needs ${right}`;
+    client.fail(id, op, ErrorCode.FORBIDDEN, { field, message });
     return false;
   }
 

@@ -28,8 +28,8 @@ export async function allowUndelete(
       judged(identity, Op.CREATE_LOG, formerName, false, `undelete ${uid} as ${name}`);
       // The name of the deleted log is not told to somebody who may not know it.
       const right = action === 'manage' ? 'admin' : action;
-      const need = `it takes the right ${right} to the deleted log`;
-      const message = `"${identity.name}" has no right to undelete ${uid}: ${need}`;
+      const need = `it needs ${right} on the deleted log`;
+      const message = `"${identity.name}" has no permission to undelete ${uid}: ${need}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'restore_uid', message });
     }
   }

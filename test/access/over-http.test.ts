@@ -27,8 +27,8 @@ async function guarded() {
 
 test('changes, refusals and strangers are in the audit log; a refusal names the right', async () => {
   const { cwd, server, ask } = await guarded();
-  assert.match(await ask('app', 'GET', '/status'), /^403 .*a right to \*/);
-  assert.match(await ask('app', 'DELETE', '/v1/stream/default'), /^403 .*it takes the right admin/);
+  assert.match(await ask('app', 'GET', '/status'), /^403 .*consume or admin on \*/);
+  assert.match(await ask('app', 'DELETE', '/v1/stream/default'), /^403 .*it needs admin/);
   assert.match(await ask('nobody', 'GET', '/v1/stream/default'), /^401/);
   const changes = ['$keyring/install', '$level?to=warn'].map((change) => `/v1/stream/${change}`);
   for (const path of changes) {

@@ -54,9 +54,9 @@ test('another name gives no right to a deleted log that its own name does not gi
   const server = await serve({ args, dataDir: first.dataDir });
   await asking(server.address, async ({ logs }) => {
     const refusal = await outcomeOf(logs.restore('own-2', payments));
-    assert.match(refusal, /FORBIDDEN.*right admin to the deleted log/);
+    assert.match(refusal, /FORBIDDEN.*needs admin on the deleted log/);
     assert.not.match(refusal, 'payments');
-    assert.match(await outcomeOf(logs.restore('own-2', managed)), /FORBIDDEN.*right consume/);
+    assert.match(await outcomeOf(logs.restore('own-2', managed)), /FORBIDDEN.*needs consume/);
     assert.match(await outcomeOf(logs.restore('payments', own)), 'FORBIDDEN');
     assert.match(await outcomeOf(logs.restore('own-2', 'ab'.repeat(16))), 'LOG_NOT_FOUND');
     assert.is(await outcomeOf(logs.restore('managed', managed)), 'restored');

@@ -29,7 +29,7 @@ test('the refusal of a page says its reason, and is counted', async () => {
   const { get } = await guarded();
   assert.match(await (await get('stranger', '/status')).text(), 'this token is not known');
   for (const page of ['/status', '/metrics']) {
-    assert.match(await (await get('app', page)).text(), `"app" has no right to GET ${page}`);
+    assert.match(await (await get('app', page)).text(), `"app" has no permission for GET ${page}`);
   }
   assert.match(await (await get('root', '/metrics')).text(), 'sidelog_errors_total{code="FORBIDDEN"} 2');
 });

@@ -41,7 +41,7 @@ test('only an administrator changes the rules; the command shows its token', asy
   writeFileSync(policy, 'p, app, *, produce\np, app, *, consume\np, root, *, admin\n');
   const { address } = await serve({ args: ['--tokens', tokens, '--policy', policy, '--no-local-identity'] });
   const set = (token: string): ReturnType<typeof run> => run(['log', 'buffer', 'default', '--drop-read', '--yes', '--to', address], { env: { SIDELOG_TOKEN: token } });
-  assert.match((await set(app)).stderr, /"app" has no right to ALTER_BUFFER/);
+  assert.match((await set(app)).stderr, /"app" has no permission for ALTER_BUFFER/);
   assert.match((await set(root)).stdout, /"dropRead":true/);
 });
 

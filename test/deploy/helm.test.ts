@@ -121,7 +121,7 @@ running('three pods become a cluster from empty disks, keep strangers out, and l
 
   await refused(pods.client(['consume', 'default']), /TLS/);
   await refused(pods.client(['consume', 'default', '--tls-ca', `${orders}/ca.crt`]), /certificate/);
-  await refused(pods.client(['consume', 'default', '--tls-dir', orders]), /no right/);
+  await refused(pods.client(['consume', 'default', '--tls-dir', orders]), /no permission/);
   await refused(first.exec(['consume', 'default'], { env: {} }), /certificate/);
   assert.equal([await first.get(8400, '/metrics'), await first.get(9400, '/metrics')], [403, 0]);
 
@@ -157,7 +157,7 @@ running('as a native sidecar it serves its app on loopback as soon as that may s
   const [pod] = pods.all as [Pod];
   await pods.start();
   await output(pod.exec(['produce', 'default'], { env: {}, input: 'a' }));
-  await refused(pod.exec(['log', 'create', 'other'], { env: {} }), /no right/);
+  await refused(pod.exec(['log', 'create', 'other'], { env: {} }), /no permission/);
   await pod.kill();
   await pods.start();
   assert.is(await output(pod.exec(['consume', 'default'], { env: {} })), 'a\n');

@@ -190,9 +190,9 @@ inBrowser('asks for a token, shows records only with the right to consume, and s
   await browser.sees('#records', /secret/);
   // Of the same length and written in place, so that the server never finds an empty policy.
   allow('*, produce', 'another, consume');
-  await browser.sees('#records', /"ann" has no right/);
+  await browser.sees('#records', /"ann" has no permission/);
   allow('x, produce');
-  await browser.sees('#state', /"ann" has no right to GET \/events/);
+  await browser.sees('#state', /"ann" has no permission for GET \/events/);
   assert.not.match(browser.requests.join(), token);
 });
 

@@ -159,7 +159,7 @@ test('the name in a certificate reaches no terminal unescaped', async () => {
     pki.path('audit'),
   );
   const refused = await run(['log', 'create', 'x', ...reaching(server, pki, ['odd'])]);
-  assert.match(refused.stderr, String.raw`"a\u001b[2Jb\u009bc\u202ed" has no right`);
+  assert.match(refused.stderr, String.raw`"a\u001b[2Jb\u009bc\u202ed" has no permission`);
   await server.end();
   const misnamed = await serve({ args: pki.showing('odd-server') });
   const to = ['--to', misnamed.address, '--tls-ca', pki.bundle('root'), '--tls-servername', 'localhost'];
