@@ -39,6 +39,11 @@ export class OriginTable implements ModuleState<CursorMove> {
     return (isServerOrigin(origin) ? this.#own : this.#clients).get(origin);
   }
 
+  /** The cursors of clients, in any order. */
+  clients(): IterableIterator<CursorMove> {
+    return this.#clients.values();
+  }
+
   apply(move: CursorMove): void {
     const { origin } = move;
     if (isServerOrigin(origin)) {
