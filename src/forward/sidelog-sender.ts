@@ -7,6 +7,7 @@ import type { ForwardRow } from '../replica/modules/forwards.ts';
 import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
 import { joinBatches, UnreadableError } from './batches.ts';
 import type { Joined } from './batches.ts';
+import { LoopGuard } from './loops.ts';
 import { needsFit, originAt, resume } from './resume.ts';
 import type { Fit, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
@@ -36,6 +37,7 @@ export class SidelogSender implements Sender {
   readonly isBusy = false;
   readonly #parts: SenderParts;
   readonly #upstream: SidelogUpstream;
+  readonly #loops: LoopGuard;
   #known: Known | null = null;
   /** The upstream's limit, as far as its refusals have shown it. */
   #sizeLimit = BATCH_SIZE_DEFAULT;
@@ -47,6 +49,7 @@ export class SidelogSender implements Sender {
   constructor(parts: SenderParts, upstream: SidelogUpstream) {
     this.#parts = parts;
     this.#upstream = upstream;
+    this.#loops = new LoopGuard(parts.replica);
   }
 
   async step(row: ForwardRow): Promise<Idle | null> {
@@ -83,12 +86,9 @@ export class SidelogSender implements Sender {
   }
 
   async #findResumption(row: ForwardRow): Promise<void> {
-    const { replica, position } = this.#parts;
+    const { position } = this.#parts;
     this.#known = null;
-    if ((await this.#call(() => this.#upstream.identify())) === replica.descriptor.uid) {
-      const remedy = 'name another log as the target';
-      throw new ForwardError('held', `the target is ${replica.name} itself, or a clone of it: ${remedy}`);
-    }
+    this.#loops.identified(await this.#call(() => this.#upstream.identify()));
     const found = await this.#newestCursor(row);
     if (found !== null) await this.#resumeAt(row, found);
     if (!position.isAt(row)) return;
@@ -136,6 +136,7 @@ export class SidelogSender implements Sender {
     this.#ahead = null;
     const joined = (await ahead) ?? (await this.#join(row, row.position));
     if (!position.isAt(row)) return;
+    this.#loops.check();
     const sizeMax = this.#sizeMax;
     if (joined.batch.length * 2 > sizeMax && joined.next < replica.committedEnd) {
       // Its failure is met again when the position gets there.

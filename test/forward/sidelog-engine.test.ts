@@ -2,6 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Forwards } from '../../src/forward/forwards.ts';
 import { BatchBuilder, batchCompression, buildBatch } from '../../src/wire/batch.ts';
 import { Prng, testSeed } from '../support/prng.ts';
 import { ADMIN, Edge, forwardTo, Hub, NEW_LOG, numbered } from './edge.ts';
@@ -207,6 +208,19 @@ test('a log is not forwarded to itself', async () => {
   await edge.advance(2000);
   assert.equal(await edge.values(), ['a']);
   assert.match((await edge.status()).lastError, 'the target is orders itself');
+});
+
+test('two logs that are forwarded to each other do not copy a record for ever', async () => {
+  const [toFirst, toSecond] = [new Hub(), await Hub.start()];
+  const first = await Edge.start([forwardTo(toSecond)], {}, keeping);
+  toFirst.world = first.world;
+  const { node, service } = toSecond.world;
+  const second = new Forwards({ node, service, forwards: [forwardTo(toFirst)], random: () => 0 });
+  await toSecond.advance(1000);
+  await first.settle();
+  await first.produce(['a']);
+  assert.equal([await first.values(), await toSecond.values()], [['a'], ['a']]);
+  assert.match(second.local()[0].lastError, 'go round for ever');
 });
 
 test.run();
