@@ -27,7 +27,7 @@ import { Live } from './http/live.ts';
 import { renderMetrics } from './http/node-metrics.ts';
 import { ProbePort } from './http/probe-port.ts';
 import { nodeStatus } from './http/status.ts';
-import type { SidecarFacts } from './http/status.ts';
+import type { SidecarFacts, Status } from './http/status.ts';
 import { createHttpServer } from './http/server.ts';
 import { checkAddresses } from './start/addresses.ts';
 import { Gossiping } from './start/gossiping.ts';
@@ -79,6 +79,8 @@ const CLOSE_MS_MIN = 500;
 const FORWARDS_BEGIN_MS = 5_000;
 /** Part of the grace in which forwards may get their last answers, which saves repeating those requests. */
 const FORWARDS_SHARE = 0.2;
+/** How long /status waits for the figures of closed logs. It must answer when the disk does not. */
+const CLOSED_LOGS_MS = 1_000;
 
 /** The ready line. */
 export interface ReadyInfo {
@@ -300,7 +302,7 @@ class RunningSidecar implements Sidecar {
     parts.probes.ports = probes;
     this.#http = createHttp(httpPorts(settings, {
       ...probes,
-      status: () => nodeStatus(this.#facts()),
+      status: () => this.#status(),
       may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
       judge: (request, action) => access.judgePage(request, transportOf(request.socket), action),
       cluster: parts.node.cluster,
@@ -469,6 +471,14 @@ class RunningSidecar implements Sidecar {
     const { lost } = this.#parts.watch;
     if (this.#stopping) return 'shutting down';
     return lost === '' ? (this.node.cluster?.notReady ?? null) : `the data directory is lost: ${lost}`;
+  }
+
+  /** A log that nobody has used since the start may hold a backlog, such as a removed forward's. */
+  async #status(): Promise<Status> {
+    const { replicas } = this.node;
+    const reading = replicas.opener.makeKnown(replicas.slots());
+    if (reading !== null) await within(CLOSED_LOGS_MS, reading);
+    return nodeStatus(this.#facts());
   }
 
   #facts(): SidecarFacts {

@@ -29,7 +29,11 @@ export const runCommand: Command = {
   summary: 'run an app with a sidecar beside it, which ends with it',
   arity: [1, Infinity],
   options: {
-    drain: { type: 'string', hint: 'DURATION', help: 'how long readers may go on after the app has ended, until all named positions and forwards are at the end (default 10s)' },
+    drain: {
+      type: 'string',
+      hint: 'DURATION',
+      help: 'how long consumers, groups and forwards may catch up after the app has ended (default 10s)',
+    },
     ...Object.fromEntries(Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
   },
   details: `All options of sidelog serve are taken, too. The app finds the sidecar by SIDELOG_TO; signals are passed on to it, and its exit

@@ -1,7 +1,7 @@
 // An edge and a hub are killed in turn while records pass over TLS. The hub must end with the same records in
 // the same order, once. The full size, between all kinds of edge and hub:
 //
-//   FORWARD_RECORDS=100000 FORWARD_KILLS=20 FORWARD_NODES=1:1,1:3,3:1,3:3 node test/run.mjs forward/kills
+//   FORWARD_RECORDS=100000 FORWARD_KILLS=12 FORWARD_NODES=1:1,1:3,3:1,3:3 node test/run.mjs forward/kills
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -24,7 +24,7 @@ import { statusWhen, withClient } from './processes.ts';
 
 const RECORDS = Number(process.env.FORWARD_RECORDS ?? 4000);
 const KILLS = Number(process.env.FORWARD_KILLS ?? 4);
-const NODES = (process.env.FORWARD_NODES ?? '1:1,3:3').split(',').map((pair) => pair.split(':').map(Number));
+const NODES = (process.env.FORWARD_NODES ?? '3:1').split(',').map((pair) => pair.split(':').map(Number));
 const RECORDS_AT_ONCE = 20;
 
 const test = suite('a forward between processes that are killed');

@@ -63,6 +63,11 @@ test('the backlog in a restored backup does not arrive twice, and what is append
   assert.is((await run(['restore', backup, '--data-dir', dataDir])).code, 0);
   // Without the forward at first: the log's end at the restore must be noted all the same.
   const restored = await serve({ dataDir });
+  const { forwards } = await until(async () => {
+    const status = await (await fetch(`http://${restored.address}/status`)).json();
+    return status.forwards.length > 0 && status;
+  });
+  assert.equal([forwards[0].state, forwards[0].behind], ['unconfigured', 10]);
   await produce(restored.address, series('b', 0, 5));
   await restored.end('SIGKILL');
   await drained((await serve({ dataDir, args })).address);
