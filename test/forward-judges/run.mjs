@@ -152,15 +152,8 @@ const CASES = {
   'an exporter that finds the log full tries again, and loses nothing': async () => {
     upstream.isDown = true;
     for (const size of [200_000, 10_000, 500, 1]) while ((await post('full', Buffer.alloc(size))).ok);
-    let isExported = false;
-    const exporting = tracedApp(
-      PROTO,
-      'full',
-    )(['late']).then(() => {
-      isExported = true;
-    });
-    await sleep(300);
-    assert.equal(isExported, false);
+    const exporting = tracedApp(PROTO, 'full')(['late']);
+    assert.equal(await Promise.race([exporting, sleep(300, 'still trying')]), 'still trying');
     upstream.isDown = false;
     await exporting;
     assert.deepEqual(spanNamesIn((await delivered('full')).at(-1)), ['late']);
