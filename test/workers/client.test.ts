@@ -9,7 +9,7 @@ import { freePort, serve, until } from '../support/sidecar.ts';
 import { aborted, failureOf, gate, numbered, proxyTo, withSidecar } from './support.ts';
 
 const test = suite('workers/client');
-withSidecar(test, ['--max-batch', '64KiB']);
+withSidecar(test, ['--max-batch', '64KiB', '--max-frame', '72KiB']);
 
 const QUIET = { onError: () => undefined };
 const TO_THE_END = { ...QUIET, untilEmpty: true };
