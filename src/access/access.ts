@@ -217,7 +217,8 @@ export class Access {
     if (identity === null) return null;
     const token = this.#tokens.get(identity);
     if (token !== undefined) {
-      return this.#files.tokens!.value.holds(token, Date.now()) ? null : { code: ErrorCode.AUTH_REQUIRED, message: 'the token holds no longer' };
+      if (this.#files.tokens!.value.holds(token, Date.now())) return null;
+      return { code: ErrorCode.AUTH_REQUIRED, message: 'the token has expired or was revoked' };
     }
     if (identity.mechanism !== 'certificate') return null;
     const isRevoked = this.#tls!.value.trust.hasRevoked(connection.shown);

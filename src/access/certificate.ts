@@ -105,7 +105,8 @@ export function tlsSource(paths: TlsPaths): Source<TlsFiles> {
     compare(found, present) {
       const nowMs = Date.now();
       if (!isValid(found, nowMs) && isValid(present, nowMs)) {
-        throw new SettingError(`${named(paths.cert!)}: holds from ${isoTime(found.beginsMs)} to ${isoTime(found.expiresMs)}, and not now`);
+        const period = `from ${isoTime(found.beginsMs)} to ${isoTime(found.expiresMs)}`;
+        throw new SettingError(`${named(paths.cert!)}: is valid only ${period}`);
       }
       if (found.nodeName !== present.nodeName && present.trust.nodes.length > 0) {
         throw new SettingError(`${named(paths.cert!)}: is not of the node ${present.nodeName}, as the one in use; a node keeps its name`);

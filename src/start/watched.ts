@@ -100,6 +100,10 @@ export class Watched<T> {
     this.#fault = fault;
     if ((isNew || this.#faultSaid) && !asked) return;
     this.#faultSaid = true;
-    this.#logger.log('warn', `${this.#source.what} not renewed`, { reason: fault, effect: 'the old one holds until the file is right' });
+    this.#logger.log('warn', `${this.#source.what} not renewed`, {
+      reason: fault,
+      effect: 'the old one stays in use',
+      remedy: 'correct the file; it is reloaded without a restart',
+    });
   }
 }

@@ -160,7 +160,7 @@ export class Trust {
 /** OpenSSL's word as a sentence. */
 function explain(fault: string): string {
   if (fault === 'CERT_HAS_EXPIRED') return 'the certificate has expired';
-  if (fault === 'CERT_NOT_YET_VALID') return 'the certificate does not hold yet: is a clock wrong?';
+  if (fault === 'CERT_NOT_YET_VALID') return 'the certificate is not valid yet: is a clock wrong?';
   if (/^(UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(fault)) return 'the certificate is signed by an authority that this server does not know';
   return `the certificate is not accepted: ${fault}`;
 }

@@ -112,7 +112,7 @@ if (hasOpenssl) {
     execFileSync('openssl', ['req', '-new', '-key', files.key, '-subj', '/CN=localhost', '-out', request], { stdio: 'ignore' });
     execFileSync('openssl', ['x509', '-req', '-in', request, '-key', files.key, '-days', '-1', '-out', files.cert], { stdio: 'ignore' });
     await reload('certificate not renewed');
-    assert.match(server.output.stderr, /cert\.pem: holds from \S+ to \S+, and not now/);
+    assert.match(server.output.stderr, /cert\.pem: is valid only from \S+ to \S+/);
     assert.ok(await serves(server, first));
     assert.is(await server.end(), 0);
   });
