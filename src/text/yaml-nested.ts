@@ -10,7 +10,7 @@ const KEY = /^(?:"([^"]+)"|'([^']+)'|([\w.-]+))\s*:(?:\s+|$)/;
 const ITEM = /^-(?:\s+|$)/;
 const COMMENT = /(^|\s)#.*$/;
 const FLOW_TOKENS_MAX = 50_000;
-/** A quoted text, a mark, or a plain text up to a mark. A colon is a mark only before a space or a bracket. */
+/** A quoted text, a mark, or a plain text up to a mark. A colon is a mark before a space or bracket. */
 const FLOW_TOKEN = /\s*("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[{}[\],:]|(?:[^{}[\],:]|:(?![\s{[]|$))+)/y;
 
 const indentOf = ({ text }: Line): number => text.length - text.trimStart().length;

@@ -1,4 +1,4 @@
-// FORWARD_CONTROL, a private op (docs/protocol.md §15): what `sidelog forward` and the client's `forwards` ask.
+// FORWARD_CONTROL, a private op (docs/protocol.md §15): what `sidelog forward` and `client.forwards` ask.
 // The answer's tail is JSON, with the fields that /v1/forwards has over HTTP.
 import { answerWithTail, layout, str, u8, u32, u64OrNone } from './layout.ts';
 import type { Values } from './layout.ts';

@@ -15,8 +15,10 @@ const SIGNING_KEYS_MAX = 8;
 const SIGNING_KEY_SIZE_MIN = 16;
 
 /** They frame the request, or are made for each one. */
-const OWN_HEADERS =
-  /^(connection|content-(length|encoding)|expect|keep-alive|te|trailer|transfer-encoding|upgrade|idempotency-key|webhook-.*|sidelog-source)$/;
+const OWN_HEADERS = [
+  /^(connection|content-(length|encoding)|expect|keep-alive|te|trailer|transfer-encoding|upgrade)$/,
+  /^(idempotency-key|webhook-.*|sidelog-source)$/,
+];
 
 /** A file's value. Throws RangeError while the file is wrong; nothing is sent with a value that is stale. */
 export type Reread<T> = () => T;
@@ -82,7 +84,7 @@ export function parseHeaders(text: string): Record<string, string> {
     if (size > HEADERS_SIZE_MAX) throw new RangeError(`the headers have more than ${HEADERS_SIZE_MAX} bytes`);
     for (const [written, value] of headersOnLine(number, line)) {
       const name = written.toLowerCase();
-      if (OWN_HEADERS.test(name))
+      if (OWN_HEADERS.some((own) => own.test(name)))
         throw new RangeError(`line ${number}: sidelog sets this header; leave it out`);
       if (headers.has(name)) throw new RangeError(`line ${number}: this header is there twice`);
       headers.set(name, plainValue(number, value));
