@@ -23,7 +23,7 @@ test('a run in which all passes is conformant and ends with 0', async () => {
   const report = await runFakes([fakeCase('good', passes), fakeCase('better', passes)]);
   assert.equal(statuses(report), { good: 'pass', better: 'pass' });
   assert.is(report.exitCode, 0);
-  assert.match(report.verdict, /^sidelog 1\.0: core; suite /);
+  assert.match(report.verdict, /^sidelog 1\.1: core; suite /);
 });
 
 test('a failure takes the verdict and ends with 1, with what was expected, what came, and the trace', async () => {

@@ -147,7 +147,7 @@ test('logs without their node.json, or with one of another version, are left alo
   writeFileSync(join(dataDir, 'node.json'), '{"format":99}');
   const newer = await run(['serve', '--data-dir', dataDir, ...openLoopback]);
   assert.is(newer.code, 1);
-  assert.match(newer.stderr, /^sidelog: node\.json has format 99; this version reads 1: use a newer sidelog/);
+  assert.match(newer.stderr, /^sidelog: node\.json has format 99; this version reads up to 2: use a newer sidelog/);
   writeFileSync(join(dataDir, 'node.json'), 'garbage');
   const damaged = await run(['serve', '--data-dir', dataDir, ...openLoopback]);
   assert.is(damaged.code, 1);

@@ -53,6 +53,8 @@ test('an older build follows a newer leader until the upgrade, and is refused by
   third.options = second.options = {};
   await third.start();
   await until(() => /"peer":"n3".*a build from before/.test(first.log) && third.log.includes('a build from before'), WAIT_MS);
+  const problemOfThird = async () => (await statusAt(first)).nodes.find(({ node }) => node === 'n3').problem;
+  await until(async () => /^it is refused; .*a build from before/.test(await problemOfThird()), WAIT_MS);
   await second.end();
   await second.says(/(too old for|has active) version 3.* a newer sidelog|a build from before/);
 });
