@@ -52,6 +52,7 @@ export class LogUpkeep {
   /** The log's start that was last reported, and the offset to which retention last asked to trim. */
   #startSaid: number;
   #retainedTo = 0;
+  #trimCause: 'retention' | 'drop-read' = 'retention';
 
   constructor(context: ReplicaContext, replica: LogReplica, snapshots: SnapshotStore) {
     this.#context = context;
@@ -119,11 +120,11 @@ export class LogUpkeep {
     if (condition.writes !== 0) return;
     const { ages, clock } = this.#context;
     const byAge = retainMs === 0 ? 0 : ages.expired(descriptor.uid, clock.passedMs(), retainMs);
-    this.#trimTo(Math.max(byAge, trimOffsetByBytes(log.segmentSummaries(), retainBytes)));
+    this.#trimTo(Math.max(byAge, trimOffsetByBytes(log.segmentSummaries(), retainBytes)), 'retention');
   }
 
   #dropRead(): void {
-    if (this.replica.condition.writes === 0) this.#trimTo(passedOffset(this.replica));
+    if (this.replica.condition.writes === 0) this.#trimTo(passedOffset(this.replica), 'drop-read');
   }
 
   /** From half of the budget on, room is made at every tick, so that producers with good readers are not refused. */
@@ -147,10 +148,11 @@ export class LogUpkeep {
     this.#context.logEvent(isAt ? 'warn' : 'info', isAt ? 'budget used up' : 'budget has room again', { log: this.replica.descriptor.name });
   }
 
-  #trimTo(offset: number): void {
+  #trimTo(offset: number, cause: 'retention' | 'drop-read'): void {
     const { logStart, committedEnd } = this.replica;
     if (offset <= logStart || offset > committedEnd) return;
     this.#retainedTo = offset;
+    this.#trimCause = cause;
     this.replica.writes.trimByRetention(offset);
   }
 
@@ -172,7 +174,7 @@ export class LogUpkeep {
     const { descriptor, logStart } = this.replica;
     const records = logStart - this.#startSaid;
     this.#startSaid = logStart;
-    const cause = logStart === this.#retainedTo ? 'retention' : 'request';
+    const cause = logStart === this.#retainedTo ? this.#trimCause : 'request';
     this.#context.logEvent('info', 'log trimmed', { log: descriptor.name, logStart, records, cause });
   }
 

@@ -8,6 +8,7 @@ import type { Command, Outcome } from '../../src/catalog/commands.ts';
 import { joinCommand, replicationShown } from '../../src/catalog/placement.ts';
 import type { CatalogLog, NodeFacts } from '../../src/catalog/types.ts';
 import { ControlType, StateError } from '../../src/replica/control.ts';
+import { MODULES } from '../../src/replica/modules/states.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FIGURES, settings } from './support/world.ts';
 
@@ -247,8 +248,13 @@ test('fields that this version does not know stay out', () => {
 });
 
 test('a new type of control entry needs a new active version: an older follower would stop at it', () => {
-  const typesOfVersion: Record<number, number[]> = { 1: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 32] };
+  const typesOfVersion: Record<number, number[]> = {
+    1: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 32],
+    2: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
+  };
   assert.equal(Object.values(ControlType), typesOfVersion[ACTIVE_VERSION_MAX]);
+  const modules = MODULES.map(({ id, activeVersion }) => `${id} from version ${activeVersion}`);
+  assert.equal(modules, ['1 from version 2', '2 from version 2', '3 from version 2']);
 });
 
 test.run();

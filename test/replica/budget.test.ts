@@ -64,7 +64,7 @@ test('a budget refuses new records and deletes none; a retry is still known, and
 });
 
 test('records go when all positions have passed them, and without positions none', async () => {
-  const { client } = await start(BOTH);
+  const { world, client } = await start(BOTH);
   const end = await fill(client);
   assert.is(await startOf(client), 0);
   await put(client, 'slow', 0);
@@ -72,6 +72,7 @@ test('records go when all positions have passed them, and without positions none
   assert.is(await startOf(client), 0);
   await put(client, 'slow', 11);
   assert.is(await startOf(client), 10, 'whole segments of two records');
+  assert.is(world.events.findLast(({ event }) => event === 'log trimmed').fields.cause, 'drop-read');
   assert.ok((await fill(client)) >= end + 9);
   await put(client, 'slow', NONE);
   const start_ = await startOf(client);

@@ -145,11 +145,12 @@ rules('lets any other exception of the service through: it is our fault', () => 
 
 rules('sends the details of an error, and a message for people when there is none', () => {
   const connection = connectReady();
-  connection.send(Buffer.concat([produceFrame(2), produceFrame(3)]));
+  connection.send(Buffer.concat([produceFrame(2), produceFrame(3), produceFrame(4)]));
   connection.session.error(2, Op.PRODUCE, ErrorCode.NOT_LEADER, {
-    leader: { node: 'n2', term: 7, address: '10.0.0.2:8400' }, retryAfterMs: 0,
+    leader: { node: 'n2', term: 7, address: '10.0.0.2:8400' }, retryAfterMs: 0, message: 'not leader',
   });
   connection.session.error(3, Op.PRODUCE, ErrorCode.OFFSET_MISMATCH, { nextOffset: 12, message: 'later', retryAfterMs: 5 });
+  connection.session.error(4, Op.PRODUCE, ErrorCode.NOT_LEADER);
   const before = connection.host.sent.length;
   connection.host.settle();
   assert.is(
@@ -157,6 +158,7 @@ rules('sends the details of an error, and a message for people when there is non
     '0000003b2001019000000002090000000000000a6e6f74206c6561646572001f0001001b00026e320000000000000007000d31302e302e302e323a38343030',
     'the golden NOT_LEADER',
   );
+  assert.ok(connection.host.sent.includes('this node does not lead the log'));
   const error = errorOf(connection.fresh()[1]!);
   assert.equal([error.detail.nextOffset, error.message, error.retryAfterMs], [12, 'later', 5]);
 });

@@ -3,6 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
+import { isBareCode, sentenceFor } from '../../src/wire/error-sentences.ts';
 import { readErrorBody, writeErrorBody } from '../../src/wire/error-body.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { beginFrame, endFrame, FrameReader } from '../../src/wire/frame.ts';
@@ -51,7 +52,9 @@ test('the payload of every frame is decoded as its row says', () => {
       if (row.fields.error !== null) assert.is(error.name, row.fields.error, row.id);
       assert.is(error.class, payload.class, row.id);
       assert.is(error.retryAfterMs, payload.retry_after_ms, row.id);
-      if (payload.message !== '') assert.is(error.message, payload.message, row.id);
+      // A message that only repeats the code gives way to a sentence.
+      if (isBareCode(error.code, payload.message)) assert.match(error.message, sentenceFor(error.code), row.id);
+      else if (payload.message !== '') assert.is(error.message, payload.message, row.id);
       assertMatches(error.detail, payload.tlvs, row.id);
       continue;
     }
