@@ -71,6 +71,7 @@ export const SLOW = [
   'test/faults/many-logs',
   'test/files/bounds',
   'test/forward-http/proof',
+  'test/forward-http/spool',
   'test/forward/kills',
   'test/forward/operating',
   'test/groups/cluster',

@@ -35,7 +35,7 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
       seq $1 | sidelog produce default --resume test --timeout 2m | grep '"records":1,'
       until [ "$(sidelog consume default --to $n1)" = "$(seq $1)" ]; do sleep 0.2; done
     }
-    mkdir larger-disk; launch n1; launch n2; start n3; sidelog cluster status --wait
+    launch n1; launch n2; start n3; sidelog cluster status --wait
     ${steps.map((step, i) => `${step}holds ${i + 1}`).join('\n')}
     test -L n2.before`;
   const addresses = Object.fromEntries(nodes.map(({ name, address }) => [name, address]));
