@@ -1,6 +1,7 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
+import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
 import {
   exactDuration, exactSize, formatSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes,
@@ -9,6 +10,7 @@ import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
+import { backlogOf } from './log-backlog.ts';
 import { makeStream, parseContentType, withStreamFacts } from './log-stream.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
 import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
@@ -123,14 +125,20 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log delete', operands: 'LOG', arity: [1, 1],
-    summary: 'move a log to the trash', options: {},
-    details: 'Prints the log_uid for `sidelog log undelete`, which works until --trash-after is over.',
+    summary: 'move a log to the trash', options: { yes: YES_OPTION },
+    details:
+      'Prints the log_uid for `sidelog log undelete`, which works until --trash-after is over. If a ' +
+      'forward or a group has a backlog, it asks first at a terminal, and warns on stderr in a script.',
     prepare: ({ values, operands }) => async (client) => {
       const [log] = operands as [string];
       // A list is answered also when no node of the log is left.
       const listed = (await client.logs.list({ prefix: log })).find((one) => one.log === log);
       const { logUid } = listed ?? (await client.logs.describe(log));
+      const backlog = await backlogOf(values, log);
+      const isAtTerminal = process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY;
+      if (backlog !== '' && isAtTerminal) await confirm(values, `log "${log}" still has ${backlog}`);
       await client.logs.delete(log, { logUid });
+      if (backlog !== '') process.stderr.write(`sidelog: log "${log}" went to the trash with ${backlog}\n`);
       const undelete = `sidelog log undelete ${logUid}`;
       printResult(values, { log, logUid, undelete }, `Deleted log "${log}". To bring it back: ${undelete}`);
     },
@@ -146,7 +154,11 @@ const COMMANDS: readonly LogCommand[] = [
       return async (client) => {
         const log = (values['as'] as string | undefined) ?? (await client.logs.list({ trash: true })).find((deleted) => deleted.logUid === uid)?.log;
         if (log === undefined) throw new CliError(`no deleted log has the uid ${uid}; see: sidelog log list --deleted`);
-        const { logUid } = await client.logs.restore(log, uid);
+        const { logUid } = await client.logs.restore(log, uid).catch((error: unknown) => {
+          if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_EXISTS) throw error;
+          const remedy = 'bring the deleted one back under another name with --as LOG';
+          throw new CliError(`a log "${log}" exists already (LOG_EXISTS); ${remedy}`);
+        });
         printResult(values, { log, logUid }, `Brought back log "${log}", under the new log_uid ${logUid}.`);
       };
     },

@@ -41,7 +41,9 @@ export function describeWork({
   forwardsElsewhere = [],
   peers = [],
 }: Partial<Status>): string {
-  const troubled = forwards.filter(({ state }) => ['retrying', 'held', 'unconfigured'].includes(state));
+  const troubled = forwards.filter(
+    ({ state, lastError }) => lastError !== '' || ['retrying', 'held', 'unconfigured'].includes(state),
+  );
   const lines = [
     ...troubled.map(({ name, lastError }) => `forward ${name}: ${lastError || 'see sidelog forward list'}`),
     ...forwardsElsewhere.map(

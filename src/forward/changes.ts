@@ -40,7 +40,6 @@ export class PositionChange {
     }
     // A refusal must not come from a leader that was replaced.
     await position.confirm();
-    if (change === Change.MOVE || change === Change.MOVE_TO_START) await this.#refuseDoubling();
     const { row } = position;
     switch (change) {
       case Change.SKIP:
@@ -54,7 +53,7 @@ export class PositionChange {
       case Change.MOVE_TO_START:
       case Change.MOVE_TO_END:
         this.#checkRange(offset);
-        position.move(row, this.#destination());
+        this.#move(row, this.#destination());
         break;
       case Change.NEW_ORIGIN:
         this.#renewOrigin(row);
@@ -112,22 +111,17 @@ export class PositionChange {
   #checkRange(offset: number): void {
     const { logStart, committedEnd, name } = this.#replica;
     if (this.#request.change !== Change.MOVE || (offset >= logStart && offset <= committedEnd)) return;
-    const message = `${name} has the offsets from ${logStart} to its end at ${committedEnd}, not ${offset}`;
+    const message = `the forward ${this.#request.forward} cannot move to offset ${offset} of ${name}`;
     throw new ProtocolError(ErrorCode.OFFSET_OUT_OF_RANGE, { message, range: { logStart, committedEnd } });
   }
 
-  /** The forward would jump to the cursor again, which would look as if the move had been ignored. */
-  async #refuseDoubling(): Promise<void> {
-    const upstream = this.#runner?.forward.upstream;
-    const { origin, position } = this.#position.row;
-    if (upstream?.kind !== 'sidelog' || this.#destination() >= position) return;
-    const cursor = await upstream
-      .identify()
-      .then(() => upstream.cursor(origin))
-      .catch(() => null);
-    if (cursor === null || cursor.next <= this.#destination()) return;
-    const problem = `the upstream has this log up to offset ${cursor.next}, and takes no record twice`;
-    throw invalid(`${problem}. To send records again, add a forward with another name`);
+  #move(row: ForwardRow, destination: number): void {
+    if (destination >= row.position) {
+      this.#position.move(row, destination);
+      return;
+    }
+    this.#position.sendAgain(row, destination);
+    this.#runner?.failures.dropWarning();
   }
 
   #renewOrigin(row: ForwardRow): void {

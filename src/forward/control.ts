@@ -52,7 +52,7 @@ export interface ForwardStatus {
   readonly discarded: number;
   /** Failed tries since this leader took over. */
   readonly failures: number;
-  /** Why it retries or holds. Kept after a success; '' = nothing has failed. One printable line. */
+  /** Why it retries or holds, or else a warning of a gap upstream; '' = all is well. One printable line. */
   readonly lastError: string;
   /** Unix ms; 0 = never. */
   readonly lastErrorAt: number;

@@ -8,6 +8,7 @@ import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { BacklogAges } from './ages.ts';
 import type { ForwardStatus } from './control.ts';
+import { LeftOvers, warnOfRename } from './leftovers.ts';
 import { Runner } from './runner.ts';
 import type { RunnerPorts } from './runner.ts';
 import { leaderStatus } from './status.ts';
@@ -39,6 +40,7 @@ export class ForwardDuty implements Duty<LogTask> {
   readonly #byLog = new Map<string, Forward[]>();
   readonly #tasks = new Map<LogReplica, LogTask>();
   readonly #ages = new BacklogAges();
+  readonly #leftOvers = new LeftOvers();
   #isFinishing = false;
 
   constructor(node: Node, forwards: readonly Forward[], ports: RunnerPorts) {
@@ -66,6 +68,10 @@ export class ForwardDuty implements Duty<LogTask> {
     const forwards = this.#byLog.get(replica.name);
     if (forwards === undefined || this.#isFinishing) return null;
     if (this.#node.directory.activeVersion.current < MODULES_VERSION) return null;
+    for (const { settings } of forwards) {
+      const isNew = !rowsOf(replica).some(({ name }) => name === settings.name);
+      if (isNew) warnOfRename(replica, settings.name, this.#leftOversIn(replica));
+    }
     replica.pin();
     const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));
     const task = new LogTask(runners, () => {
@@ -82,8 +88,14 @@ export class ForwardDuty implements Duty<LogTask> {
   }
 
   watch(replica: LogReplica): void {
-    if (replica.group.office === 'leading' && replica.state.modules.has(FORWARDS))
-      void this.renewAges(replica);
+    if (replica.group.office !== 'leading' || !replica.state.modules.has(FORWARDS)) return;
+    this.#leftOvers.report(replica, this.#leftOversIn(replica));
+    void this.renewAges(replica);
+  }
+
+  #leftOversIn(replica: LogReplica): ForwardRow[] {
+    const forwards = this.forwardsOf(replica.name);
+    return rowsOf(replica).filter(({ name }) => !forwards.some(({ settings }) => settings.name === name));
   }
 
   /** A forward of the settings has no position in this log yet, so drop-read must not act. */

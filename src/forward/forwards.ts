@@ -5,6 +5,7 @@ import type { Node } from '../node/node.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { leftOverOf } from '../wire/forward-control.ts';
 import { NONE } from '../wire/limits.ts';
 import type { Logs } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
@@ -165,15 +166,13 @@ export class Forwards implements ForwardControl {
   }
 
   async forget(identity: Identity, name: string): Promise<void> {
-    // The name may have been given to a forward of another log since.
-    const ownLog = this.configured.find((settings) => settings.name === name)?.log;
-    const found = (await this.list(identity)).filter(
-      (status) => status.name === name && status.log !== ownLog,
-    );
-    const leftOver = found.find(({ state }) => state === 'unconfigured') ?? found[0];
+    const listed = await this.list(identity);
+    const leftOver = leftOverOf(listed, name);
     if (leftOver === undefined) {
       await this.#logOf(identity, name);
-      throw stillConfigured(this.#options.node.context.nodeName, name);
+      const isOwn = this.configured.some((settings) => settings.name === name);
+      const { nodeName } = this.#options.node.context;
+      throw stillConfigured(isOwn ? nodeName : named(listed, name).leader || nodeName, name);
     }
     await this.#change(identity, leftOver.log, name, Change.FORGET, NONE);
   }

@@ -10,7 +10,7 @@ import type { Failure } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
 import { readRuns, TRIMMED } from './source.ts';
 import { UNSENDABLE } from './upstream.ts';
-import type { HttpAnswer, HttpUpstream, SourceRecord } from './upstream.ts';
+import type { Delivery, HttpAnswer, HttpUpstream, SourceRecord } from './upstream.ts';
 
 /** Only these say something about the record. A wrong password or path must not destroy data. */
 const REFUSALS: ReadonlySet<number> = new Set([UNSENDABLE, 400, 413, 422]);
@@ -20,6 +20,8 @@ class Request {
   readonly records: readonly SourceRecord[];
   state: 'unsent' | 'sent' | 'delivered' | 'refused' = 'unsent';
   answer: HttpAnswer | null = null;
+  /** While it is under way. */
+  delivery: Delivery | null = null;
 
   constructor(records: readonly SourceRecord[]) {
     this.records = records;
@@ -77,7 +79,10 @@ export class HttpSender implements Sender {
   /** Drops what the position has passed, and everything if an administrator has moved it elsewhere. */
   #follow(position: number): void {
     const at = this.#requests.findIndex(({ first }) => first === position);
-    if (at !== 0) this.#requests = at < 0 ? [] : this.#requests.slice(at);
+    for (const { delivery } of this.#requests.splice(0, at < 0 ? this.#requests.length : at)) {
+      // It would keep the next record waiting until its timeout.
+      if (delivery !== null) this.#upstream.abort?.(delivery);
+    }
     if (at < 0) this.#isReadBlocked = false;
   }
 
@@ -162,6 +167,7 @@ export class HttpSender implements Sender {
     const { settings, replica, backoff, position, wake } = this.#parts;
     const delivery = { forward: settings.name, logUid: replica.descriptor.uid, records: request.records };
     request.state = 'sent';
+    request.delivery = delivery;
     this.#underWay++;
     let failure: Failure | null;
     try {
@@ -171,6 +177,7 @@ export class HttpSender implements Sender {
       failure = { kind: 'retrying', message: (error as Error).message };
     }
     this.#underWay--;
+    request.delivery = null;
     if (failure === null) {
       request.state = REFUSALS.has(request.answer!.status) ? 'refused' : 'delivered';
       backoff.succeeded();
@@ -185,10 +192,13 @@ export class HttpSender implements Sender {
 /** Null if the answer is final. */
 function failureOf({ status, text, retryAfterMs }: HttpAnswer): Failure | null {
   if ((status >= 200 && status < 300) || REFUSALS.has(status)) return null;
-  const isRedirect = status >= 300 && status < 400;
-  const note = isRedirect ? ' (redirects are not followed: name the final URL as the target)' : '';
-  const message = `the upstream answered ${status}${note}${text === '' ? '' : `: ${text}`}`;
+  const message = `the upstream answered ${status}${noteOn(status)}${text === '' ? '' : `: ${text}`}`;
   return { kind: 'retrying', message, pauseMsMin: retryAfterMs };
+}
+
+function noteOn(status: number): string {
+  if (status >= 300 && status < 400) return ' (redirects are not followed: name the final URL as the target)';
+  return status === 401 || status === 403 ? " (check the forward's tokenFile or headersFile)" : '';
 }
 
 function isReadFailure(error: unknown): boolean {

@@ -12,6 +12,9 @@ import { ID_SIZE, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
 export const LOST = 'lost';
 
 const ORIGIN_SUFFIX_SIZE = 8;
+const SENT_AND_DELETED =
+  'the upstream lacks the records, which were deleted here after the forward had passed them: ' +
+  'they went to another target, or the upstream has lost them';
 
 /** Its methods throw ProtocolError once the term is over, or while the log takes no writes. */
 export class ForwardPosition {
@@ -105,9 +108,34 @@ export class ForwardPosition {
 
   /** Moves the position without a delivery or a dead letter. */
   move(seen: ForwardRow, position: number): void {
+    this.#change(seen, this.#movedTo(seen, position));
+  }
+
+  /** Moves back to an upstream's cursor. What was delivered and has been deleted since is given up. */
+  rewind(seen: ForwardRow, position: number): void {
+    const next = Math.min(this.#replica.logStart, seen.confirmed);
+    const dying = position < next ? { next, reason: LOST, status: '', answer: SENT_AND_DELETED } : null;
+    this.#change(seen, { ...this.#movedTo(seen, position), dying });
+  }
+
+  /** Moves back under a new origin, because the cursor of the present one would refuse the records. */
+  sendAgain(seen: ForwardRow, position: number): void {
+    this.#change(seen, { ...this.#movedTo(seen, position), ...this.#newOrigin() });
+  }
+
+  renewOrigin(seen: ForwardRow): void {
+    this.#change(seen, this.#newOrigin());
+  }
+
+  async forget(): Promise<void> {
+    this.#stage({ kind: ForwardChangeKind.FORGET, name: this.row.name });
+    await this.#replica.modules.committed(this.#deadlineMs());
+  }
+
+  #movedTo(seen: ForwardRow, position: number): Partial<ForwardRow> {
     const passed = Math.max(0, position - seen.position);
     const lost = Math.min(passed, Math.max(0, this.#replica.logStart - seen.position));
-    this.#change(seen, {
+    return {
       position,
       confirmed: Math.min(seen.confirmed, position),
       lost: seen.lost + lost,
@@ -115,20 +143,17 @@ export class ForwardPosition {
       // The letter may have been written, so its number is not used again.
       letters: seen.letters + Number(seen.dying !== null),
       dying: null,
-    });
+    };
   }
 
-  /** The suffix is random, because every clone of a directory may need an origin of its own. */
-  renewOrigin(seen: ForwardRow): void {
+  /**
+   * The suffix is random, because every clone of a directory may need an origin of its own. Nothing has been
+   * confirmed under it, so an upstream without its cursor has lost nothing.
+   */
+  #newOrigin(): Partial<ForwardRow> {
     const { context, descriptor } = this.#replica;
     const suffix = context.randomBytes(ORIGIN_SUFFIX_SIZE).toString('hex');
-    const origin = `${originOf(descriptor.uid, this.#name)}/${suffix}`;
-    this.#change(seen, { origin, formerOrigins: [], confirmed: seen.position });
-  }
-
-  async forget(): Promise<void> {
-    this.#stage({ kind: ForwardChangeKind.FORGET, name: this.row.name });
-    await this.#replica.modules.committed(this.#deadlineMs());
+    return { origin: `${originOf(descriptor.uid, this.#name)}/${suffix}`, formerOrigins: [], confirmed: 0 };
   }
 
   #find(): ForwardRow | undefined {

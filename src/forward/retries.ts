@@ -48,6 +48,8 @@ export class FailureLog {
   lastMessage = '';
   /** Unix ms. */
   lastAtMs = 0;
+  /** What status says while nothing fails; '' = nothing. */
+  warning = '';
   readonly #replica: LogReplica;
   readonly #forward: string;
   #logged = { message: '', atMs: -Infinity };
@@ -72,6 +74,20 @@ export class FailureLog {
     const fields = { forward: this.#forward, log: this.#replica.name, reason: this.lastMessage, effect };
     if (kind === 'retrying') logEvent('warn', 'forward is retrying', { ...fields, remedy: RETRY_REMEDY });
     else logEvent('error', 'forward is held', { ...fields, remedy: 'act on the reason; it then goes on' });
+  }
+
+  /** For what does not stop the forward, and still needs a look. */
+  warn(event: string, reason: string, remedy: string): void {
+    const warning = `${reason}. ${remedy}`;
+    if (warning === this.warning) return;
+    const { context, name: log } = this.#replica;
+    this.warning = warning;
+    this.lastAtMs = context.clock.nowMs();
+    context.logEvent('warn', event, { forward: this.#forward, log, reason, remedy });
+  }
+
+  dropWarning(): void {
+    this.warning = '';
   }
 
   recovered(): void {

@@ -67,6 +67,7 @@ export class Runner {
       replica,
       position: this.#position,
       backoff: this.#upstreamBackoff,
+      failures: this.failures,
       wake: () => this.#alarm.ring(),
       maySend: () => this.#isCurrent && !this.#isFinishing,
     };

@@ -2,7 +2,7 @@
 import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { ForwardPosition } from './position.ts';
-import type { Backoff } from './retries.ts';
+import type { Backoff, FailureLog } from './retries.ts';
 import type { ForwardSettings } from './settings.ts';
 
 export interface SenderParts {
@@ -11,6 +11,7 @@ export interface SenderParts {
   readonly position: ForwardPosition;
   /** For the upstream's failures. */
   readonly backoff: Backoff;
+  readonly failures: FailureLog;
   /** Ends the loop's sleep. */
   wake(): void;
   /** False once the term is over or the node stops. Asked right before each request. */

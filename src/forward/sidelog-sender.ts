@@ -92,7 +92,22 @@ export class SidelogSender implements Sender {
     const found = await this.#newestCursor(row);
     if (found !== null) await this.#resumeAt(row, found);
     if (!position.isAt(row)) return;
+    if (found === null && row.sent > 0 && row.confirmed > 0) this.#warnOfGap(row);
     this.#know(row, found?.origin === originAt(row, row.position).origin ? found.next : null);
+  }
+
+  /** The forward goes on all the same: after a change of target, the gap may be meant. */
+  #warnOfGap({ name, confirmed, position }: ForwardRow): void {
+    const { logStart } = this.#parts.replica;
+    const reason =
+      `the upstream has no cursor of this forward, so it lacks what was sent before offset ${confirmed}: ` +
+      `it is another target, or its log is new or was restored. The forward went on at ${position}`;
+    const resend = `"sidelog forward move ${name} ${logStart}"`;
+    const remedy =
+      logStart < confirmed
+        ? `To send the offsets ${logStart} to ${confirmed - 1} and all later ones again, run ${resend}`
+        : 'This log has deleted those records: only the former upstream or a backup has them';
+    this.#parts.failures.warn('forward has no cursor at its upstream', reason, remedy);
   }
 
   async #newestCursor(row: ForwardRow): Promise<Found | null> {
@@ -114,9 +129,13 @@ export class SidelogSender implements Sender {
       const why = 'the records are gone, and the upstream may or may not have them';
       position.lose(row, Math.max(verdict.offset, replica.logStart), why);
     } else if (verdict.kind === 'rewind') {
-      position.move(row, verdict.offset);
+      position.rewind(row, verdict.offset);
       const fields = { forward: settings.name, from: row.position, to: verdict.offset };
-      replica.context.logEvent('warn', 'forward goes back: the upstream has lost records', fields);
+      replica.context.logEvent(
+        'warn',
+        'forward goes back: the upstream lacks records that were sent',
+        fields,
+      );
     } else if (verdict.kind === 'cloned') {
       // A leader that was replaced sees the same.
       await position.confirm();

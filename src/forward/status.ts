@@ -69,16 +69,25 @@ export function leaderStatus(facts: LeaderFacts): ForwardStatus {
 
 function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState, string] {
   const { condition, context, committedEnd } = replica;
-  if (settings === undefined) return ['unconfigured', notInSettings(context.nodeName, row.name)];
+  if (settings === undefined) {
+    const names = { name: row.name, log: replica.name };
+    return ['unconfigured', notInSettings(context.nodeName, names, !replica.group.core.isSoleVoter)];
+  }
   if (runner === undefined) return condition.writes === 0 ? ['starting', ''] : ['held', condition.message];
   const { failure, failures } = runner;
   if (failure !== null) return [failure.kind === 'retrying' ? 'retrying' : 'held', failure.message];
-  return [row.position < committedEnd ? 'sending' : 'idle', failures.lastMessage];
+  return [row.position < committedEnd ? 'sending' : 'idle', failures.warning];
 }
 
-export function notInSettings(node: string, forward: string): string {
-  return (
-    `${node} leads the log and has no forward ${forward} in its settings, so nothing is sent. ` +
-    `Add it there, or give up its backlog with "sidelog forward forget ${forward}"`
-  );
+export function notInSettings(node: string, names: Names, isReplicated: boolean): string {
+  const problem = `${node} leads the log and has no forward ${names.name} in its settings`;
+  return `${problem}, so nothing is sent: ${remedyForLeftOver(names, isReplicated)}`;
+}
+
+/** A leader does not know the settings of the other nodes. */
+export function remedyForLeftOver({ name, log }: Names, isReplicated: boolean): string {
+  const forget = `give up its backlog with "sidelog forward forget ${name}"`;
+  if (!isReplicated) return `add it to the settings, or ${forget}`;
+  const transfer = `let a node that has it lead with "sidelog cluster transfer ${log} NODE"`;
+  return `add it to the leader's settings, or ${transfer}. Only if no node is meant to have it, ${forget}`;
 }

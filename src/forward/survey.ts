@@ -116,7 +116,8 @@ export class Survey {
     return closedPositions(slot).map(({ name, ...figures }) => {
       const settings = this.#settingsOf(log).find((forward) => forward.name === name);
       if (settings !== undefined) return bareStatus(settings, 'starting', '', figures);
-      const why = notInSettings(this.#service.parts.context.nodeName, name);
+      const { context, directory } = this.#service.parts;
+      const why = notInSettings(context.nodeName, { name, log }, directory.cluster !== null);
       return bareStatus({ name, log }, 'unconfigured', why, figures);
     });
   }
@@ -132,7 +133,7 @@ export class Survey {
     const setup = this.#setups.get(log);
     if (setup === undefined) return [];
     const isDeleted = figures === undefined && setup.wasDone;
-    const why = isDeleted ? `${log} was deleted: undelete it, create it again, or restart` : setup.problem;
+    const why = isDeleted ? wasDeleted(log) : setup.problem;
     return this.#settingsOf(log)
       .filter(({ name }) => !found.some((status) => status.log === log && status.name === name))
       .map((settings) => bareStatus(settings, why === '' ? 'starting' : 'held', why, figures));
@@ -148,6 +149,14 @@ export class Survey {
   #settingsOf(log: string): ForwardSettings[] {
     return this.#duty.forwardsOf(log).map(({ settings }) => settings);
   }
+}
+
+/** A log that is created by hand would have neither a budget nor drop-read. */
+function wasDeleted(log: string): string {
+  return (
+    `${log} was deleted: bring it back with "sidelog log undelete" ("sidelog log list --deleted" has its ` +
+    'log_uid), or restart the server, which creates an empty buffer'
+  );
 }
 
 /** For a forward without a position, everything in the log is unsent. */

@@ -47,6 +47,8 @@ export interface HttpUpstream {
   canJoin(first: SourceRecord, next: SourceRecord): boolean;
   /** Builds, signs and sends one request. The same delivery gives the same idempotency key. */
   send(delivery: Delivery): Promise<HttpAnswer>;
+  /** Rejects the `send` of this very object, if that is still under way. */
+  abort?(delivery: Delivery): void;
   /** Rejects what is under way. Called once, when the node stops. */
   close(): void;
 }

@@ -77,7 +77,7 @@ export function retryAfterMs({ 'retry-after': text = '', date = '' }: IncomingHt
 }
 
 const ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_)/, "if it has its own authority, set the forward's tlsCa"],
+  [/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_)/, "if it has its own authority, set the forward's tlsCa or tlsDir"],
   [/^ERR_TLS_CERT_ALTNAME/, "use a name that the certificate covers, or set the forward's tlsServername"],
   [/CERTIFICATE_REQUIRED/, "set the forward's tlsCert and tlsKey"],
 ];

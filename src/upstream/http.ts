@@ -55,7 +55,7 @@ export class NodeHttpUpstream implements HttpUpstream {
   readonly kind = 'http';
   readonly #target: HttpTarget;
   readonly #host: string;
-  readonly #open = new Set<ClientRequest>();
+  readonly #open = new Map<ClientRequest, Delivery>();
   #agent: Agent | null = null;
   #agentTls: TlsOptions | null = null;
   #isClosed = false;
@@ -78,7 +78,7 @@ export class NodeHttpUpstream implements HttpUpstream {
       if (!(error instanceof Unsendable)) throw error;
       return { status: UNSENDABLE, retryAfterMs: 0, text: error.message };
     }
-    const { status, headers, body } = await this.exchange(outgoing);
+    const { status, headers, body } = await this.exchange(outgoing, delivery);
     if (status >= 200 && status < 300) return { status, retryAfterMs: 0, text: '' };
     // A status line may say 000, which must not be taken for UNSENDABLE.
     if (status < 100) throw new Error(`the answer is not HTTP (status ${status})`);
@@ -88,9 +88,15 @@ export class NodeHttpUpstream implements HttpUpstream {
     return { status, retryAfterMs: retryAfterMs(headers), text };
   }
 
+  abort(delivery: Delivery): void {
+    for (const [open, carried] of this.#open) {
+      if (carried === delivery) open.destroy(new Error('the request was given up'));
+    }
+  }
+
   close(): void {
     this.#isClosed = true;
-    for (const open of this.#open) open.destroy(new Error('the node is shutting down'));
+    for (const open of this.#open.keys()) open.destroy(new Error('the node is shutting down'));
     this.#agent?.destroy();
   }
 
@@ -116,12 +122,12 @@ export class NodeHttpUpstream implements HttpUpstream {
   }
 
   /** All that touches a socket. The simulator overrides it. */
-  protected async exchange({ path, headers, body }: Outgoing): Promise<RawAnswer> {
+  protected async exchange({ path, headers, body }: Outgoing, delivery: Delivery): Promise<RawAnswer> {
     if (this.#isClosed) throw new Error('the node is shutting down');
     const { url, timeoutMs } = this.#target;
     const where: RequestOptions = { protocol: url.protocol, host: this.#host, port: url.port || undefined };
     const sent = request({ ...where, agent: this.#currentAgent(), method: 'POST', path, headers });
-    this.#open.add(sent);
+    this.#open.set(sent, delivery);
     try {
       return await exchange(sent, body, timeoutMs);
     } catch (error) {

@@ -10,8 +10,10 @@ import { resolveHost } from '../tls/dial.ts';
 import { batchCompression } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Compression } from '../wire/ops.ts';
+import { whyNotConnected } from './sidelog-advice.ts';
 
 const CONNECT_MS_MAX = 10_000;
+const WHO_SENDS = "allow it in the upstream's policy, or check the forward's tokenFile or tlsDir";
 
 export interface SidelogTarget {
   /** The log at the upstream. */
@@ -122,7 +124,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
       try {
         return await this.#open(await aimedAt(target, options, turn));
       } catch (error) {
-        reasons.add((error as Error).message);
+        reasons.add(whyNotConnected(error as Error));
       }
     }
     throw new Error(`no connection to the upstream: ${[...reasons].join('; ')}`);
@@ -175,6 +177,8 @@ function explain(error: Error, log: string): string {
       return `no answer from the upstream: ${error.message}`;
     case ErrorCode.LOG_NOT_FOUND:
       return `the upstream has no log ${log}: run "sidelog log create ${log}" there`;
+    case ErrorCode.FORBIDDEN:
+      return `the upstream answered FORBIDDEN: ${error.message}; ${WHO_SENDS}`;
     case ErrorCode.UNSUPPORTED_FEATURE:
       return `the upstream cannot take records exactly once, so none is sent: ${error.message}`;
     default:

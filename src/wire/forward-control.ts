@@ -28,3 +28,15 @@ export const forwardControlRequest = layout({ action: u8, forward: str, offset: 
 export type ForwardControlRequest = Values<typeof forwardControlRequest>;
 
 export const forwardControlResponse = answerWithTail({}, {}, 'json');
+
+/**
+ * The position that FORGET deletes, from the answer to LIST: a name may have been given to a forward of
+ * another log since. The server and the command line's question must mean the same one. Only a forward
+ * that is in the settings of neither the asked node nor the leader has no target.
+ */
+export function leftOverOf<T extends { readonly name: string; readonly target: string }>(
+  listed: readonly T[],
+  forward: string,
+): T | undefined {
+  return listed.find(({ name, target }) => name === forward && target === '');
+}

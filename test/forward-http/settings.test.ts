@@ -107,6 +107,12 @@ const MISTAKES = [
   [{ a: { url: HTTPS, tlsCert: 'c.pem' } }, /go together/],
   [{ a: { url: HTTPS, deadLetterLog: 'a' } }, /choose another/],
   [{ a: HTTPS, b: { url: HTTPS, deadLetterLog: 'a.dead' } }, /same deadLetterLog/],
+  [{ a: { url: HTTPS, deadLetterLog: 'b' }, b: { url: HTTPS, deadLetterLog: 'a' } }, /dead letters.*back/],
+  [
+    { a: HTTPS, b: { url: HTTPS, log: 'a.dead' }, c: { url: HTTPS, log: 'b.dead', deadLetterLog: 'a' } },
+    /back/,
+  ],
+  [{ a: HTTPS, b: { url: 'sidelog://localhost/a', log: 'a.dead' } }, /dead letters.*back/],
   [{ a: { url: HTTPS, tokenFile: SECRET } }, /tokenFile: there is no such file/],
   [{ a: { url: HTTPS, tokenFile: '/dev/zero' } }, /not a file/],
   [{ a: { url: HTTPS, tokenFile: fileWith(`${SECRET}\n${SECRET}`) } }, /line 2: expected one token/],

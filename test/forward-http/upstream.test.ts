@@ -239,4 +239,14 @@ test('over TLS the server is verified, and is shown the certificate of the forwa
   assert.throws(() => send({ ...tls, tlsKey: pki.path('server.key') }), /not the key of the certificate/);
 });
 
+test('a request that hangs can be aborted', async () => {
+  const { receiver, upstream } = await setUp();
+  receiver.answer = () => {};
+  const hanging = delivery(record('a'));
+  const fault = faultOf(upstream.send(hanging));
+  await until(() => receiver.requests.length > 0);
+  upstream.abort(hanging);
+  assert.match(await fault, 'given up');
+});
+
 test.run();

@@ -3,6 +3,7 @@ import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { ForwardStatus } from '../../client/forwards/forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
+import { leftOverOf } from '../../wire/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
@@ -74,7 +75,9 @@ export const forwardCommands: readonly Command[] = [
     arity: [2, 2],
     summary: 'set the next record to send: an offset, earliest or next',
     options: { ...YES, ...COMMON },
-    details: 'Records that the position passes are never sent. Moving it back sends records again.',
+    details:
+      'Records that the position passes are never sent. Moving it back sends records again: those that the ' +
+      'upstream already has arrive twice, also at a sidelog.',
     run: move,
   },
   {
@@ -122,11 +125,9 @@ async function list({ values }: CommandInput): Promise<ExitCode> {
 
 /** What is too long for a table. */
 function notesOf(status: ForwardStatus): string[] {
-  const { name, state, lastError, lastErrorAt, dead, lost, discarded, deadLetterLog } = status;
-  const isPast = (state === 'idle' || state === 'sending') && lastErrorAt > 0;
-  const when = isPast ? `last error ${formatAge(Date.now() - lastErrorAt)} ago: ` : '';
+  const { name, lastError, dead, lost, discarded, deadLetterLog } = status;
   return [
-    lastError === '' ? '' : `${when}${lastError}`,
+    lastError,
     dead + lost === 0 ? '' : `see what has not arrived with: sidelog consume ${deadLetterLog} --format json`,
     discarded === 0 ? '' : `${counted(discarded, 'record')} discarded by hand`,
   ].flatMap((note) => (note === '' ? [] : [`${name}: ${note}`]));
@@ -139,12 +140,13 @@ function wait(input: CommandInput): Promise<ExitCode> {
       if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) throw error;
       throw new CliError(`timed out: ${error.message}`);
     });
-    const { sent, dead, lost, deadLetterLog } = status;
+    const { sent, dead, lost, deadLetterLog, lastError } = status;
     const missing = dead + lost === 0 ? '' : `; ${dead} dead and ${lost} lost, see log ${deadLetterLog}`;
     printResult(
       input.values,
       status,
       `Forward ${name} has caught up: ${counted(sent, 'record')} sent${missing}.`,
+      ...(lastError === '' ? [] : [printable(lastError)]),
     );
   });
 }
@@ -178,7 +180,8 @@ function move(input: CommandInput): Promise<ExitCode> {
       );
     }
     if (to === 'earliest' || to < position) {
-      await confirm(input.values, `forward ${name} will send records again that the upstream has already`);
+      const effect = `forward ${name} will send its log again from ${to === 'earliest' ? 'the start' : to}`;
+      await confirm(input.values, `${effect}, and records that the upstream already has arrive twice`);
     } else if (to > position) {
       await confirm(input.values, `forward ${name} will never send ${counted(to - position, 'record')}`);
     }
@@ -189,14 +192,13 @@ function move(input: CommandInput): Promise<ExitCode> {
 
 function forget(input: CommandInput): Promise<ExitCode> {
   return withForward(input, async (client, name) => {
-    const { state, behind, log } = await client.forwards.status(name);
+    const leftOver = leftOverOf(await client.forwards.list(), name);
     // The server refuses to forget any other, and says why.
-    if (state === 'unknown' || (state === 'unconfigured' && behind > 0)) {
+    const { state, behind, log } = leftOver ?? (await client.forwards.status(name));
+    if (state === 'unknown' || (leftOver !== undefined && behind > 0)) {
       const unsent = state === 'unknown' ? 'records' : counted(behind, 'record');
-      await confirm(
-        input.values,
-        `${unsent} of log "${log}" that forward ${name} has not sent may be deleted`,
-      );
+      const effect = `${unsent} of log "${log}" that forward ${name} has not sent may be deleted`;
+      await confirm(input.values, `${effect}, even if another node still has the forward`);
     }
     await client.forwards.forget(name);
     printResult(input.values, { name, log, forgotten: true }, `Forgot the position of forward ${name}.`);

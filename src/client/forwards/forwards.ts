@@ -40,7 +40,7 @@ export interface ForwardStatus {
   readonly discarded: number;
   /** Failed tries since this leader took over. */
   readonly failures: number;
-  /** Kept after a success; '' = nothing has failed. */
+  /** Why it retries or holds, or else a warning that the upstream lacks records; '' = all is well. */
   readonly lastError: string;
   /** Unix ms; 0 = never. */
   readonly lastErrorAt: number;

@@ -34,7 +34,7 @@ const STATUS = {
   lost: count('Records that retention or a trim deleted before they were sent.'),
   discarded: count('Records that an administrator dropped.'),
   failures: count('Failed tries since this leader took over.'),
-  lastError: described('Why it retries or holds. It stays after a success.'),
+  lastError: described('Why it retries or holds, or else a warning that the upstream lacks records.'),
   lastErrorAt: count('Unix milliseconds; 0 = never.'),
 };
 

@@ -44,12 +44,20 @@ function checkDeadLetters({ settings }: ForwardOptions, all: readonly ForwardOpt
 
 /** Follows the forwards that lead back into this node. Under other names, a loop shows once it sends. */
 function checkLoop(first: ForwardOptions, all: readonly ForwardOptions[], settings: Settings): void {
-  const reached = new Set([ownLogOf(first, settings)]);
-  for (const log of reached) {
-    if (log === first.settings.log) {
-      throw new RangeError(`its target leads back to log ${log} of this node; choose another target`);
+  const { log, deadLetterLog } = first.settings;
+  const leadsBack = (start: string | null, ways: (next: ForwardOptions) => (string | null)[]): boolean => {
+    const reached = new Set([start]);
+    for (const from of reached) {
+      for (const to of all.filter((next) => next.settings.log === from).flatMap(ways)) reached.add(to);
     }
-    for (const next of all) if (next.settings.log === log) reached.add(ownLogOf(next, settings));
+    return reached.has(log);
+  };
+  if (leadsBack(ownLogOf(first, settings), (next) => [ownLogOf(next, settings)])) {
+    throw new RangeError(`its target leads back to log ${log} of this node; choose another target`);
+  }
+  if (leadsBack(deadLetterLog, (next) => [ownLogOf(next, settings), next.settings.deadLetterLog])) {
+    const problem = `its dead letters in ${deadLetterLog} would come back to log ${log} and circle for ever`;
+    throw new RangeError(`${problem}; choose another deadLetterLog`);
   }
 }
 

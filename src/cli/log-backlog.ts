@@ -1,0 +1,30 @@
+// The work that waits in a log, for a command that is about to take the log away.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { OptionValues } from './command.ts';
+import { withClient } from './connection.ts';
+import { counted } from './output.ts';
+
+const PATIENCE_MS = 2000;
+
+/**
+ * What forwards and groups have not finished, in words; '' if there is nothing, or no answer: a log whose
+ * nodes are gone must be deletable too. It has its own connection, so that it can abandon its requests.
+ */
+export function backlogOf(values: OptionValues, log: string): Promise<string> {
+  return withClient(values, async (client) => {
+    const late = sleep(PATIENCE_MS, [], { ref: false });
+    const orNone = <T>(asking: Promise<T[]>): Promise<T[]> => Promise.race([asking.catch(() => []), late]);
+    const [forwards, groups] = await Promise.all([
+      orNone(client.forwards.list()),
+      orNone(client.groups.list(log)),
+    ]);
+    await client.close({ timeoutMs: 0 }).catch(() => undefined);
+    const unsent = forwards
+      .filter((forward) => forward.log === log && forward.behind > 0)
+      .map(({ name, behind }) => `${counted(behind, 'record')} that forward ${name} has not sent`);
+    const undone = groups
+      .filter(({ backlog }) => backlog > 0)
+      .map(({ group, backlog }) => `${counted(backlog, 'record')} that group ${group} has not finished`);
+    return [...unsent, ...undone].join(', and ');
+  }).catch(() => '');
+}

@@ -1,0 +1,18 @@
+// Why no connection to another sidelog came about, with the forward's settings that bear on it.
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { explain } from './http-exchange.ts';
+
+const CHECK_CERTIFICATE = "check the forward's tlsDir, or its tlsCert and tlsKey";
+
+export function whyNotConnected(error: Error): string {
+  if (error.cause instanceof Error) return whyNotConnected(error.cause);
+  if (!(error instanceof ProtocolError)) return explain(error);
+  const advice = adviceFor(error);
+  return advice === '' ? error.message : `${error.message}; ${advice}`;
+}
+
+function adviceFor({ status, message }: ProtocolError): string {
+  if (status === ErrorCode.TLS_REQUIRED) return "set the forward's tlsDir or tlsCa, without allowPlaintext";
+  if (status !== ErrorCode.AUTH_REQUIRED && status !== ErrorCode.AUTH_FAILED) return '';
+  return message.includes('certificate') ? CHECK_CERTIFICATE : "check the forward's tokenFile";
+}
