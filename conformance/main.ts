@@ -64,8 +64,8 @@ main(process.argv.slice(2)).then(
   (code) => {
     if (isEnding()) return;
     process.exitCode = code;
-    // Sockets that a case left behind must not hold the process.
-    setTimeout(() => process.exit(code), 500).unref();
+    // Sockets that a case left behind must not hold the process. The last write may still find stdout closed.
+    setTimeout(() => isEnding() || process.exit(code), 500).unref();
   },
   (error: unknown) => {
     if (!isEnding()) fail(error);
