@@ -7,6 +7,8 @@ export interface Advice {
   readonly remedy: string;
 }
 
+const WHILE_MAJORITY = 'writes continue on logs that still have a majority; an error follows if one has none';
+
 export const ALARMS: Readonly<Record<string, Advice>> = {
   // Disks
   'records are refused': {
@@ -115,11 +117,16 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     remedy: 'start the missing nodes, or check --join and the firewall',
   },
   'node not heard': {
-    effect: 'writes continue on logs that still have a majority',
+    effect: WHILE_MAJORITY,
     remedy: 'check that node; "sidelog cluster status" shows what is affected',
   },
+  'majority lost': {
+    effect: 'writes to these logs have stopped, unless only this node is cut off from the others',
+    remedy:
+      'start those nodes or repair the network; if they are gone for good, see "sidelog cluster status"',
+  },
   'member: fail': {
-    effect: 'writes continue on logs that still have a majority',
+    effect: WHILE_MAJORITY,
     remedy: 'restart that node, or start an empty node under its name',
   },
   'member: deaf': {
@@ -130,7 +137,7 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     remedy: 'make the port available for UDP',
   },
   'no connection between nodes': {
-    effect: 'writes continue on logs that still have a majority',
+    effect: WHILE_MAJORITY,
     remedy: 'if this lasts, see docs/operating/troubleshooting.md',
   },
   'not reachable from other hosts': {

@@ -30,6 +30,7 @@ import { Inspector } from './inspector.ts';
 import { Keeper } from './keeper.ts';
 import { Leads } from './leads.ts';
 import { leave } from './leaving.ts';
+import { MajorityWatch } from './majority-watch.ts';
 import { encodeReport } from './node-report.ts';
 import { OwnCatalog } from './own-catalog.ts';
 import type { ClusterParts } from './own-catalog.ts';
@@ -81,6 +82,7 @@ export class Cluster {
   readonly #readiness: Readiness;
   readonly #selfEntry: SelfEntry;
   readonly #settingsWatch: SettingsWatch;
+  readonly #majorityWatch: MajorityWatch;
   readonly #renewal: Renewal;
   /** Nodes that the catalog here does not name. */
   readonly #met = new Map<Id, PeerNode>();
@@ -122,6 +124,7 @@ export class Cluster {
     this.#filling = new Filling(parts, this.#inspector);
     this.#readiness = new Readiness(parts, this.#filling);
     this.#settingsWatch = new SettingsWatch(parts, settings);
+    this.#majorityWatch = new MajorityWatch(parts);
     this.#renewal = new Renewal({ context, replicas, own: this.own, keeper: this.#keeper, uid: ownUid(context.raft.clusterId) });
     this.own.onChange = () => {
       this.#leader.hurry();
@@ -260,6 +263,7 @@ export class Cluster {
     this.#inspector.tick(nowMs);
     this.#readiness.tick(nowMs);
     this.#settingsWatch.tick(nowMs);
+    this.#majorityWatch.tick(nowMs);
     if (this.isReady && !this.#leaves) this.#selfEntry.tick();
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
   }

@@ -5,6 +5,7 @@ import type { Finding } from '../../catalog/diagnosis.ts';
 import { judgeLog, statusOf } from '../../catalog/status.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import type { CatalogNode, Id } from '../../catalog/types.ts';
+import { hasMajority } from '../../catalog/wishes.ts';
 import type { LogFigures } from '../../replica/settings.ts';
 import { isVerdict } from '../../peers/proof.ts';
 import { NodeState } from '../../wire/ops.ts';
@@ -114,7 +115,9 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
     return { problem: `it is refused; ${cause}`, remedy: `put that right, and restart ${name}` };
   }
   if (answer === undefined && state !== NodeState.ALIVE) {
-    const remedy = `start it; if it is gone for good: sidelog cluster remove ${name}`;
+    const remedy = hasMajority(sight.health, catalog.own)
+      ? `start it; if it is gone for good: sidelog cluster remove ${name}`
+      : 'start it; without a majority no node can be removed';
     return { problem: cause ? `it is down; ${cause}` : 'it is down', remedy };
   }
   if (cause) return { problem: cause, remedy: 'check its address and the network between the two' };
