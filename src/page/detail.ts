@@ -1,7 +1,7 @@
 // One record in full. It is fetched from the JSON API when it is opened; a large one only on request.
 import { fetchOfLog } from './api.ts';
 import { byId, type Child, element, facts, show, small } from './dom.ts';
-import { isoTime, number, size, visible } from './format.ts';
+import { counted, isoTime, number, size, visible } from './format.ts';
 import type { RecordSight } from './sight.ts';
 import { bytesOf, type Encoded, hexOf, isText, render, SHOWN_SIZE_MAX, type View, viewsOf } from './value.ts';
 
@@ -97,7 +97,7 @@ function valuePane({ bytes, view: chosen }: Opened, { value }: WholeRecord): Ele
   const tabs = element('div', { class: 'joined' }, ...views.map((one) => button(one, one, one === view)));
   const shownSize = SHOWN_SIZE_MAX[view];
   const part = bytes.length > shownSize ? `The first ${size(shownSize)} of ` : '';
-  const length = small(`${part}${number(bytes.length)} bytes`);
+  const length = small(`${part}${counted(bytes.length, 'byte')}`);
   const bar = element('div', { class: 'bar' }, tabs, length, button('download', 'Download'));
   return element('div', {}, bar, render(bytes, view));
 }

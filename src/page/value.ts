@@ -6,8 +6,10 @@ export type View = 'JSON' | 'Text' | 'Hex';
 
 /** Bytes that each view shows. JSON is laid out whole or not at all. */
 export const SHOWN_SIZE_MAX: Readonly<Record<View, number>> = { JSON: 131_072, Text: 65_536, Hex: 4096 };
-/** Deeper levels are indented no further, or the output would grow with the square of the input. */
+/** Deeper levels stay on one line, or the output would grow with the square of the input. */
 const DEPTH_MAX = 20;
+/** Later tokens are plain text: a browser takes seconds to lay out tens of thousands of elements. */
+const COLOURED_MAX = 2000;
 const HEX_LINE_SIZE = 16;
 const JSON_TOKEN = /("(?:[^"\\]|\\.)*")(\s*:)?|[[{]\s*[\]}]|[[\]{},]|[^\s[\]{},"]+/g;
 
@@ -48,18 +50,27 @@ export function render(bytes: Uint8Array, view: View): Element {
   const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(shown, {
     stream: shown.length < bytes.length,
   });
-  const block = element('pre', { tabindex: '0' });
-  // One by one: there may be more than a call takes as arguments.
-  for (const child of view === 'JSON' ? laidOut(text) : [visible(text)]) block.append(child);
-  block.normalize();
-  return block;
+  return element('pre', { tabindex: '0' }, ...(view === 'JSON' ? joined(laidOut(text)) : [visible(text)]));
+}
+
+/** Neighbouring texts as one. `normalize()` would take time that grows with the square of their number. */
+function joined(children: readonly Child[]): Child[] {
+  const result: Child[] = [];
+  for (const child of children) {
+    const last = result.at(-1);
+    if (typeof child === 'string' && typeof last === 'string') result[result.length - 1] = last + child;
+    else result.push(child);
+  }
+  return result;
 }
 
 /** From the text's own tokens: parsing would round large numbers, and drop a name that comes twice. */
 function laidOut(json: string): Child[] {
   let depth = 0;
-  const newline = (): string => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
-  const coloured = (kind: string, text: string): Element => element('span', { class: kind }, visible(text));
+  let colouredCount = 0;
+  const newline = (): string => (depth > DEPTH_MAX ? '' : `\n${'  '.repeat(depth)}`);
+  const coloured = (kind: string, text: string): Child =>
+    colouredCount++ < COLOURED_MAX ? element('span', { class: kind }, visible(text)) : visible(text);
   return [...json.matchAll(JSON_TOKEN)].flatMap(([token, string, colon]): Child[] => {
     if (string !== undefined) return colon ? [coloured('name', string), ': '] : [coloured('string', string)];
     if (token === ',') return [`,${newline()}`];
@@ -69,7 +80,7 @@ function laidOut(json: string): Child[] {
     }
     if (token === '}' || token === ']') {
       depth--;
-      return [newline() + token];
+      return [depth < DEPTH_MAX ? newline() + token : token];
     }
     return [/^[[{]/.test(token) ? token.replace(/\s/g, '') : coloured('scalar', token)];
   });

@@ -94,6 +94,24 @@ inBrowser('pages through records, pauses, and goes to an offset or a time', asyn
   assert.equal(browser.faults, []);
 });
 
+inBrowser('draws deep and long JSON with few elements, and counts one byte', async () => {
+  const server = await serve();
+  const client = await connect(server.address);
+  const values = ['x', `[${'1,'.repeat(30_000)}2]`, '['.repeat(30_000) + ']'.repeat(30_000)];
+  await client.produce('default', values.map((value) => ({ value })));
+  await client.close();
+  await browser.open(`http://${server.address}/#/default?before=3&open=0`);
+  await browser.sees('#detail', /1 byte(?!s)/);
+  for (const offset of [1, 2]) {
+    await browser.enter('where', `${offset}`);
+    await browser.sees('#detail', offset === 1 ? /60,003 bytes/ : /60,000 bytes/);
+    const block = 'document.querySelector("#detail pre")';
+    const [nodes, text] = await browser.evaluate(`[${block}.childNodes.length, ${block}.textContent]`);
+    assert.ok(nodes < 5000 && text.length < 200_000, `${nodes} nodes, ${text.length} characters`);
+    assert.ok(text.replace(/\s/g, '') === values[offset]);
+  }
+});
+
 inBrowser('adds up the logs that it lists, and finds one among many', async () => {
   const server = await serve();
   const client = await connect(server.address);
