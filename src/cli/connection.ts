@@ -1,6 +1,6 @@
 // How every client command finds and reaches its server: the same flags, environment names and one-line
 // errors everywhere. Also the parsing of options, with errors that name the option.
-import { addressOf, isLocal, parseAddress } from '../client/address.ts';
+import { addressOf, isLocal, parseServers } from '../client/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
@@ -12,7 +12,6 @@ import { sentenceFor } from '../wire/error-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage } from './page.ts';
-import { serverAddress } from './server-address.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
 const DEFAULT_ADDRESS = '127.0.0.1:8400';
@@ -48,10 +47,8 @@ export type ServerOptions = ConnectOptions & { address: readonly string[] };
 export function connectOptions(values: OptionValues): ServerOptions {
   // SIDELOG_FROM is an older name of SIDELOG_TO.
   const named = setting(values, 'to') ?? (process.env['SIDELOG_FROM'] || undefined);
-  const texts = (named ?? DEFAULT_ADDRESS).split(',');
-  const servers = texts.map((text) => parsed('--to', text.trim(), serverAddress));
-  const targets = servers.map(({ address }) => parsed('--to', address, parseAddress));
-  const address = [...new Set(targets.map(addressOf))];
+  const { targets, isTls } = parsed('--to', named ?? DEFAULT_ADDRESS, parseServers);
+  const address = targets.map(addressOf);
   const remote = targets.find((target) => !isLocal(target));
   const options: ServerOptions = { address, name: 'sidelog-cli', token: setting(values, 'token') };
   const cert = setting(values, 'tls-cert');
@@ -59,7 +56,7 @@ export function connectOptions(values: OptionValues): ServerOptions {
   if ((values['tls-cert'] === undefined) !== (values['tls-key'] === undefined) && (cert === undefined || key === undefined)) {
     throw new CliError('--tls-cert and --tls-key go together: give both', Exit.usage);
   }
-  if (servers.some(({ isTls }) => isTls) || wantsTls(values)) {
+  if (isTls || wantsTls(values)) {
     const folder = tlsFolder(values);
     const ca = setting(values, 'tls-ca');
     // A certificate in the environment without its key is meant for another program.

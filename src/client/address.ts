@@ -2,6 +2,7 @@
 import { connect as connectTcp, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { serverAddress } from './server-address.ts';
 import type { TlsOptions } from './types.ts';
 
 const ALPN_NAME = 'sidelog/1';
@@ -13,25 +14,50 @@ export type Target =
 /** Where a server listens by default. */
 const ADDRESS_DEFAULT = '127.0.0.1:8400';
 
+const ADDRESS_FORMS = 'HOST:PORT, [IPV6]:PORT, unix:PATH or /PATH';
+const SERVER_FORMS =
+  'HOST:PORT, HOST, PORT, [IPV6]:PORT, unix:PATH, /PATH or a URL such as https://HOST:PORT';
+
 /**
- * The addresses of a client, each once, in their order: of a list, or of a text with commas between them. Default: SIDELOG_TO of
- * the environment, else 127.0.0.1:8400. @throws TypeError
+ * The servers of a client that was given none: those of SIDELOG_TO, in every form that the command line
+ * takes, else 127.0.0.1:8400. @throws TypeError
  */
-export function parseAddresses(given: string | readonly string[] = process.env['SIDELOG_TO'] || ADDRESS_DEFAULT): Target[] {
+export function defaultServers(): { targets: Target[]; isTls: boolean } {
+  try {
+    return parseServers(process.env['SIDELOG_TO'] || ADDRESS_DEFAULT);
+  } catch (error) {
+    throw new TypeError(`SIDELOG_TO: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+/** Servers as people name them, with commas between. `isTls`: one is an https URL. @throws TypeError */
+export function parseServers(text: string): { targets: Target[]; isTls: boolean } {
+  const servers = text.split(',').map((one) => serverAddress(one.trim()));
+  const addresses = servers.map(({ address }) => address);
+  return { targets: parseAddresses(addresses, SERVER_FORMS), isTls: servers.some(({ isTls }) => isTls) };
+}
+
+/** Each address once, in their order: of a list, or of a text with commas between them. @throws TypeError */
+export function parseAddresses(
+  given: string | readonly string[] | undefined,
+  forms = ADDRESS_FORMS,
+): Target[] {
+  if (given === undefined) return defaultServers().targets;
   // A path may have a comma in it, so the elements of a list are taken as they are.
   const texts = typeof given === 'string' ? given.split(',').map((text) => text.trim()) : given;
-  const targets = new Map(texts.map((text) => parseAddress(text)).map((target) => [addressOf(target), target]));
+  const all = texts.map((text) => parseAddress(text, forms));
+  const targets = new Map(all.map((target) => [addressOf(target), target]));
   return [...targets.values()];
 }
 
 /** @throws TypeError for any other form. */
-export function parseAddress(address: string): Target {
+export function parseAddress(address: string, forms = ADDRESS_FORMS): Target {
   if (address.startsWith('unix:') && address.length > 5) return { kind: 'unix', path: address.slice(5) };
   if (address.startsWith('/')) return { kind: 'unix', path: address };
   const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(address);
   const port = Number(match?.[3]);
   if (match === null || port < 1 || port > 65_535) {
-    throw new TypeError(`address "${address}" is not accepted; expected HOST:PORT, [IPV6]:PORT, unix:PATH or /PATH`);
+    throw new TypeError(`address "${address}" is not accepted; expected ${forms}`);
   }
   return { kind: 'tcp', host: match[1] ?? match[2]!, port };
 }

@@ -17,7 +17,7 @@ import {
 } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
 import { bytesOf, checkNumber } from '../wire/record.ts';
-import { addressOf, isLocal, parseAddresses } from './address.ts';
+import { addressOf, defaultServers, isLocal, parseAddresses } from './address.ts';
 import { call, exchange, LogPins, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { closeInOrder } from './closing.ts';
@@ -116,15 +116,18 @@ export class Client {
   /** Begins to connect. Use `connect()`, which waits until the connection is ready. */
   constructor(given?: string | readonly string[] | ConnectOptions) {
     const options = checkOptions('options', isAddress(given) ? { address: given } : given, CONNECT);
-    const targets = parseAddresses(options.address);
+    const { address } = options;
+    const { targets, isTls } =
+      address === undefined ? defaultServers() : { targets: parseAddresses(address), isTls: false };
+    const tls = options.tls ?? (isTls || undefined);
     const remote = targets.find((target) => !isLocal(target));
-    if (options.token !== undefined && options.tls === undefined && remote !== undefined) {
+    if (options.token !== undefined && tls === undefined && remote !== undefined) {
       throw new TypeError(`a token is sent over TLS, to loopback or to a Unix socket only, not to ${addressOf(remote)}`);
     }
     const random = (): number => randomInt(0, 2 ** 47) / 2 ** 47;
     this.#link = new Link({
       targets,
-      tls: options.tls === true ? {} : options.tls && { ...options.tls },
+      tls: tls === true ? {} : tls && { ...tls },
       machine: {
         name: options.name ?? 'sidelog-js',
         clusterId: options.clusterId === undefined ? Buffer.alloc(ID_SIZE) : parseUid(options.clusterId),

@@ -39,6 +39,10 @@ export class ProducerBatch {
   /** How often it was sent. */
   sendings = 0;
   error: ProtocolError | null = null;
+  /** The last refusal, kept while it is sent again. */
+  lastError: ProtocolError | null = null;
+  /** One of its sendings ended with an unknown outcome. */
+  wasInDoubt = false;
   receipt: Receipt | null = null;
   readonly waiters: RecordWaiter[] | null;
 
@@ -50,6 +54,11 @@ export class ProducerBatch {
     this.createdMs = nowMs;
     this.waiters = waiters;
     this.state = isPacking ? 'packing' : 'waiting';
+  }
+
+  /** False only if it was never sent, or every sending was refused without effect. */
+  get mayBeStored(): boolean {
+    return this.wasInDoubt || this.state === 'sent' || this.state === 'acked';
   }
 
   /** Takes the compressed records if they are smaller; null = they could not be compressed. */

@@ -204,6 +204,8 @@ export class ProducerCore {
     if (batch === null) return;
     batch.state = 'failed';
     batch.error = error;
+    batch.lastError = error;
+    batch.wasInDoubt ||= error.outcomeUnknown;
     this.inFlight -= 1;
     if (this.mode === 'open') this.mode = 'settling';
     if (this.mode === 'settling' && this.inFlight === 0) this.#settle(nowMs);
@@ -235,9 +237,7 @@ export class ProducerCore {
     this.#nextToSend = 0;
     this.inFlight = 0;
     batches.forEach((batch, i) => {
-      // A batch never sent had no effect. Neither had one sent once and refused with an error that says so.
-      const isUnknown = batch.sendings > 1 || (batch.sendings === 1 && batch.error?.outcomeUnknown !== false);
-      const outcome = isUnknown ? 'unknown' : 'none';
+      const outcome = batch.mayBeStored ? 'unknown' : 'none';
       // The first batch met the error itself; the others are lost because of it.
       this.#drop(batch, i === 0 ? withOutcome(error, outcome) : afterFailure(error, outcome));
     });
@@ -335,11 +335,9 @@ export class ProducerCore {
   }
 
   #tooLate(batch: ProducerBatch): ProtocolError {
-    const why = batch.error ?? undefined;
+    const why = batch.lastError ?? undefined;
     const message = `not delivered in ${this.#settings.deliveryTimeoutMs} ms${why === undefined ? '' : `: ${why.message}`}`;
-    // A batch that stands alone waits here only after a refusal without effect.
-    const isUnknown = batch.sendings > 0 && (this.#isOrdered() || batch.state === 'sent');
-    return new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why);
+    return new LocalError(LocalCode.TIMED_OUT, message, batch.mayBeStored ? 'unknown' : 'none', why);
   }
 
   /**

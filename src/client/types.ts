@@ -21,7 +21,8 @@ export interface ConnectOptions {
   /**
    * `host:port`, `[v6]:port`, `unix:/path/to/socket` or an absolute path of a Unix socket. Of a cluster any number of them, as a
    * list or with commas between them: the first that answers is used, and when its connection ends, the next. All must be of one
-   * cluster. Default: the environment's SIDELOG_TO, else `127.0.0.1:8400`.
+   * cluster. Default: the environment's SIDELOG_TO, else `127.0.0.1:8400`. That variable may also hold a
+   * bare host, a bare port or a URL; `https://` turns on TLS.
    */
   address?: string | readonly string[] | undefined;
   /** TLS when given; `true` = with the system's authorities. */
