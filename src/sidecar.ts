@@ -303,6 +303,7 @@ class RunningSidecar implements Sidecar {
     this.#http = createHttp(httpPorts(settings, {
       ...probes,
       status: () => this.#status(),
+      timeMs: () => parts.node.context.clock.nowMs(),
       may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
       judge: (request, action) => access.judgePage(request, transportOf(request.socket), action),
       cluster: parts.node.cluster,

@@ -136,7 +136,9 @@ async function issue({ values, operands }: CommandInput): Promise<ExitCode> {
 /** Names go into URIs and lists with commas. */
 export function checkOwner(what: string, name: string): void {
   if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return;
-  throw new CliError(`${what}: "${name}" is not a name; expected 1 to 64 of the characters A-Z a-z 0-9 . _ -`, Exit.usage);
+  const option = what.startsWith('-') ? `${what}: ` : '';
+  const rule = '1 to 64 of the characters A-Z a-z 0-9 . _ -';
+  throw new CliError(`${option}"${name}" is not a name; expected ${rule}`, Exit.usage);
 }
 
 function ownName(): string {

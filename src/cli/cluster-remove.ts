@@ -103,7 +103,8 @@ function withVerdict(log: LogStatus): LogStatus {
 function tell(node: string, remaining: readonly Remainder[]): void {
   const logs = new Map<string, string[]>();
   for (const { log, left } of remaining) {
-    const text = left.length === 0 ? 'no replica that is known to be whole' : `whole on ${left.join(', ')}`;
+    const nodes = left.toSorted().join(', ');
+    const text = left.length === 0 ? 'no replica is known to be in sync' : `in sync on ${nodes}`;
     logs.set(text, [...(logs.get(text) ?? []), log]);
   }
   for (const [text, names] of logs) process.stderr.write(`without ${node}: ${abridged(names)}: ${text}\n`);

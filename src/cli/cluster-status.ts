@@ -186,9 +186,9 @@ export function describe(status: Shown): string {
   return [
     formatTable([['NODE', 'ADDRESS', 'STATE', 'LEADS', 'FREE', 'VERSION'], ...nodeRows]),
     catalogLeader === ''
-      ? 'Nobody decides about nodes and logs now: a majority of the voters of $cluster is missing.\n\n'
-      : '* decides about nodes and logs\n\n',
-    formatTable([['LOG', 'LEADER', 'COPIES', 'REPLICAS (entries behind)'], ...logRows]),
+      ? 'The cluster has no leader: nodes and logs cannot be added or removed without a majority.\n\n'
+      : '* cluster leader\n\n',
+    formatTable([['LOG', 'LEADER', 'IN SYNC', 'REPLICAS (entries behind)'], ...logRows]),
     '\n',
     ...notes.map((note) => `Note: ${note}\n`),
     verdict,

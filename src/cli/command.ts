@@ -26,6 +26,8 @@ export interface OptionSpec {
   readonly multiple?: boolean;
   /** Placeholder of the value in the help. */
   readonly hint?: string;
+  /** Values that shell completion offers, where the hint does not list them. */
+  readonly choices?: readonly string[];
   /** The value when the option is given without one. */
   readonly implied?: string;
   readonly help: string;
@@ -55,6 +57,8 @@ export type OptionValues = Record<string, string | boolean | Array<string | bool
 export interface CommandInput {
   readonly values: OptionValues;
   readonly operands: readonly string[];
+  /** The last operands, which followed `--` and so have no special meaning. */
+  readonly literals?: readonly string[];
 }
 
 /** Parses the arguments after the command's name. Throws CliError (usage). */
@@ -73,6 +77,12 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const unknown = /^Unknown option '--([^']+)'/.exec(said!)?.[1];
     const meant = unknown === undefined ? null : nearest(unknown, listed(command).map(([name]) => name));
     if (meant !== null) throw new CliError(`${said}; did you mean --${meant}?`, Exit.usage);
+    const isNumber = /^Unknown option '-[\d.]/.test(said!);
+    const negative = isNumber ? args.find((arg) => /^-[\d.]/.test(arg)) : undefined;
+    if (negative !== undefined && command.operands?.includes('VALUE') === true) {
+      const advice = `a value that begins with a dash goes last, after two dashes: -- ${negative}`;
+      throw new CliError(`${said}; ${advice}`, Exit.usage);
+    }
     const ambiguous = /^Option '(?:-\w, )?(--[\w-]+)/.exec(said!);
     const dash = said!.includes('ambiguous') && ambiguous !== null ? `: a value that begins with a dash is given as ${ambiguous[1]}=VALUE` : '';
     throw new CliError(`${said}${dash}; see: sidelog ${command.name} --help`, Exit.usage);
@@ -85,7 +95,9 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const what = extra === undefined ? 'something is missing' : `"${shown}" is one too many`;
     throw new CliError(`${what}; ${usageLine(command)}`, Exit.usage);
   }
-  return { values: withFromAsTo(command, parsed.values as OptionValues), operands: parsed.positionals };
+  const values = withFromAsTo(command, parsed.values as OptionValues);
+  const literals = args.includes('--') ? args.slice(args.indexOf('--') + 1) : [];
+  return { values, operands: parsed.positionals, literals };
 }
 
 /** `args` with the values that options imply where none follows them. */

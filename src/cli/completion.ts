@@ -19,7 +19,10 @@ const SCRIPTS: ReadonlyMap<string, string> = new Map([
   # COMP_WORDS is split at colons too, which would cut HOST:PORT.
   read -ra words <<< "\${COMP_LINE:0:COMP_POINT}"
   [[ \${COMP_LINE:COMP_POINT-1:1} == ' ' ]] && words+=('')
-  COMPREPLY=($("$1" completion --complete -- "\${words[@]:1}" 2> /dev/null))
+  # An alias is expanded only where its name is written out.
+  local program='"$1"'
+  alias -- "$1" &> /dev/null && program=$1
+  COMPREPLY=($(eval "$program"' completion --complete -- "\${words[@]:1}"' 2> /dev/null))
 }
 complete -o default -F _sidelog sidelog
 `,
@@ -32,6 +35,11 @@ _sidelog() {
   found=(\${(f)"$("\${words[1]}" completion --complete -- "\${(@)words[2,CURRENT]}" 2> /dev/null)"})
   if (( $#found )); then compadd -a found; else _files; fi
 }
+# zsh completes what an alias stands for, such as node, so the alias becomes a function.
+if [[ -n \${aliases[sidelog]-} && " \${aliases[sidelog]} " != *' sidelog '* ]]; then
+  functions[sidelog]="\${aliases[sidelog]} \\"\\$@\\""
+  unalias sidelog
+fi
 if [[ $funcstack[1] == _sidelog ]]; then _sidelog "$@"; else compdef _sidelog sidelog; fi
 `,
   ],
@@ -96,9 +104,9 @@ async function candidates(
   if (before.includes('--')) return [];
   const { values, operands, awaited } = readWords(command, before.slice(command.name.split(' ').length));
   if (awaited !== null) {
-    const hint = command.options[awaited]!.hint ?? '';
+    const { hint = '', choices = [] } = command.options[awaited]!;
     if (awaited === 'position') return askServer(values, 'NAME', operands[0], typed);
-    return hint.includes('|') ? hint.split('|') : [];
+    return hint.includes('|') ? hint.split('|') : choices;
   }
   if (typed.startsWith('-')) return [...listed(command).map(([name]) => `--${name}`), '--help'];
   const operand = (command.operands ?? '').split(' ')[operands.length]?.replace(/^\[|\]$/g, '') ?? '';

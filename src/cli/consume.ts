@@ -3,7 +3,6 @@
 import { fstatSync } from 'node:fs';
 import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../client/client.ts';
 import type { BufferPage } from '../http/stream-buffer.ts';
-import { parseDuration, parseTime } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import {
@@ -12,6 +11,7 @@ import {
 import { consumeInto } from './consume-exec.ts';
 import { Interrupt } from './interrupt.ts';
 import { jsonLine } from './large-json.ts';
+import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
 import { checkName, parseWhere } from './operands.ts';
 import { counted } from './output.ts';
 import { fetchPage } from './page.ts';
@@ -24,6 +24,7 @@ import { Progress } from './terminal.ts';
 const WRITE_SIZE = 64 * 1024;
 const NEWLINE = Buffer.from('\n');
 const NO_VALUE = Buffer.alloc(0);
+const FORMATS = ['value', 'json'] as const;
 
 export const consumeCommand: Command = {
   name: 'consume',
@@ -42,11 +43,14 @@ export const consumeCommand: Command = {
     },
     until: {
       type: 'string', hint: 'WHERE',
-      help: 'stop before this offset, or before the first record of this time: ISO, or how long ago',
+      help: 'stop before this offset or time (ISO, or how long ago), or at the present end: end or now',
     },
     count: { type: 'string', hint: 'N', help: 'stop after N records' },
     follow: { type: 'boolean', short: 'f', help: 'wait for new records until interrupted' },
-    format: { type: 'string', hint: 'FORMAT', help: 'value (default): the bytes and a newline; json: an object per record' },
+    format: {
+      type: 'string', hint: 'FORMAT', choices: FORMATS,
+      help: 'value (default): the bytes and a newline; json: an object per record',
+    },
     template: { type: 'string', hint: 'TEXT', help: "a line per record, as in '{offset} {key} {value}'" },
     json: { type: 'boolean', help: 'the same as --format json' },
     ...CONNECTION_OPTIONS,
@@ -64,8 +68,9 @@ Whatever a pipe accepts counts as read, so records are lost if its reader fails.
 none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time.
   sidelog consume readings --position shipper --exec 'sidelog produce readings --to central:8400'`,
   run(input) {
-    const plan = planOf(input);
+    const asked = planOf(input);
     return withClient(input.values, async (client) => {
+      const plan = await withBounds(client, asked, input.values);
       if (plan.position !== undefined && plan.exec === undefined) await warnOfPipe(input.values, plan.log);
       return consume(client, plan);
     });
@@ -87,7 +92,18 @@ interface ConsumePlan {
   readonly format: (record: LogRecord) => Buffer | string;
 }
 
-function planOf({ values, operands }: CommandInput): ConsumePlan {
+/** Before the server was asked for its time and the end of the log. */
+interface AskedPlan extends Omit<ConsumePlan, 'untilOffset' | 'untilMs'> {
+  readonly since: Moment | undefined;
+  readonly until: Until;
+}
+
+interface Until {
+  readonly offset?: number | 'end';
+  readonly time?: Moment;
+}
+
+function planOf({ values, operands }: CommandInput): AskedPlan {
   if (values['from'] !== undefined && values['offset'] !== undefined) throw new CliError('--offset is the old name of --from: give one of them', Exit.usage);
   const starts = ['from', 'offset', 'since', 'last', 'position'].filter((name) => values[name] !== undefined);
   if (starts.length > 1) throw new CliError(`${starts.map((name) => `--${name}`).join(' and ')} do not go together: each says where to begin`, Exit.usage);
@@ -98,16 +114,14 @@ function planOf({ values, operands }: CommandInput): ConsumePlan {
     throw new CliError('--exec needs a command and --position NAME, which keeps how far it got', Exit.usage);
   }
   const from = parsedOption(values, 'from', parseWhere) ?? parsedOption(values, 'offset', parseWhere);
-  const since = parsedOption(values, 'since', (text) => ({ time: parseMoment(text) }));
-  const until = parsedOption(values, 'until', parseUntil);
   return {
     log: operands[0]!,
-    from: from ?? since ?? 'earliest',
+    from: from ?? 'earliest',
     last: numberOption(values, 'last'),
     position,
     exec,
-    untilOffset: until?.offset ?? Number.POSITIVE_INFINITY,
-    untilMs: until?.ms ?? Number.POSITIVE_INFINITY,
+    since: parsedOption(values, 'since', parseMoment),
+    until: parsedOption(values, 'until', parseUntil) ?? {},
     count: numberOption(values, 'count') ?? Number.POSITIVE_INFINITY,
     follow: values['follow'] === true,
     format: formatOf(values, exec === undefined && process.stdout.isTTY === true),
@@ -127,25 +141,38 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     const line = compileTemplate(template);
     return isForPerson ? (record) => forTerminal(line(record)) : line;
   }
-  if (values['json'] === true || choiceOption(values, 'format', ['value', 'json'], 'value') === 'json') {
+  if (values['json'] === true || choiceOption(values, 'format', FORMATS, 'value') === 'json') {
     if (!isForPerson) return jsonLine;
     return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
   }
   return isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE;
 }
 
-/** Unix ms from how long ago it was (`5m`), or from a time with or without `time:`. Throws RangeError. */
-function parseMoment(text: string): number {
-  try {
-    if (/^[\d.]+ ?[a-z]+$/.test(text)) return Math.max(0, Date.now() - parseDuration(text));
-    return parseTime(text.replace(/^time:/, ''));
-  } catch {
-    throw new RangeError('how long ago, such as 30s, 5m or 7d, or a time such as 2026-01-31T12:00:00Z');
-  }
+function parseUntil(text: string): Until {
+  if (text === 'end' || text === 'now') return { offset: 'end' };
+  if (/^\d{1,15}$/.test(text)) return { offset: Number(text) };
+  return { time: parseMoment(text, `an offset, end, now, ${A_MOMENT}`) };
 }
 
-function parseUntil(text: string): { offset?: number; ms?: number } {
-  return /^\d{1,15}$/.test(text) ? { offset: Number(text) } : { ms: parseMoment(text) };
+async function withBounds(client: Client, asked: AskedPlan, values: OptionValues): Promise<ConsumePlan> {
+  const { since, until, ...plan } = asked;
+  const [sinceMs, untilMs = Infinity] = await resolveMoments(connectOptions(values), [since, until.time]);
+  const from = sinceMs === undefined ? plan.from : { time: sinceMs };
+  if (until.offset === 'end') {
+    const { committedEnd } = await client.fetch(plan.log, { from: 'next', linearizable: true });
+    return { ...plan, from, untilOffset: committedEnd, untilMs };
+  }
+  const bounded = { ...plan, from, untilOffset: until.offset ?? Infinity, untilMs };
+  if (isReversed(bounded)) {
+    const start = since === undefined ? '--from' : '--since';
+    process.stderr.write(`sidelog: warning: --until lies before ${start}, so no record matches; swap them\n`);
+  }
+  return bounded;
+}
+
+function isReversed({ from, untilOffset, untilMs }: ConsumePlan): boolean {
+  if (typeof from !== 'object') return false;
+  return ('time' in from && from.time > untilMs) || ('offset' in from && from.offset > untilOffset);
 }
 
 /** Where read records are deleted, what the reader of a pipe drops cannot be read again. */
@@ -205,6 +232,7 @@ function tellShortfall(plan: ConsumePlan, log: FetchResult, start: number, print
 }
 
 function shortfallOf(plan: ConsumePlan, log: FetchResult, start: number, printed: number): string | null {
+  if (isReversed(plan)) return null;
   const { logStart, committedEnd } = log;
   const next = start + printed;
   const isAtEnd = !plan.follow && next >= committedEnd && next < plan.untilOffset;

@@ -18,7 +18,10 @@ export function checkNames(placeholders: string, operands: readonly string[]): v
 export function checkName(what: string, text: string): void {
   const bytes = Buffer.from(text);
   if (isNameRange(bytes, 0, bytes.length)) return;
-  throw new CliError(`${what}: "${text}" is not a name; expected 1 to 200 of the characters A-Z a-z 0-9 . _ - and no dot in front`, Exit.usage);
+  // A placeholder in front would read like an error code.
+  const option = NAMES.has(what) ? '' : `${what}: `;
+  const rule = '1 to 200 of the characters A-Z a-z 0-9 . _ - and no dot in front';
+  throw new CliError(`${option}"${text}" is not a name; expected ${rule}`, Exit.usage);
 }
 
 /** WHERE a read begins: `12`, `earliest`, `next`, `time:2026-01-31T12:00:00Z`, `position:NAME`. Throws RangeError. */

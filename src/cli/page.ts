@@ -14,6 +14,12 @@ const ANSWER_SIZE_MAX = 64 * 1024 * 1024;
 
 type Asked = RequestOptions & { readonly body: string };
 
+interface Answer {
+  readonly status: number;
+  readonly headers: IncomingMessage['headers'];
+  readonly body: string;
+}
+
 type Sign<Page> = keyof Page | ((answer: Page) => boolean);
 
 /** Of the first server that can be reached. `list` is a field of every answer that is a list, or a test of the answer. Rejects with CliError. */
@@ -32,6 +38,17 @@ export async function fetchPage<Page extends object>(
     }
   }
   throw noneReachable(failures);
+}
+
+/** The time that the first server to answer would stamp on a record now; null if none tells. */
+export async function fetchServerTime({ address, tls }: ServerOptions): Promise<number | null> {
+  const asked = { path: '/livez', headers: { host: 'localhost' }, body: '' };
+  for (const one of address) {
+    const answer = await get(one, tls, asked).catch(() => null);
+    const timeMs = Number(answer?.headers['sidelog-time']);
+    if (Number.isSafeInteger(timeMs)) return timeMs;
+  }
+  return null;
 }
 
 async function pageOf<Page extends object>(address: string, tls: ServerOptions['tls'], what: Asked, list: Sign<Page>): Promise<Page> {
@@ -73,7 +90,7 @@ function requestOptions(address: string, tls: ServerOptions['tls']): RequestOpti
   return { agent: false, ...where, ...settings, ...partial, servername };
 }
 
-function get(address: string, tls: ServerOptions['tls'], what: Asked): Promise<{ status: number; body: string }> {
+function get(address: string, tls: ServerOptions['tls'], what: Asked): Promise<Answer> {
   const options = { ...requestOptions(address, tls), ...what };
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => request.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
@@ -85,7 +102,8 @@ function get(address: string, tls: ServerOptions['tls'], what: Asked): Promise<{
         body += chunk;
         if (body.length > ANSWER_SIZE_MAX) request.destroy(new Error('the answer is too large'));
       });
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, body }));
+      const { statusCode: status = 0, headers } = response;
+      response.on('end', () => resolve({ status, headers, body }));
       response.on('error', fail);
     };
     const request = tls === undefined ? httpRequest(options, take) : httpsRequest(options, take);

@@ -8,7 +8,9 @@ import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { durationOption } from './amounts.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
-import { choiceOption, CONNECTION_OPTIONS, explain, numberOption, withClient } from './connection.ts';
+import {
+  choiceOption, CONNECTION_OPTIONS, connectOptions, explain, numberOption, withClient,
+} from './connection.ts';
 import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
@@ -17,12 +19,15 @@ import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
 import { checkStdout, outputTaken } from './stdout.ts';
 import { Progress } from './terminal.ts';
+import { whyUndelivered } from './undelivered.ts';
 
 /** Large batches make long inputs fast, because each waits for the one before it. */
 const BATCH_RECORDS_DEFAULT = 10_000;
 const BATCH_BYTES = 1024 * 1024;
 /** Enough for a restart of the server. */
 const TIMEOUT_MS_DEFAULT = 30_000;
+const INPUT_FORMATS = ['lines', 'text', 'json'] as const;
+const COMPRESSIONS = ['none', 'gzip', 'zstd'] as const;
 const INPUT_HELP = [
   'lines (default): each line is a value, byte for byte',
   'text: the same without CR and byte order marks, also from UTF-16',
@@ -45,13 +50,17 @@ export const produceCommand: Command = {
     resume: { type: 'string', hint: 'NAME', help: 'the input starts at its first line again: leave out what is stored of it (see below)' },
     expect: { type: 'string', hint: 'OFFSET', help: 'append only if the next offset is this one' },
     fence: { type: 'string', hint: 'N', help: "the log's fence token" },
-    input: { type: 'string', hint: 'FORMAT', help: INPUT_HELP },
+    input: { type: 'string', hint: 'FORMAT', choices: INPUT_FORMATS, help: INPUT_HELP },
     timeout: { type: 'string', hint: 'TIME', help: 'how long a record is tried before it fails (default 30s)' },
-    compression: { type: 'string', hint: 'NAME', help: 'none (default), gzip or zstd' },
+    compression: {
+      type: 'string', hint: 'NAME', choices: COMPRESSIONS,
+      help: 'none (default), gzip or zstd',
+    },
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `VALUE is one record, even with newlines in it, and stdin is not read. With --input json, a key
+  details: `VALUE is one record, even with newlines in it, and stdin is not read. A lone - reads stdin; to
+store a dash, or a value that begins with one, put -- before it. With --input json, a key
 in the input wins over --key, and headers in the input follow those of --header.
 
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
@@ -90,9 +99,9 @@ interface ProducePlan {
   readonly parse: (line: Buffer, number: number) => RecordInput | null;
 }
 
-function planOf({ values, operands }: CommandInput): ProducePlan {
-  const format = choiceOption(values, 'input', ['lines', 'text', 'json'], 'lines');
-  const value = operands[1];
+function planOf({ values, operands, literals }: CommandInput): ProducePlan {
+  const format = choiceOption(values, 'input', INPUT_FORMATS, 'lines');
+  const value = operands[1] === '-' && literals?.at(-1) !== '-' ? undefined : operands[1];
   const plain = values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
   const plan: ProducePlan = {
     log: operands[0]!,
@@ -101,7 +110,7 @@ function planOf({ values, operands }: CommandInput): ProducePlan {
     resume: values['resume'] as string | undefined,
     expect: numberOption(values, 'expect'),
     fence: numberOption(values, 'fence'),
-    compression: choiceOption(values, 'compression', ['none', 'gzip', 'zstd'], 'none'),
+    compression: choiceOption(values, 'compression', COMPRESSIONS, 'none'),
     timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
     value,
     split: format === 'lines' ? splitLines : textLines,
@@ -191,7 +200,10 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
   const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
   printResult(values, { ...tally, seconds }, summaryOf(plan.log, tally));
   const stored = tally.records === 0 ? '' : `; records stored before that: ${tally.records}`;
-  if (failure !== null) throw withMore(explain(failure), stored);
+  if (failure !== null) {
+    const why = await whyUndelivered(connectOptions(values), plan.log, failure);
+    throw withMore(explain(failure), why + stored);
+  }
   if (fault instanceof CliError) throw fault;
   if (!isDone) process.stderr.write(`sidelog: interrupted before everything was acked: the rest may be stored all the same${stored}\n`);
   const code = interrupt.done();

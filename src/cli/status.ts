@@ -59,13 +59,19 @@ function describe(status: Status): string {
     ['connections', String(status.connections)],
     ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],
-    ...(status.clockSuspect ? [['clock', 'jumped: retention by age is suspended'] as [string, string]] : []),
+    ...(status.clockSuspect ? [['clock', describeClock(status)]] : []),
     ...(status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),
     ...(status.peers ?? []).map((peer): [string, string] => ['other node', describePeer(peer)]),
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
   ];
   return formatTable(rows) + describeWork(status) + describeReaders(status);
+}
+
+function describeClock({ timeMs }: Status): string {
+  const stamp = timeMs === undefined ? '' : `, records get the time ${new Date(timeMs).toISOString()}`;
+  const rule = "after a stop or a clock change, the host's time is trusted once it has held for 10 minutes";
+  return `not trusted yet${stamp}, retention by age waits; ${rule}`;
 }
 
 function upgradeAdvice({ activeVersion, newestVersion }: Status): string {

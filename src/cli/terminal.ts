@@ -24,7 +24,7 @@ export class Progress {
 
   /** Shows counts and rates; `share` (0 to 1) draws a bar, null only the figures. Cheap to call often. */
   update(label: string, count: number, bytes: number, share: number | null): void {
-    if (!this.#enabled) return;
+    if (!this.#enabled || count === 0) return;
     const now = performance.now();
     if (now - this.#drawnMs < REDRAW_MS) return;
     this.#drawnMs = now;

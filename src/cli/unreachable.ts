@@ -7,7 +7,8 @@ import { CliError, Exit } from './command.ts';
 /** Errors of a socket when no server is there: waiting would not help a user at a terminal. */
 const NOBODY_THERE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'ENOENT', 'ENOTFOUND', 'EACCES', 'ENOTSOCK', 'EHOSTUNREACH', 'ENETUNREACH']);
 
-const NO_TLS = 'speaks no TLS: leave out the --tls options, or start it with --tls-cert and --tls-key';
+const NO_TLS =
+  'speaks no TLS: leave out https:// and any --tls option, or start it with --tls-cert and --tls-key';
 const MAY_WANT_TLS = 'if it wants TLS, give --tls or --tls-ca FILE';
 
 /** Whether the next attempt will probably fail too. `error` ended an attempt to connect. */

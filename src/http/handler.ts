@@ -47,6 +47,8 @@ export interface ProbePorts {
 export interface HttpPorts extends AccessRules, ProbePorts {
   /** What `sidelog status` shows: one JSON object; null before there is a node. */
   status(): unknown;
+  /** The time that a record would get now, in Unix ms; missing before there is a node. */
+  timeMs?(): number;
   /** For `sidelog cluster status`; null where there is no cluster. */
   readonly cluster: ClusterPages | null;
   /** For `sidelog members` and `sidelog keyring`; null where there is no cluster. */
@@ -79,6 +81,8 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     // A node that stops keeps no connection open for the next request.
     if (ports.notReady() !== null) response.setHeader('Connection', 'close');
     if (path.startsWith(API_PATH)) return handleApi(ports, request, response, path);
+    // For `consume --since`, whose user may lack the right to see /status.
+    if (path === '/livez' && ports.timeMs) response.setHeader('Sidelog-Time', ports.timeMs());
     if (isProbe(ports, path, request, response)) return;
     // The page itself tells nothing, and is where a browser is given its token.
     const judge = (): PageRefusal | null => {

@@ -47,6 +47,8 @@ export interface Status {
   /** Why records are refused; '' when they are taken. */
   readonly storageReason: string;
   readonly clockSuspect: boolean;
+  /** The time that a record would get now, in Unix ms. The previous release does not tell. */
+  readonly timeMs?: number;
   /** The other nodes of the cluster; none where this node takes no peers. */
   readonly peers: readonly PeerView[];
   readonly stopped: readonly { readonly log: string; readonly reason: string }[];
@@ -120,6 +122,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     storageFull: space.full,
     storageReason: space.reason,
     clockSuspect: clock.suspect,
+    timeMs: clock.nowMs(),
     peers: facts.peers?.list() ?? [],
     stopped: stoppedLogs(node),
     readers: nodeLags(node, READERS_SHOWN),

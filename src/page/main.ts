@@ -21,6 +21,8 @@ let timer: number | undefined;
 /** What the stream was asked for, and its last answer. */
 let asked = { log: '', query: '' };
 let page: RecordPage | string | null = null;
+/** How far the time that the server stamps on records is ahead of the browser's. */
+let serverAheadMs = 0;
 
 function later(ms: number, then: () => void): void {
   clearTimeout(timer);
@@ -63,6 +65,7 @@ function take(event: PageEvent): void {
   later(SILENCE_MS, lost);
   document.body.className = '';
   if (!('page' in event)) {
+    serverAheadMs = (event.status.timeMs ?? Date.now()) - Date.now();
     remember(event);
     // The open log's figures follow with its records.
     if (page === null || typeof page === 'string') showSight();
@@ -121,7 +124,7 @@ onSubmit('find', () => {
 });
 onSubmit('go', () => {
   const where = inputOf('where');
-  const route = parseWhere(currentRoute().log, where.value);
+  const route = parseWhere(currentRoute().log, where.value, Date.now() + serverAheadMs);
   where.setCustomValidity(route === null ? WHERE_HELP : '');
   if (route === null) where.reportValidity();
   else location.hash = hrefOf(route);

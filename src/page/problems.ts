@@ -29,7 +29,10 @@ export function showProblems({ status, logs, nodes, isWell, forwards, groups }: 
   for (const forward of forwards) add(problems, `forward ${forward.name}`, problemOf(forward));
   for (const { log, group, blockedReason } of groups) add(notes, `group ${group} of ${log}`, blockedReason);
   for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
-  add(notes, status.node, status.clockSuspect && 'its clock has jumped; retention by age is suspended');
+  const clockNote =
+    'its clock is not trusted yet, as for 10 minutes after a stop or a clock change: ' +
+    'record times may be off, and retention by age waits';
+  add(notes, status.node, status.clockSuspect && clockNote);
   show('problems', ...section('Problems', problems), ...section('Notes', notes));
   const isGood = problems.size === 0 && isWell !== false;
   show('state', isGood ? badge('good', 'All is well') : badge('warn', 'Needs attention'));

@@ -45,12 +45,12 @@ export function routeTo(log: string, offset: number): Route {
 }
 
 /** From an offset, how long ago (`5m`), or a time, which is local unless it names a zone. Null for others. */
-export function parseWhere(log: string, typed: string): Route | null {
+export function parseWhere(log: string, typed: string, serverNowMs: number): Route | null {
   const text = typed.trim();
   const digits = text.replace(/,(?=\d{3}\b)/g, '');
   if (/^\d{1,14}$/.test(digits)) return routeTo(log, Number(digits));
   const ago = /^(\d+(?:\.\d+)?) ?([smhd])(?:in)?(?: ago)?$/.exec(text);
-  const time = ago ? Date.now() - Number(ago[1]) * UNIT_MS[ago[2]!]! : parseTime(text);
+  const time = ago ? serverNowMs - Number(ago[1]) * UNIT_MS[ago[2]!]! : parseTime(text);
   return Number.isNaN(time) ? null : { log, time: Math.max(0, Math.round(time)) };
 }
 

@@ -86,6 +86,7 @@ export interface Sight {
     readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
     readonly clockSuspect: boolean;
+    readonly timeMs?: number | undefined;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];
     readonly readers: readonly {
       readonly log: string;

@@ -40,6 +40,8 @@ test('commands, options and their choices are offered', async () => {
   assert.equal(await offered('log', 'de'), ['describe', 'delete']);
   assert.equal(await offered('consume', 'a', '--fo'), ['--follow', '--format']);
   assert.equal(await offered('serve', '--log-format', ''), ['auto', 'json', 'pretty']);
+  assert.equal(await offered('consume', 'a', '--format', 'j'), ['json']);
+  assert.equal(await offered('produce', 'a', '--input', 't'), ['text']);
 });
 
 test('logs are offered where one is expected, and a server that is away offers none', async () => {
@@ -70,6 +72,26 @@ test('fish completes the name of a log', async () => {
   const script = `sidelog completion fish | source
     complete -C 'sidelog consume --to ${server.address} '; complete -C 'sidelog prod'`;
   assert.equal(await inShell('fish', script), ['default', 'produce']);
+});
+
+test('each shell completes where sidelog is an alias', async () => {
+  const alias = `alias sidelog="${process.execPath} ${BUILT}"`;
+  const scripts = {
+    bash: `shopt -s expand_aliases; ${alias}
+      eval "$(sidelog completion bash)"; COMP_LINE='sidelog prod' COMP_POINT=12
+      _sidelog sidelog; echo $COMPREPLY`,
+    // The line editor would replace an alias before it looks for a completion.
+    zsh: `${alias}; autoload compinit; compinit -u -D; eval 'source <(sidelog completion zsh)'
+      compadd() { print -l -- "\${(@P)2}" }
+      words=(\${=aliases[sidelog]:-sidelog} prod); CURRENT=$#words; $_comps[$words[1]]`,
+    fish: `${alias}; sidelog completion fish | source; complete -C 'sidelog prod'`,
+  };
+  for (const [shell, script] of Object.entries(scripts)) {
+    if (!skipUnless(hasProgram(shell), `no ${shell}`)) continue;
+    const folder = temporaryFolder();
+    const result = await run(['-c', script], { program: [shell], env: { HOME: folder }, cwd: folder });
+    assert.equal(wordsOf(result), ['produce'], shell);
+  }
 });
 
 test.run();

@@ -113,10 +113,10 @@ test('a log that is not there, or has no such name, is said with what to do', as
     assert.match(stderr, /^sidelog: LOG_NOT_FOUND: there is no log "\w+"; did you mean default\?\n$/);
   }
   const wrong: [string[], string][] = [
-    [['log', 'create', 'a b'], 'LOG: "a b"'],
-    [['produce', ''], 'LOG: ""'],
-    [['consume', '../etc'], 'LOG: "../etc"'],
-    [['position', 'put', 'default', '.hidden', '1'], 'NAME: ".hidden"'],
+    [['log', 'create', 'a b'], '"a b"'],
+    [['produce', ''], '""'],
+    [['consume', '../etc'], '"../etc"'],
+    [['position', 'put', 'default', '.hidden', '1'], '".hidden"'],
     [['produce', 'default', '--producer', 'ä'], '--producer: "ä"'],
     [['log', 'undelete', '0'.repeat(32), '--as', 'x'.repeat(201)], `--as: "${'x'.repeat(201)}"`],
   ];

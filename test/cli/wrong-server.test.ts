@@ -37,7 +37,7 @@ async function told(address: string, expected: RegExp, ...tls: string[]): Promis
 
 test('TLS towards plaintext', async () => {
   const server = await serve();
-  await told(server.address, /speaks no TLS: leave out the --tls options, or start it with --tls-cert and --tls-key/, '--tls');
+  await told(server.address, /speaks no TLS: leave out https:.. and any --tls option, or start it/, '--tls');
   assert.is(await server.end(), 0, server.output.stderr);
 });
 

@@ -66,7 +66,7 @@ test('swapped volumes and a setting that differs are notes; a stopped node is a 
   const host = await cluster.leaderOf('single');
   const dryRun = await run(['cluster', 'remove', host.name, '--dry-run', '--to', n3.address]);
   assert.is(dryRun.code, 1);
-  assert.match(dryRun.stderr, /default: whole on n\d, n\d.*has the only vote of single/s);
+  assert.match(dryRun.stderr, /default: in sync on n\d, n\d.*has the only vote of single/s);
   await until(() => /a setting differs.*--max-batch/.test(n3.log), WAIT_MS);
 
   await n1.end();

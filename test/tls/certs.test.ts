@@ -75,7 +75,7 @@ test('what is wrong is said before anything is written', async () => {
   const { cwd } = await authority();
   const wrong: [string[], RegExp][] = [
     [['issue', 'admin', 'x'], /"admin" is not accepted; expected server or client/],
-    [['issue', 'client', 'a,b'], /NAME: "a,b" is not a name/],
+    [['issue', 'client', 'a,b'], /sidelog: "a,b" is not a name/],
     [['issue', 'server', 'x', '--host', 'not a host'], /--host: "not a host" is not accepted/],
     [['issue', 'server', 'x', '--cluster', 'c'], /--cluster: "c" is not a cluster_id/],
     [['issue', 'client', 'x', '--valid-for', '30'], /--valid-for: "30" is not accepted; expected a duration/],

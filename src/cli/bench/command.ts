@@ -1,9 +1,11 @@
 // `sidelog bench`: what this disk and this server or cluster can do, in a few seconds.
 import { resolve } from 'node:path';
+import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { Status } from '../../http/status.ts';
 import { formatSize } from '../../text/units.ts';
 import { durationOption, sizeOption } from '../amounts.ts';
+import { fetchCluster } from '../cluster-page.ts';
 import {
   CliError,
   type Command,
@@ -68,6 +70,7 @@ async function run({ values }: CommandInput): Promise<ExitCode> {
     if (!wantsJson(values) && !interrupt.raised) printResult(values, null, ...lines);
   };
   const measure = async (client: Client | null) => {
+    if (client !== null) await demandMajority(values);
     const serverLimits = client === null ? limits : await withinFreeSpace(values, limits);
     const bench = client === null ? null : new ServerBench(client, recordBytes, serverLimits);
     const disk = await diskFigures(values, limits);
@@ -93,6 +96,15 @@ async function withServer<T>(values: OptionValues, use: (client: Client) => Prom
       : 'to measure the disk alone: sidelog bench --disk-only';
     throw new CliError(`${error.message}; ${advice}`, error.exitCode);
   }
+}
+
+/** Creating the bench's log would wait in silence. Rejects with CliError. */
+async function demandMajority(values: OptionValues): Promise<void> {
+  // A single node has no such page, and not every client may see it.
+  const status = await fetchCluster(connectOptions(values)).catch(() => null);
+  const own = status?.logs.find(({ name }) => name === CLUSTER_LOG);
+  if (own?.problem.startsWith('no majority') !== true) return;
+  throw new CliError(`the cluster cannot create the bench's log: ${own.problem}; ${own.remedy}`);
 }
 
 /** A full disk would refuse other clients' records and empty the trash. Rejects with CliError. */

@@ -1,0 +1,17 @@
+// Why records were not delivered in time, and what helps. A request that waits for a leader ends without
+// a word from the server, so the cluster is asked.
+import { ErrorCode, SidelogError } from '../client/client.ts';
+import { fetchCluster } from './cluster-page.ts';
+import type { ServerOptions } from './connection.ts';
+
+/** Words to put after the error's own; '' if there is nothing to add. */
+export async function whyUndelivered(server: ServerOptions, log: string, error: unknown): Promise<string> {
+  if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) return '';
+  const refusal = error.cause instanceof SidelogError ? error.cause.code : null;
+  if (refusal === ErrorCode.STORAGE_FULL) return '; free some space on the server, or trim or delete logs';
+  // A single node, or a server that this user may not ask, has no verdict.
+  const status = await fetchCluster(server).catch(() => null);
+  const found = status?.logs.find(({ name, isDeleted }) => name === log && !isDeleted);
+  if (found !== undefined && !found.isServed) return `; ${found.problem}; ${found.remedy}`;
+  return refusal === null ? '; the server did not answer; see: sidelog cluster status' : '';
+}
