@@ -29,10 +29,7 @@ export async function createGroup(
   settings: GroupSettings,
 ): Promise<boolean> {
   const { service, fields } = request;
-  if (replica.descriptor.settings.durability !== Durability.FSYNC) {
-    const why = `${replica.name} acknowledges before it syncs, so a crash could undo claims and settlements`;
-    throw invalid('log', `${why}: use a log with the durability fsync`);
-  }
+  checkSyncs(replica);
   const early = obstacleOf(request, replica, settings);
   if (early !== null) return answerByState(request, replica, early);
   replica.pin();
@@ -59,6 +56,38 @@ export async function createGroup(
     return true;
   } finally {
     replica.unpin();
+  }
+}
+
+/** Throws the refusals that need no new kind of entry: the active version cannot be lowered again. */
+export async function checkBeforeUpgrade(
+  request: Request,
+  replica: LogReplica,
+  settings: GroupSettings,
+): Promise<void> {
+  const { service, fields } = request;
+  const { deadLog } = settings;
+  checkSyncs(replica);
+  const obstacle = obstacleOf(request, replica, settings);
+  if (obstacle instanceof ProtocolError) await request.refuseByState(replica, obstacle);
+  const existing = service.find(deadLog, null)?.log;
+  try {
+    // Below that version no log holds dead letters.
+    await checkPermission(request, deadLog, async () => existing === undefined);
+    if (deadLog === fields.log) throw invalid('log', 'a log cannot hold its own dead letters: name another');
+    if (existing !== undefined && existing.settings.durability !== Durability.FSYNC)
+      throw invalid('log', 'it acknowledges before it syncs: use a log with the durability fsync');
+  } catch (error) {
+    throw aboutDeadLog(error, deadLog);
+  }
+  const refusal = refusalOf(replica, RoomFor.SMALL_STATE);
+  if (refusal !== null) throw refusal;
+}
+
+function checkSyncs(replica: LogReplica): void {
+  if (replica.descriptor.settings.durability !== Durability.FSYNC) {
+    const why = `${replica.name} acknowledges before it syncs, so a crash could undo claims and settlements`;
+    throw invalid('log', `${why}: use a log with the durability fsync`);
   }
 }
 
@@ -114,29 +143,32 @@ async function prepareDeadLog(request: Request, deadLog: string): Promise<void> 
   const { service, fields } = request;
   const logs = service.open(SERVER_IDENTITY);
   try {
-    await checkPermission(request, logs, deadLog);
+    await checkPermission(request, deadLog, () => isFreeFor(logs, deadLog, fields.log));
     const source = { log: fields.log, kind: 'group', name: fields.group } as const;
     await new DeadLetterWriter(logs, deadLog, source, service.parts.context.maxBatchBytes).prepare();
   } catch (error) {
-    if (!(error instanceof ProtocolError)) throw error;
-    const message = `the dead-letter log ${deadLog} cannot be used: ${error.message}`;
-    throw new ProtocolError(error.status, { ...optionsOf(error), field: 'dead_log', message });
+    throw aboutDeadLog(error, deadLog);
   } finally {
     logs.end();
   }
 }
 
+function aboutDeadLog(error: unknown, deadLog: string): unknown {
+  if (!(error instanceof ProtocolError)) return error;
+  const message = `the dead-letter log ${deadLog} cannot be used: ${error.message}`;
+  return new ProtocolError(error.status, { ...optionsOf(error), field: 'dead_log', message });
+}
+
 /** Only the default name is free to every admin of the log, and only if no other use has taken it. */
 async function checkPermission(
   { service, client, op, fields }: Request,
-  logs: Logs,
   deadLog: string,
+  isFree: () => Promise<boolean>,
 ): Promise<void> {
   const { policy, judged } = service.parts;
   const { identity } = client.session;
   if (policy.allows(identity, 'manage', deadLog)) return;
-  if (deadLog === defaultDeadLog(fields.log, fields.group) && (await isFreeFor(logs, deadLog, fields.log)))
-    return;
+  if (deadLog === defaultDeadLog(fields.log, fields.group) && (await isFree())) return;
   judged(identity, op, deadLog, false);
   throw new ProtocolError(ErrorCode.FORBIDDEN, {
     message: `"${identity.name}" lacks the permission admin on it`,

@@ -17,7 +17,7 @@ import type { Leader } from './leader.ts';
 import { letterOf, readLetter } from './letters.ts';
 import { READ_AHEAD_SIZE, READ_ONE_SIZE } from './log-records.ts';
 import type { Chunk, StoredRecord } from './records.ts';
-import { ChunkCache, chunkOf, keyHashOf, unreadable, unreadableChunk } from './records.ts';
+import { ChunkCache, chunkOf, keyHashOf, unreadableChunk } from './records.ts';
 import type { Schedule } from './schedule.ts';
 
 const WRITE_AGAIN_MS = 1_000;
@@ -130,31 +130,42 @@ export class DeadLetters {
 
   // Reading
 
-  /** The record of a row, from the log or from its letter; null unless it is in memory. */
+  /** The record of a row, from its letter while that is there, else from the log; null unless in memory. */
   peek(row: Row): StoredRecord | null {
-    if (row.letterOffset === NONE) return this.#leader.records.peek(row.offset, READ_ONE_SIZE);
-    const letter = this.cache.get(row.letterOffset);
-    return letter === null ? null : this.#recordIn(letter, row);
+    if (row.letterOffset !== NONE) {
+      const letter = this.cache.get(row.letterOffset);
+      if (letter === null) return null;
+      const record = this.#recordIn(letter, row);
+      if (record !== null) return record;
+    }
+    return this.#leader.records.peek(row.offset, READ_ONE_SIZE);
   }
 
   /** Rejects with ProtocolError where a later try may succeed. */
   async load(row: Row): Promise<StoredRecord> {
     const { offset, letterOffset } = row;
-    if (letterOffset === NONE) return this.#leader.records.load(offset, READ_ONE_SIZE);
-    const known = this.peek(row);
-    if (known !== null) return known;
-    const chunk = await this.#read({ log: this.#group.settings.deadLog }, letterOffset).catch((error) => {
-      const isGone = hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE);
-      if (!isGone) throw error;
-      return unreadableChunk(letterOffset, letterOffset + 1, LETTER_GONE);
-    });
-    this.cache.add(chunk);
-    return this.#recordIn(chunk.at(letterOffset), row);
+    if (letterOffset !== NONE) {
+      const letter = this.cache.get(letterOffset) ?? (await this.#loadLetter(letterOffset));
+      const record = this.#recordIn(letter, row);
+      if (record !== null) return record;
+      if (!this.#leader.leads) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST);
+    }
+    return this.#leader.records.load(offset, READ_ONE_SIZE);
   }
 
-  #recordIn(stored: StoredRecord, row: Row): StoredRecord {
+  async #loadLetter(offset: number): Promise<StoredRecord> {
+    const chunk = await this.#read({ log: this.#group.settings.deadLog }, offset).catch((error) => {
+      const isGone = hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE);
+      if (!isGone) throw error;
+      return unreadableChunk(offset, offset + 1, LETTER_GONE);
+    });
+    this.cache.add(chunk);
+    return chunk.at(offset);
+  }
+
+  #recordIn(stored: StoredRecord, row: Row): StoredRecord | null {
     const letter = readLetter(this.#group, stored);
-    return (letter?.offset === row.offset ? letter.record : null) ?? unreadable(LETTER_GONE);
+    return letter?.offset === row.offset ? letter.record : null;
   }
 
   async #read(ref: LogRef, offset: number): Promise<Chunk> {

@@ -1,8 +1,10 @@
 // The requests about groups (wire/groups.ts). Each is parsed here and carried out at the log's leader.
+import { MODULES_VERSION } from '../node/active-version.ts';
 import { RoomFor } from '../replica/context.ts';
 import { GroupChangeType } from '../replica/modules/group-changes.ts';
 import type { Action } from '../serve/policy.ts';
 import type { Handlers } from '../serve/service.ts';
+import { lacksVersion } from '../serve/version.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode, FieldError } from '../wire/errors.ts';
@@ -11,7 +13,7 @@ import { Outcome, readToken } from '../wire/groups.ts';
 import type { Values } from '../wire/layout.ts';
 import { Op } from '../wire/ops.ts';
 import { ForwardedClaim, LocalClaim } from './claim.ts';
-import { createGroup } from './create.ts';
+import { checkBeforeUpgrade, createGroup } from './create.ts';
 import type { Leader } from './leader.ts';
 import type { LedGroup } from './log-groups.ts';
 import type { Reply } from './requests.ts';
@@ -55,6 +57,11 @@ function create(request: RequestOf<typeof wire.createGroupRequest>): void {
     return;
   }
   request.atLeader(null, async (replica) => {
+    if (lacksVersion(request.service, MODULES_VERSION)) {
+      await checkBeforeUpgrade(request, replica, settings);
+      request.repeatWithVersion();
+      return undefined;
+    }
     const created = Number(await createGroup(request, replica, settings));
     return (w) => wire.createGroupResponse.write(w, { created });
   });

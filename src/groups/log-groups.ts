@@ -20,6 +20,8 @@ export class LogGroups implements LeaderTask {
   readonly leader: Leader;
   readonly #stopped: (last: GroupInfo[]) => void;
   readonly #groups = new Map<GroupRows, LedGroup>();
+  /** How many lost records of each group the server's log has been told of. */
+  readonly #lostTold = new WeakMap<GroupRows, number>();
   #isPinned = false;
   #isDeferred = false;
   #figuresAtMs = 0;
@@ -81,6 +83,7 @@ export class LogGroups implements LeaderTask {
     if (nowMs >= this.#figuresAtMs) {
       this.#figuresAtMs = nowMs + FIGURES_EVERY_MS;
       for (const { figures } of this.#groups.values()) void figures.refresh();
+      this.#warnOfLosses();
     }
     if (nowMs >= this.#sweepAtMs) {
       this.#sweepAtMs = nowMs + SWEEP_EVERY_MS;
@@ -104,8 +107,26 @@ export class LogGroups implements LeaderTask {
       const dispatcher = new Dispatcher(this.leader, group, this.dispatchSoon);
       led = { dispatcher, figures: new GroupFigures(this.leader, dispatcher) };
       this.#groups.set(group, led);
+      this.#lostTold.set(group, group.totals.lost);
     }
     return led;
+  }
+
+  #warnOfLosses(): void {
+    const { context, replica } = this.leader;
+    for (const group of this.#groups.keys()) {
+      const records = group.totals.lost - this.#lostTold.get(group)!;
+      if (records === 0) continue;
+      this.#lostTold.set(group, group.totals.lost);
+      context.logEvent('warn', 'group lost records', {
+        log: replica.name,
+        group: group.name,
+        records,
+        reason: 'they were trimmed before they were done, are unreadable, or are too large for a dead letter',
+        effect: 'no worker gets them',
+        remedy: `check the retention, and the letters with dead-record=lost in ${group.settings.deadLog}`,
+      });
+    }
   }
 
   #setPinned(isPinned: boolean): void {

@@ -53,18 +53,28 @@ export class GroupRequest<Fields extends Named> {
 
   /**
    * False if it was answered, or is handled anew once the active version allows groups. Only CREATE_GROUP
-   * raises it. Without other nodes the rest can go on: they find that there is no group.
+   * raises it, and goes on where this node can check it first. Without other nodes the rest can go on too:
+   * they find that there is no group.
    */
   hasVersion(): boolean {
-    const { service, client, op, id } = this;
+    const { service, op } = this;
     const mayRaise = op === Op.CREATE_GROUP;
     if (!lacksVersion(service, MODULES_VERSION)) return true;
     if (!mayRaise && service.parts.directory.cluster === null) return true;
-    if (this.#find() === null) return false;
+    const place = this.#find();
+    if (place === null) return false;
+    if (mayRaise && !service.forwarder.mustPass(op, place)) return true;
+    this.repeatWithVersion();
+    return false;
+  }
+
+  /** Has it handled anew once the active version allows groups, or refused. */
+  repeatWithVersion(): void {
+    const { service, client, op, id } = this;
+    const mayRaise = op === Op.CREATE_GROUP;
     withVersion(service, client, op, id, { version: MODULES_VERSION, what: 'a group', mayRaise }, () => {
       client.askAgain(id, op, (w) => this.#codec.write(w, this.fields));
     });
-    return false;
   }
 
   /** The log, if the request is one of this node's own clients that another node must answer. */

@@ -139,10 +139,47 @@ test('while letters cannot be written their rows stay, and the group says why', 
   assert.is((await worker.show()).blocked, Blocked.NO);
 });
 
-test('a record whose letter is gone counts as lost', async () => {
+test('a record whose letter is gone comes from the log', async () => {
+  const removals = [
+    (client) => client.trim('jobs.mail.dead', 2),
+    (client) => client.deleteLog('jobs.mail.dead'),
+  ];
+  for (const remove of removals) {
+    const { world, worker } = await withGroup({}, ['a', 'b']);
+    await worker.settle(await worker.claim(2), DEAD);
+    ok(await worker.retryDead());
+    ok(await remove(worker.client));
+    const back = await Worker.of(await world.restart());
+    const again = [...(await back.claim()), ...(await back.claim())];
+    assert.equal(again.map(textOf), ['a', 'b']);
+    await back.settle([again[1]], DEAD);
+    assert.equal(valuesOf(await back.letters()), ['b']);
+    assert.is((await back.show()).lost, 0);
+  }
+});
+
+test("lost records are told in the server's log, once", async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b']);
+  await worker.client.produce(
+    'jobs',
+    packed(['x'], (raw) => raw),
+  );
+  ok(await worker.client.trim('jobs', 2));
+  await world.advance(3_000);
+  await worker.claim();
+  await world.advance(3_000);
+  const warnings = world.events.filter(({ event }) => event === 'group lost records');
+  assert.equal(
+    warnings.map(({ level, fields }) => `${level} ${fields.group} ${fields.records}`),
+    ['warn mail 2', 'warn mail 1'],
+  );
+});
+
+test('a record that is gone with its letter counts as lost', async () => {
   const { world, worker } = await withGroup({}, ['a']);
   await worker.settle(await worker.claim(), DEAD);
   ok(await worker.retryDead());
+  ok(await worker.client.trim('jobs', 1));
   ok(await worker.client.deleteLog('jobs.mail.dead'));
   const back = await Worker.of(await world.restart());
   assert.equal(await back.claim(), []);

@@ -62,6 +62,17 @@ testWithClusters(
       await withClient(current, server.address, async (client) => {
         const error = await client.groups.create('mistyped', 'mail').catch((refusal) => refusal);
         assert.is(error.name, 'LOG_NOT_FOUND');
+        await client.logs.create('quick', { durability: 'memory' });
+        const refused = [
+          ['default', { from: 99 }, /not at 99/],
+          ['quick', {}, /before it syncs/],
+          ['default', { deadLog: 'quick' }, /cannot be used.*before it syncs/],
+          ['default', { deadLog: 'default' }, /its own dead letters/],
+        ];
+        for (const [log, settings, pattern] of refused) {
+          const refusal = await client.groups.create(log, 'mail', settings).catch((why) => why);
+          assert.match(refusal.message, pattern);
+        }
       });
       assert.is(await activeVersionAt(server.address), 1);
       await writeNewState(server.address);
