@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -9,44 +10,40 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 )
 
 var server = cmp.Or(os.Getenv("SIDELOG_TO"), "127.0.0.1:8400")
+var group = "http://" + server + "/v1/logs/" + os.Args[1] + "/groups/" + os.Args[2]
 var client = http.Client{Timeout: 40 * time.Second}
 var stop = make(chan os.Signal, 1)
 
-type answer struct {
-	Message string
-	Records []map[string]any
+type reply struct {
+	Message  string
+	Records  []map[string]any
+	Outcomes []string
 }
 
-func handle(record map[string]any) error {
+// handle must finish within the group's lease (30 s by default), or the job runs again.
+func handle(record map[string]any) (err error) {
 	var mail struct{ To string }
-	err := json.Unmarshal([]byte(fmt.Sprint(record["value"])), &mail)
-	if err == nil {
+	if err = json.Unmarshal(fmt.Append(nil, record["value"]), &mail); err == nil {
 		fmt.Println("sent", mail.To)
 	}
 	return err
 }
 
 // post tries again while the server is away. Both requests are safe to repeat.
-func post(path string, body any) (result answer) {
-	url := "http://" + server + "/v1/logs/" + os.Args[1] + "/groups/" + os.Args[2] + path
+func post(path string, body any) (answer reply) {
 	text, _ := json.Marshal(body)
 	for ; ; time.Sleep(time.Second / 2) {
-		response, err := client.Post(url, "application/json", strings.NewReader(string(text)))
-		if err == nil && cmp.Or(json.NewDecoder(response.Body).Decode(&result), response.Body.Close()) == nil {
-			if response.StatusCode == 200 {
-				return result
-			} else if response.StatusCode < 500 {
-				log.Fatal(result.Message)
-			}
-		}
-		if len(stop) > 0 {
-			log.Fatal("stopped while the server was away")
+		r, err := client.Post(group+path, "application/json", bytes.NewReader(text))
+		ok := err == nil && cmp.Or(json.NewDecoder(r.Body).Decode(&answer), r.Body.Close()) == nil
+		if ok && r.StatusCode == 200 {
+			return answer
+		} else if ok && r.StatusCode < 500 || len(stop) > 0 {
+			log.Fatal(cmp.Or(answer.Message, "stopped while the server was away"))
 		}
 	}
 }
@@ -55,12 +52,12 @@ func main() {
 	for signal.Notify(stop, syscall.SIGTERM); len(stop) == 0; {
 		for _, record := range post("/claim?wait=2s", struct{}{}).Records {
 			result := map[string]any{"token": record["token"], "action": "done"}
-			if len(stop) > 0 {
-				result["action"] = "release"
-			} else if err := handle(record); err != nil {
+			if err := handle(record); err != nil {
 				result["action"], result["error"] = "again", err.Error()
 			}
-			post("/settle", []any{result})
+			if outcome := post("/settle", []any{result}).Outcomes[0]; outcome != "ok" {
+				log.Printf("offset %.0f: %s; is the lease too short?", record["offset"], outcome)
+			}
 		}
 	}
 }

@@ -5,7 +5,7 @@ GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.
 stop = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stop.set())
 
-def handle(record):
+def handle(record):  # Must finish within the group's lease (30 s by default), or the job runs again.
     print("sent", json.loads(record["value"])["to"], flush=True)
 
 def post(path, body):  # Tries again while the server is away. Both requests are safe to repeat.
@@ -24,4 +24,6 @@ while not stop.is_set():
             if result["action"] == "done": handle(record)
         except Exception as error:
             result = {"action": "again", "error": repr(error)}
-        post("/settle", [{"token": record["token"], **result}])
+        [outcome] = post("/settle", [{"token": record["token"], **result}])["outcomes"]
+        if outcome != "ok":
+            print(f"offset {record['offset']}: {outcome}; is the lease too short?", file=sys.stderr)

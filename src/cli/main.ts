@@ -90,11 +90,17 @@ async function withNearLog(error: unknown, command: Command, { values, operands 
   if (log === undefined || !(error instanceof CliError) || !isNotFound(error.cause)) return error;
   try {
     const logs = await withClient(values, (client) => client.logs.list());
-    const meant = nearest(log, logs.map((one) => one.log));
+    // Dead letters outlive their log, and are not what its name means.
+    const names = logs.map((one) => one.log).filter((name) => !isDeadLogOf(log, name));
+    const meant = nearest(log, names);
     return meant === null ? error : new CliError(`LOG_NOT_FOUND: there is no log "${log}"; did you mean ${meant}?`, error.exitCode, { cause: error });
   } catch {
     return error;
   }
+}
+
+function isDeadLogOf(log: string, name: string): boolean {
+  return name.startsWith(`${log}.`) && name.endsWith('.dead');
 }
 
 function isNotFound(cause: unknown): boolean {

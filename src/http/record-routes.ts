@@ -46,7 +46,7 @@ export const READ_QUERY = {
   wait: text(
     'How long to wait at the end for a record, as 500ms or 20s; a plain number is seconds. Cut to a minute.',
     /^[0-9]{1,6}(ms|s|m)?$/,
-    'a time like 500ms or 20s',
+    'a time like 500ms or 20s (it waits at most 60s)',
     (time) => Math.min(WAIT_MS_MAX, parseDuration(/\d$/.test(time) ? `${time}s` : time)),
   ),
   logUid: LOG_UID,

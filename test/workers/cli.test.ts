@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { exitOf, run, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
+import { BUILT, exitOf, run, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 import { numbered, withSidecar } from './support.ts';
 
@@ -91,6 +91,7 @@ test('a command that cannot be started uses up no attempt', async ({ client, ser
   const cases = [
     ['no-such-program', 2, /not on the PATH/],
     ['./plain.sh', 2, /chmod \+x/],
+    [cwd, 2, /it is a directory/],
     ['echo hello', 2, /no shell is used/],
     ['./orphan.sh', 1, /the interpreter in its first line.*no attempt was used up/],
   ];
@@ -103,17 +104,19 @@ test('a command that cannot be started uses up no attempt', async ({ client, ser
   assert.is(claims.map(({ attempt }) => attempt).join(), '1,1,1');
 });
 
-test('on SIGTERM the running command finishes, and no other begins', async ({ client, server, jobs }) => {
-  const cwd = temporaryFolder();
-  const log = await jobs(numbered(2));
-  const { child, output } = await started(server, log, 'echo; until [ -e go ]; do sleep 0.02; done', cwd);
-  child.kill('SIGTERM');
-  await until(() => output.stderr.includes('waiting for 1 running command'));
-  writeFileSync(join(cwd, 'go'), '');
-  assert.is(await exitOf(child), 0);
-  const { done, attempts } = await client.groups.describe(log, 'g');
-  assert.equal([done, attempts], [1, 1]);
-});
+for (const signal of ['SIGTERM', 'SIGHUP']) {
+  test(`on ${signal} the running command finishes, and no other begins`, async ({ client, server, jobs }) => {
+    const cwd = temporaryFolder();
+    const log = await jobs(numbered(2));
+    const { child, output } = await started(server, log, 'echo; until [ -e go ]; do sleep 0.02; done', cwd);
+    child.kill(signal);
+    await until(() => output.stderr.includes('waiting for 1 running command'));
+    writeFileSync(join(cwd, 'go'), '');
+    assert.is(await exitOf(child), 0);
+    const { done, attempts } = await client.groups.describe(log, 'g');
+    assert.equal([done, attempts], [1, 1]);
+  });
+}
 
 test('a second signal ends the command with all that it has started', async ({ client, server, jobs }) => {
   const log = await jobs(['a']);
@@ -171,6 +174,79 @@ test('a terminal gets tables, in which an error stays text', async ({ client, se
   assert.match(shown.screen, /0 +delayed +1 +59m \d+s +0 +no\\u001b\[2Jway/);
   const listed = await onTerminal(['group', 'list', '--to', server.address]);
   assert.match(listed.screen, new RegExp(`BACKLOG[^]*${log} +g +1 +0 +1 `));
+});
+
+test('after a timeout the children of a command have time to clean up', async ({ server, jobs }) => {
+  const log = await jobs(['a'], { maxAttempts: 1 });
+  const script = "(trap 'sleep 0.3; echo cleaned; exit' TERM; sleep 60 & wait) & wait";
+  const args = ['work', log, 'g', '--until-empty', '--timeout', '1s', '--', 'sh', '-c', script];
+  assert.is((await run(args, to(server))).stdout, 'cleaned\n');
+});
+
+test('commands wait while nobody reads stderr', async ({ client, server, jobs }) => {
+  // One that writes much, and many that each write less than a pipe holds.
+  const checks = [
+    [1, 8_000_000],
+    [100, 30_000],
+  ].map(async ([count, size]) => {
+    const log = await jobs(numbered(count));
+    const script = `head -c ${size} /dev/zero >&2`;
+    const child = spawnSidelog(['work', log, 'g', '--until-empty', '--', 'sh', '-c', script], to(server));
+    await until(async () => (await client.groups.describe(log, 'g')).attempts > 0);
+    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    assert.ok((await client.groups.describe(log, 'g')).done < count / 2);
+    let read = 0;
+    child.stderr.on('data', (chunk) => (read += chunk.length));
+    assert.is(await exitOf(child), 0);
+    await until(() => read === count * size);
+  });
+  await Promise.all(checks);
+});
+
+test('a closed stdout stops the worker, and uses up no attempt', async ({ client, server, jobs }) => {
+  const program = ['sh', '-c', '"$@" | head -1', 'sh', process.execPath, BUILT];
+  const commands = [['yes'], ['sh', '-c', 'yes; exit $?'], ['sh', '-c', "trap '' PIPE; yes"]];
+  for (const command of commands) {
+    const log = await jobs(numbered(3), { maxAttempts: 1 });
+    const args = ['work', log, 'g', '--until-empty', '--', ...command];
+    const { stderr } = await run(args, to(server, { program }));
+    assert.match(stderr, /stdout is closed.*no attempt was used up/);
+    assert.is((await client.claim(log, 'g', { limit: 3 })).length, 3);
+  }
+});
+
+test("a broken pipe of the command's own is a failure like any other", async ({ client, server, jobs }) => {
+  const log = await jobs(['a'], { maxAttempts: 1 });
+  const args = ['work', log, 'g', '--until-empty', '--', 'sh', '-c', 'kill -PIPE $$'];
+  assert.is((await run(args, to(server))).code, 0);
+  assert.is((await client.groups.describe(log, 'g')).dead, 1);
+});
+
+test('retry-dead says why nothing came back', async ({ client, server, jobs }) => {
+  const log = await jobs(['a']);
+  const retry = async () => (await run(['group', 'retry-dead', log, 'g'], to(server))).stderr;
+  const giveUp = async () => {
+    const [{ token }] = await client.claim(log, 'g');
+    await client.settle(log, 'g', { token, action: 'dead' });
+    await until(async () => (await client.groups.describe(log, 'g')).dead === 1);
+  };
+  assert.is(await retry(), '');
+  await giveUp();
+  await client.groups.delete(log, 'g');
+  await client.groups.create(log, 'g');
+  assert.match(await retry(), /deleted group do not come back/);
+  await giveUp();
+  await client.logs.delete(`${log}.g.dead`);
+  assert.match(await retry(), /1 dead letter .*trimmed or deleted/);
+});
+
+test('a deleted log is not taken for a slip of its dead-letter log', async ({ client, server }) => {
+  await client.logs.create('invoices');
+  await client.groups.create('invoices', 'g');
+  await client.logs.delete('invoices');
+  const { stderr } = await run(['work', 'invoices', 'g', '--', 'true'], to(server));
+  assert.match(stderr, 'LOG_NOT_FOUND');
+  assert.not.match(stderr, 'did you mean');
 });
 
 test.run();

@@ -1,5 +1,7 @@
 // The workers of examples/workers, against a real server that crashes once.
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -45,9 +47,26 @@ async function check(program) {
   await client.close();
 }
 
+/** Against a stand-in that hands out one record, and says that its settlement came too late. */
+async function checkWarning(program) {
+  const records = [{ offset: 7, token: 't', ...mail('ada') }];
+  const server = createServer(({ url }, response) => {
+    const answer = url.includes('/claim') ? { records: records.splice(0) } : { outcomes: ['taken-over'] };
+    response.end(JSON.stringify(answer));
+  });
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  const env = { SIDELOG_TO: `127.0.0.1:${server.address().port}`, no_proxy: '*' };
+  const worker = real.spawnSidelog(['default', 'mail'], { program, env });
+  let warned = '';
+  worker.stderr.on('data', (chunk) => (warned += chunk));
+  await real.until(() => /offset 7: taken-over.*lease/.test(warned)).finally(() => worker.kill('SIGKILL'));
+  server.close();
+}
+
 test('the worker in Python', async () => {
   if (!real.skipUnless(real.hasProgram('python3'), 'it needs python3')) return;
   await check(['python3', 'examples/workers/worker.py']);
+  await checkWarning(['python3', 'examples/workers/worker.py']);
 });
 
 test('the worker in Go', async () => {
@@ -55,6 +74,7 @@ test('the worker in Go', async () => {
   const program = join(real.temporaryFolder(), 'worker');
   execFileSync('go', ['build', '-o', program, 'examples/workers/worker.go']);
   await check([program]);
+  await checkWarning([program]);
 });
 
 test.run();

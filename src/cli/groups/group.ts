@@ -210,11 +210,29 @@ function retryDead(input: CommandInput): Promise<number> {
   const { values } = input;
   const limit = numberOption(values, 'limit', 1, U32_MAX);
   return withGroup(input, async (client, log, group) => {
+    const before = await client.groups.describe(log, group);
     const result = await client.groups.retryDead(log, group, { limit });
     const { retried, skipped, left } = result;
     const sentences = [`Brought back ${counted(retried, 'dead letter')}.`];
     if (skipped > 0) sentences.push(`Skipped ${number(skipped)} whose record was lost.`);
     if (left > 0) sentences.push(`${number(left)} left: run this again when the workers have caught up.`);
     printResult(values, { log, group, ...result }, ...sentences);
+    const why = retried + skipped + left === 0 ? await whyNoneCameBack(client, before) : null;
+    if (why !== null) process.stderr.write(`sidelog: ${why}\n`);
   });
+}
+
+/** Null if there simply were none. */
+async function whyNoneCameBack(client: Client, group: GroupDescription): Promise<string | null> {
+  const { dead, lost, retried, deadLog } = group;
+  if (dead > retried) {
+    const letters = counted(dead - retried, 'dead letter');
+    return `${letters} of this group cannot come back: trimmed or deleted from ${deadLog}`;
+  }
+  if (dead + lost > 0) return null;
+  // It may be gone, or closed to this user.
+  const letters = await client.logs.describe(deadLog).catch(() => null);
+  if (letters === null || letters.committedEnd === letters.logStart) return null;
+  const rule = 'those of a deleted group do not come back, even under the same name';
+  return `the letters in ${deadLog} are not this group's; ${rule}`;
 }

@@ -4,8 +4,9 @@
 // and when the command must end, the processes that it has started end with it.
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, Exit } from '../command.ts';
 
 const HAS_PROCESS_GROUPS = process.platform !== 'win32';
@@ -14,6 +15,11 @@ const KILL_AFTER_MS = 5_000;
 /** The end of stderr may come after the exit, or never, if a background process keeps it open. */
 const STDERR_WAIT_MS = 100;
 const STDERR_KEPT_SIZE = 512;
+/** More than a pipe holds. So much is read after the exit without waiting, to get at the last line. */
+const STDERR_REST_SIZE = 512 * 1024;
+const GROUP_POLL_MS = 20;
+/** What a shell exits with when SIGPIPE has ended its last command. */
+const SIGPIPE_EXIT_CODE = 141;
 
 export interface Run {
   readonly input: Buffer | string;
@@ -26,6 +32,8 @@ export interface Ending {
   readonly signal: string | null;
   /** The last line that it wrote to stderr. */
   readonly lastWords: string;
+  /** It seems to have failed on a pipe without a reader. */
+  readonly hasBrokenPipe: boolean;
 }
 
 /** Fails early, before any record is claimed. Throws CliError (usage). */
@@ -41,11 +49,16 @@ export function checkProgram(name: string): void {
 function whyNotRunnable(name: string, paths: readonly string[]): string {
   const found = paths.find((path) => isFileWith(path, constants.F_OK));
   if (found !== undefined) return `it is not executable; run: chmod +x ${found}`;
+  if (name.includes('/') && isDirectory(name)) return 'it is a directory';
   if (/\s/.test(name)) return "no shell is used; give each argument on its own, or use: -- sh -c '…'";
   if (name.includes('/')) return 'there is no such file';
   return isFileWith(name, constants.F_OK)
     ? `it is not on the PATH; write ./${name}`
     : 'it is not on the PATH';
+}
+
+function isDirectory(path: string): boolean {
+  return existsSync(path) && statSync(path).isDirectory();
 }
 
 function isFileWith(path: string, mode: number): boolean {
@@ -63,6 +76,9 @@ export class RunningProgram {
   readonly #child: ChildProcess;
   #stderrEnd: Buffer = Buffer.alloc(0);
   #killTimer: NodeJS.Timeout | undefined;
+  #wasKilled = false;
+  /** Bytes of stderr that may still be read without waiting for the worker's own stderr. */
+  #readAhead = 0;
 
   /** Throws if it cannot be started. */
   constructor([program, ...args]: readonly string[], { input, env }: Run) {
@@ -79,7 +95,9 @@ export class RunningProgram {
     // A command may succeed without reading its input.
     child.stdin?.on('error', () => undefined).end(input);
     child.stderr?.on('data', (chunk: Buffer) => {
-      process.stderr.write(chunk);
+      this.#readAhead -= chunk.length;
+      if (this.#readAhead < 0) child.stderr!.pause();
+      process.stderr.write(chunk, () => child.stderr!.resume());
       this.#stderrEnd = Buffer.concat([this.#stderrEnd, chunk]).subarray(-STDERR_KEPT_SIZE);
     });
   }
@@ -91,28 +109,35 @@ export class RunningProgram {
     this.#killTimer = setTimeout(() => this.signal('SIGKILL'), KILL_AFTER_MS);
   }
 
-  signal(signal: NodeJS.Signals): void {
+  /** False if none of its processes is left. 0 only asks that. */
+  signal(signal: NodeJS.Signals | 0): boolean {
     const { pid } = this.#child;
+    this.#wasKilled ||= signal === 'SIGKILL';
     try {
-      if (pid !== undefined) process.kill(HAS_PROCESS_GROUPS ? -pid : pid, signal);
+      return pid !== undefined && process.kill(HAS_PROCESS_GROUPS ? -pid : pid, signal);
     } catch {
-      // It has ended already.
+      return false;
     }
   }
 
   async #endingOf(code: number | null, signal: string | null): Promise<Ending> {
     const { stderr } = this.#child;
-    if (this.#killTimer !== undefined) {
-      clearTimeout(this.#killTimer);
-      // What it has started must not go on with a record that another worker gets.
-      this.signal('SIGKILL');
-    }
+    this.#readAhead = STDERR_REST_SIZE;
+    stderr?.resume();
     if (code !== 0 && stderr?.closed === false) {
       await new Promise((resolve) => {
         stderr.once('close', resolve);
         setTimeout(resolve, STDERR_WAIT_MS);
       });
     }
-    return { code, signal, lastWords: this.#stderrEnd.toString().trim().split('\n').at(-1)! };
+    if (this.#killTimer !== undefined) {
+      // What it has started must not go on with a record that another worker gets.
+      while (!this.#wasKilled && this.signal(0)) await sleep(GROUP_POLL_MS);
+      clearTimeout(this.#killTimer);
+    }
+    const said = this.#stderrEnd.toString().trim();
+    const hasBrokenPipe =
+      signal === 'SIGPIPE' || code === SIGPIPE_EXIT_CODE || (code !== 0 && /broken ?pipe|EPIPE/i.test(said));
+    return { code, signal, lastWords: said.split('\n').at(-1)!, hasBrokenPipe };
   }
 }

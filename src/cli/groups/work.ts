@@ -14,6 +14,7 @@ import { durationWithin, leaseOption, withGroup } from './arguments.ts';
 import { jobEnvironment, workerEnvironment } from './environment.ts';
 import { checkProgram, RunningProgram } from './program.ts';
 import type { Ending } from './program.ts';
+import { isStdoutClosed, roomInStderr } from './shared-output.ts';
 
 const PARALLEL_MAX = 1_000;
 /** npm passes Ctrl-C on, so one key press comes twice. */
@@ -47,8 +48,8 @@ again, and after its last attempt it becomes a dead letter, with the last line o
 COMMAND runs without a shell. It gets the value on stdin, and in its environment SIDELOG_JOB_LOG, _GROUP,
 _OFFSET, _APPEND_TIME, _ATTEMPT, _MAX_ATTEMPTS, _FENCE, _KEY and _HEADER_NAME.
 
-The lease is extended while COMMAND runs. If it is lost, COMMAND gets SIGTERM. On SIGTERM or Ctrl-C the worker
-lets running commands finish, and exits with 0; a second signal ends them.
+The lease is extended while COMMAND runs. If it is lost, COMMAND gets SIGTERM. On SIGTERM, SIGHUP or Ctrl-C
+the worker lets running commands finish, and exits with 0; a second signal ends them.
   sidelog work jobs mail --parallel 4 -- ./send.sh`,
   run: work,
 };
@@ -91,7 +92,7 @@ async function work(input: CommandInput): Promise<ExitCode> {
 }
 
 class Jobs {
-  /** The command could not be started. */
+  /** The command could not be started, or has nowhere to write. */
   failure: CliError | null = null;
   /** A second signal has ended the commands. */
   wasInterrupted = false;
@@ -110,6 +111,7 @@ class Jobs {
 
   listenToSignals(): void {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#onSignal(signal));
+    process.on('SIGHUP', () => this.#onSignal('SIGTERM'));
     leaveSignals();
   }
 
@@ -132,6 +134,11 @@ class Jobs {
 
   async run(record: LogRecord, job: Job): Promise<void> {
     const { timeoutMs, deadCode } = this.#plan;
+    const room = roomInStderr(this.stopped);
+    if (room !== null) {
+      await room;
+      if (this.stopped.aborted || job.signal.aborted) throw new JobError('not begun', { action: 'release' });
+    }
     const { ending, isLate } = await this.#execute(record, job).catch((error: NodeJS.ErrnoException) => {
       this.#cannotStart(error);
       throw new JobError(error.message, { action: 'release' });
@@ -141,6 +148,10 @@ class Jobs {
     if (this.wasInterrupted) throw new JobError('the worker was interrupted', { delayMs: 0 });
     if (job.signal.aborted) throw new JobError('the lease was lost', { delayMs: 0 });
     if (ending.code === 0) return;
+    if (ending.hasBrokenPipe && (await isStdoutClosed())) {
+      this.#giveUp('stdout is closed, so the command cannot write');
+      throw new JobError('stdout is closed', { action: 'release' });
+    }
     throw new JobError(describe(ending), { action: ending.code === deadCode ? 'dead' : 'again' });
   }
 
@@ -167,10 +178,14 @@ class Jobs {
     }
   }
 
-  /** That is no fault of the record, and the next one would fare no better. */
   #cannotStart({ code, message }: NodeJS.ErrnoException): void {
     const why = START_FAILURES[code ?? ''] ?? message;
-    this.failure ??= new CliError(`cannot run "${this.#plan.command[0]}": ${why}; no attempt was used up`);
+    this.#giveUp(`cannot run "${this.#plan.command[0]}": ${why}`);
+  }
+
+  /** For what is no fault of the record: the next one would fare no better. */
+  #giveUp(why: string): void {
+    this.failure ??= new CliError(`${why}; no attempt was used up`);
     this.#stop.abort();
   }
 
