@@ -74,7 +74,6 @@ export async function checkBeforeUpgrade(
   try {
     // Below that version no log holds dead letters.
     await checkPermission(request, deadLog, async () => existing === undefined);
-    if (deadLog === fields.log) throw invalid('log', 'a log cannot hold its own dead letters: name another');
     if (existing !== undefined && existing.settings.durability !== Durability.FSYNC)
       throw invalid('log', 'it acknowledges before it syncs: use a log with the durability fsync');
   } catch (error) {

@@ -53,17 +53,17 @@ export class GroupRequest<Fields extends Named> {
 
   /**
    * False if it was answered, or is handled anew once the active version allows groups. Only CREATE_GROUP
-   * raises it, and goes on where this node can check it first. Without other nodes the rest can go on too:
-   * they find that there is no group.
+   * raises it, on a single node, and goes on there to be checked first. Without a cluster the rest can go on
+   * too: they find that there is no group.
    */
   hasVersion(): boolean {
     const { service, op } = this;
     const mayRaise = op === Op.CREATE_GROUP;
     if (!lacksVersion(service, MODULES_VERSION)) return true;
-    if (!mayRaise && service.parts.directory.cluster === null) return true;
-    const place = this.#find();
-    if (place === null) return false;
-    if (mayRaise && !service.forwarder.mustPass(op, place)) return true;
+    const { cluster } = service.parts.directory;
+    if (!mayRaise && cluster === null) return true;
+    if (this.#find() === null) return false;
+    if (mayRaise && (cluster === null || cluster.describe().nodes.length === 1)) return true;
     this.repeatWithVersion();
     return false;
   }

@@ -64,14 +64,14 @@ testWithClusters(
         assert.is(error.name, 'LOG_NOT_FOUND');
         await client.logs.create('quick', { durability: 'memory' });
         const refused = [
-          ['default', { from: 99 }, /not at 99/],
+          ['default', { from: { offset: 99 } }, /OFFSET_OUT_OF_RANGE/],
           ['quick', {}, /before it syncs/],
           ['default', { deadLog: 'quick' }, /cannot be used.*before it syncs/],
           ['default', { deadLog: 'default' }, /its own dead letters/],
         ];
         for (const [log, settings, pattern] of refused) {
           const refusal = await client.groups.create(log, 'mail', settings).catch((why) => why);
-          assert.match(refusal.message, pattern);
+          assert.match(`${refusal.name}: ${refusal.message}`, pattern);
         }
       });
       assert.is(await activeVersionAt(server.address), 1);
