@@ -30,6 +30,7 @@ export const workCommand: Command = {
     format: {
       type: 'string',
       hint: 'FORMAT',
+      choices: ['value', 'json'],
       help: 'what stdin gets. value (default): its bytes; json: the whole record as one line',
     },
     timeout: { type: 'string', hint: 'TIME', help: 'end a command that runs longer; the attempt has failed' },
