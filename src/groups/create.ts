@@ -65,7 +65,7 @@ export async function checkBeforeUpgrade(
   replica: LogReplica,
   settings: GroupSettings,
 ): Promise<void> {
-  const { service, fields } = request;
+  const { service } = request;
   const { deadLog } = settings;
   checkSyncs(replica);
   const obstacle = obstacleOf(request, replica, settings);
