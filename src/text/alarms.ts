@@ -198,7 +198,7 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     effect: 'the position or origin of the forward has changed',
     remedy: 'none, if this was intended',
   },
-  'forward goes back: the upstream has lost records': {
+  'forward goes back: the upstream lacks records that were sent': {
     effect: 'they are sent again, as far as this log still has them',
     remedy: 'check whether the upstream was restored from a backup',
   },
