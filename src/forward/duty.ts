@@ -1,5 +1,4 @@
 // Runs the forwards of this node's settings on the logs that it leads, and knows how they are doing.
-import { MODULES_VERSION } from '../node/active-version.ts';
 import type { Duty, LeaderTask } from '../node/leader-work.ts';
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
@@ -67,7 +66,7 @@ export class ForwardDuty implements Duty<LogTask> {
   start(replica: LogReplica): LogTask | null {
     const forwards = this.#byLog.get(replica.name);
     if (forwards === undefined || this.#isFinishing) return null;
-    if (this.#node.directory.activeVersion.current < MODULES_VERSION) return null;
+    if (this.#node.directory.activeVersion.current < FORWARDS.activeVersion) return null;
     for (const { settings } of forwards) {
       const isNew = !rowsOf(replica).some(({ name }) => name === settings.name);
       if (isNew) warnOfRename(replica, settings.name, this.#leftOversIn(replica));

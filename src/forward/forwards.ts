@@ -1,6 +1,6 @@
 // The forwards of one node: what the composition root and the simulator build, and what the HTTP side calls.
 // It has no clock or timer of its own; the node's tick drives it.
-import { MODULES_VERSION } from '../node/active-version.ts';
+import { FORWARDS } from '../replica/modules/forwards.ts';
 import type { Node } from '../node/node.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
@@ -194,7 +194,7 @@ export class Forwards implements ForwardControl {
     offset: number,
   ): Promise<Report> {
     const { node, service } = this.#options;
-    const need = { version: MODULES_VERSION, what: `the forward ${forward}`, mayRaise: false };
+    const need = { version: FORWARDS.activeVersion, what: `the forward ${forward}`, mayRaise: false };
     await node.directory.activeVersion.require(need);
     return changeAtLeader(service, identity, { log, forward, change, offset });
   }

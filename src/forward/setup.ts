@@ -1,7 +1,7 @@
 // Sets up one forwarded log: creates it as a buffer if it is missing, and makes the positions of its forwards
 // and their dead-letter logs. Every node that has the forward does so, so that the positions exist even if the
 // log's leader lacks it.
-import { MODULES_VERSION } from '../node/active-version.ts';
+import { FORWARDS } from '../replica/modules/forwards.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
 import { formatSize } from '../text/units.ts';
@@ -151,7 +151,7 @@ export class LogSetup {
     const { conflict } = this;
     if (conflict !== '') throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message: conflict });
     const what = `the forward ${this.#forwards[0]!.name}`;
-    await directory.activeVersion.require({ version: MODULES_VERSION, what, mayRaise: true });
+    await directory.activeVersion.require({ version: FORWARDS.activeVersion, what, mayRaise: true });
     const reports = await Promise.all(
       this.#forwards.map(({ name: forward }) =>
         changeAtLeader(this.#service, SERVER_IDENTITY, { log, forward, change: Change.CREATE, offset: NONE }),

@@ -1,5 +1,4 @@
 // Finds out how the forwards are doing: those of this node's settings, and positions that have outlived theirs.
-import { MODULES_VERSION } from '../node/active-version.ts';
 import type { Place } from '../node/directory.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { FORWARD_POSITION_PREFIX, FORWARDS } from '../replica/modules/forwards.ts';
@@ -40,7 +39,7 @@ export class Survey {
   }
 
   get #hasPositions(): boolean {
-    return this.#service.parts.directory.activeVersion.current >= MODULES_VERSION;
+    return this.#service.parts.directory.activeVersion.current >= FORWARDS.activeVersion;
   }
 
   /** Without asking anybody. */

@@ -1,5 +1,5 @@
 // The requests about groups (wire/groups.ts). Each is parsed here and carried out at the log's leader.
-import { MODULES_VERSION } from '../node/active-version.ts';
+import { GROUPS } from '../replica/modules/groups.ts';
 import { RoomFor } from '../replica/context.ts';
 import { GroupChangeType } from '../replica/modules/group-changes.ts';
 import type { Action } from '../serve/policy.ts';
@@ -57,7 +57,7 @@ function create(request: RequestOf<typeof wire.createGroupRequest>): void {
     return;
   }
   request.atLeader(null, async (replica) => {
-    if (lacksVersion(request.service, MODULES_VERSION)) {
+    if (lacksVersion(request.service, GROUPS.activeVersion)) {
       await checkBeforeUpgrade(request, replica, settings);
       request.repeatWithVersion();
       return undefined;

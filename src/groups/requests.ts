@@ -1,5 +1,4 @@
 // What the handlers of all group requests share: the way to the log's leader, and to a group there.
-import { MODULES_VERSION } from '../node/active-version.ts';
 import type { Place } from '../node/directory.ts';
 import type { RoomFor } from '../replica/context.ts';
 import { GROUPS } from '../replica/modules/groups.ts';
@@ -59,7 +58,7 @@ export class GroupRequest<Fields extends Named> {
   hasVersion(): boolean {
     const { service, op } = this;
     const mayRaise = op === Op.CREATE_GROUP;
-    if (!lacksVersion(service, MODULES_VERSION)) return true;
+    if (!lacksVersion(service, GROUPS.activeVersion)) return true;
     const { cluster } = service.parts.directory;
     if (!mayRaise && cluster === null) return true;
     if (this.#find() === null) return false;
@@ -72,7 +71,7 @@ export class GroupRequest<Fields extends Named> {
   repeatWithVersion(): void {
     const { service, client, op, id } = this;
     const mayRaise = op === Op.CREATE_GROUP;
-    withVersion(service, client, op, id, { version: MODULES_VERSION, what: 'a group', mayRaise }, () => {
+    withVersion(service, client, op, id, { version: GROUPS.activeVersion, what: 'a group', mayRaise }, () => {
       client.askAgain(id, op, (w) => this.#codec.write(w, this.fields));
     });
   }

@@ -3,7 +3,6 @@
 //
 // Invariant: the cursor is compared before anything else that depends on the log's state, so a sender that
 // retries always learns whether its first try was stored.
-import { MODULES_VERSION } from '../node/active-version.ts';
 import { admitsRecords } from '../replica/budget.ts';
 import { RoomFor } from '../replica/context.ts';
 import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
@@ -25,7 +24,7 @@ export const ORIGIN_HANDLERS: Handlers = { [Op.APPEND_ORIGIN]: handleAppend };
 /** Room on disk for the entry that moves a cursor. */
 const MOVE_SIZE = 1024;
 const NO_CHECK = Buffer.alloc(0);
-const NEED = { version: MODULES_VERSION, what: 'an append with an origin', mayRaise: false };
+const NEED = { version: ORIGINS.activeVersion, what: 'an append with an origin', mayRaise: false };
 
 function handleAppend(service: NodeService, client: Client, id: number, payload: Reader): void {
   const op = Op.APPEND_ORIGIN;
