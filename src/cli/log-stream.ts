@@ -1,8 +1,8 @@
 // What `sidelog log` sets and shows of a log as a stream. The binary protocol knows nothing of that, so it
 // goes over HTTP.
 import type { LogDescription } from '../client/client.ts';
-import { CREATE_FIELDS } from '../http/log-settings.ts';
-import type { WholeDescription } from '../http/log-settings.ts';
+import { CREATE_FIELDS } from '../http/logs/log-settings.ts';
+import type { WholeDescription } from '../http/logs/log-settings.ts';
 import { CliError } from './command.ts';
 import type { OptionValues } from './command.ts';
 import { connectOptions } from './connection.ts';

@@ -1,7 +1,7 @@
 // Why records were not delivered in time, and what helps. A request that waits for a leader ends without
 // a word from the server, so the cluster is asked.
 import { ErrorCode, SidelogError } from '../client/client.ts';
-import { fetchCluster } from './cluster-page.ts';
+import { fetchCluster } from './cluster/page.ts';
 import type { ServerOptions } from './connection.ts';
 
 /** Words to put after the error's own; '' if there is nothing to add. */

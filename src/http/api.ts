@@ -17,10 +17,10 @@ import type { ApiPorts, Methods, Shared } from './call.ts';
 import { ROUTE_TABLES } from './features.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
-import { LOG, LOGS } from './log-routes.ts';
-import { openApiDocument } from './openapi.ts';
-import { POSITION, POSITIONS } from './position-routes.ts';
-import { RECORDS } from './record-routes.ts';
+import { LOG, LOGS } from './logs/log-routes.ts';
+import { openApiDocument } from './openapi/document.ts';
+import { POSITION, POSITIONS } from './logs/position-routes.ts';
+import { RECORDS } from './logs/record-routes.ts';
 import { type Route, Router } from './route-table.ts';
 import { STREAM } from './stream-routes.ts';
 

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describe } from '../../src/cli/cluster-status.ts';
+import { describe } from '../../src/cli/cluster/status.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';

@@ -5,7 +5,7 @@ import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { Status } from '../../http/status.ts';
 import { formatSize } from '../../text/units.ts';
 import { durationOption, sizeOption } from '../amounts.ts';
-import { fetchCluster } from '../cluster-page.ts';
+import { fetchCluster } from '../cluster/page.ts';
 import {
   CliError,
   type Command,

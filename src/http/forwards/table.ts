@@ -10,8 +10,8 @@ import {
   OF_READS,
   ok,
   responses,
-} from '../openapi-parts.ts';
-import { answerOf, count, listOf, NAME, ref, requestOf, STRING, schemasOf } from '../openapi-schemas.ts';
+} from '../openapi/parts.ts';
+import { answerOf, count, listOf, NAME, ref, requestOf, STRING, schemasOf } from '../openapi/schemas.ts';
 import type { RouteEntry, RouteTable } from '../route-table.ts';
 import * as control from './control-routes.ts';
 import { SPOOL } from './spool.ts';

@@ -10,7 +10,7 @@ import { CHUNK_SIZE } from '../chunk.ts';
 import { LOG_UID, queryOf, text, whole } from '../fields.ts';
 import { notNow } from '../http-error.ts';
 import { formatJsonRecord } from '../record-json.ts';
-import { READ_QUERY } from '../record-routes.ts';
+import { READ_QUERY } from '../logs/record-routes.ts';
 import { groupOf, refuseOptionsInBody } from './group-routes.ts';
 
 export const CLAIM_QUERY = {

@@ -10,7 +10,7 @@ import { refuseConditions } from '../conditions.ts';
 import { bodyOf, flag, LOG_UID, oneOf, queryOf, refuseBody, text, whole } from '../fields.ts';
 import type { Field } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
-import { LOG_QUERY } from '../log-routes.ts';
+import { LOG_QUERY } from '../logs/log-routes.ts';
 
 const BODY_SIZE_MAX = 1024;
 

@@ -3,8 +3,8 @@ import { OUTCOME_NAMES, STATE_NAMES } from '../../wire/described-groups.ts';
 import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
 import type { Methods } from '../call.ts';
 import type { Schema } from '../fields.ts';
-import { LOG_QUERY } from '../log-routes.ts';
-import * as part from '../openapi-parts.ts';
+import { LOG_QUERY } from '../logs/log-routes.ts';
+import * as part from '../openapi/parts.ts';
 import {
   answerOf,
   count,
@@ -16,7 +16,7 @@ import {
   requestOf,
   STRING,
   schemasOf,
-} from '../openapi-schemas.ts';
+} from '../openapi/schemas.ts';
 import type { RouteEntry, RouteTable } from '../route-table.ts';
 import { CLAIM, CLAIM_QUERY } from './claim-routes.ts';
 import { GROUP, GROUP_FIELDS, GROUP_SETTINGS, GROUPS, RETRY_DEAD, RETRY_QUERY } from './group-routes.ts';

@@ -13,7 +13,7 @@ import { oneOf, queryOf, text, whole } from '../fields.ts';
 import type { Field, Fields, Values } from '../fields.ts';
 import { HttpError, quoted } from '../http-error.ts';
 import { jsonOf } from '../json-body.ts';
-import { LOG_QUERY } from '../log-routes.ts';
+import { LOG_QUERY } from '../logs/log-routes.ts';
 import { afterByteOrderMark } from '../new-batch.ts';
 import { groupOf } from './group-routes.ts';
 

@@ -1,7 +1,7 @@
 // What the paths of the OpenAPI document are written with.
-import { JSON_TYPE } from './answer.ts';
-import type { Fields, Schema } from './fields.ts';
-import { NAME, ref } from './openapi-schemas.ts';
+import { JSON_TYPE } from '../answer.ts';
+import type { Fields, Schema } from '../fields.ts';
+import { NAME, ref } from './schemas.ts';
 
 export const ERRORS: Readonly<Record<number, string>> = {
   400: 'The request is wrong.',

@@ -1,17 +1,17 @@
 // `sidelog cluster remove`: says what would be left of each log without a node, and then asks the cluster to
 // take it out. The server refuses by itself what would endanger a log (node/cluster/facts.ts).
 import { setTimeout as pause } from 'node:timers/promises';
-import { remainders } from '../catalog/safety.ts';
-import type { Remainder } from '../catalog/safety.ts';
-import type { LogStatus } from '../catalog/status.ts';
-import type { ClusterStatus } from '../node/cluster/report.ts';
-import { fetchCluster } from './cluster-page.ts';
-import { abridged } from './cluster-status.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, ExitCode, OptionValues } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
-import { confirm } from './log.ts';
-import { JSON_OPTION, printResult } from './output.ts';
+import { remainders } from '../../catalog/safety.ts';
+import type { Remainder } from '../../catalog/safety.ts';
+import type { LogStatus } from '../../catalog/status.ts';
+import type { ClusterStatus } from '../../node/cluster/report.ts';
+import { fetchCluster } from './page.ts';
+import { abridged } from './status.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, ExitCode, OptionValues } from '../command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
+import { confirm } from '../log.ts';
+import { JSON_OPTION, printResult } from '../output.ts';
 
 /** The node that was just stopped may have led the cluster. */
 const ELECTION_MS = 5_000;

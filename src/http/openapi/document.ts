@@ -1,8 +1,8 @@
 // The OpenAPI 3.1 document of the JSON API, served at /v1/openapi.json. Parameters and settings come from the
 // tables that the routes check requests with; test/openapi/run.mjs has schemathesis compare the rest.
-import { STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
-import { ROUTE_TABLES } from './features.ts';
-import { LIST_QUERY, LOG_QUERY } from './log-routes.ts';
+import { STREAM_TEXT_SIZE_MAX } from '../../wire/stream.ts';
+import { ROUTE_TABLES } from '../features.ts';
+import { LIST_QUERY, LOG_QUERY } from '../logs/log-routes.ts';
 import {
   bodyOf,
   ERRORS,
@@ -15,10 +15,10 @@ import {
   OF_READS,
   ok,
   responses,
-} from './openapi-parts.ts';
-import { COUNT, LEVEL, NAME, ref, SCHEMAS } from './openapi-schemas.ts';
-import { POSITION_CONDITIONS } from './position-routes.ts';
-import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from './record-routes.ts';
+} from './parts.ts';
+import { COUNT, LEVEL, NAME, ref, SCHEMAS } from './schemas.ts';
+import { POSITION_CONDITIONS } from '../logs/position-routes.ts';
+import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from '../logs/record-routes.ts';
 
 const LOGS = {
   get: {

@@ -1,17 +1,17 @@
 // A log's settings as the JSON API takes and shows them. The names are those of `sidelog log describe`.
-import { COMPRESSION_NAMES, compressionMask, compressionNames } from '../client/batches.ts';
-import type { CompressionName, LogDescription } from '../client/types.ts';
-import { NONE } from '../wire/limits.ts';
-import type { LogInfo } from '../wire/messages.ts';
-import { Durability, Role } from '../wire/ops.ts';
-import type { LogState, NewSettings } from '../wire/session/logs.ts';
-import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
-import type { BufferRules, StreamProperties } from '../wire/stream.ts';
-import { flag, oneOf, text, whole, wholeOrZero } from './fields.ts';
-import type { Field, Values } from './fields.ts';
-import { HttpError } from './http-error.ts';
-import { mediaTypeOf } from './stream-format.ts';
-import { SECONDS_MAX } from './stream-headers.ts';
+import { COMPRESSION_NAMES, compressionMask, compressionNames } from '../../client/batches.ts';
+import type { CompressionName, LogDescription } from '../../client/types.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { LogInfo } from '../../wire/messages.ts';
+import { Durability, Role } from '../../wire/ops.ts';
+import type { LogState, NewSettings } from '../../wire/session/logs.ts';
+import { BUDGET_BYTES_MIN } from '../../wire/stream.ts';
+import type { BufferRules, StreamProperties } from '../../wire/stream.ts';
+import { flag, oneOf, text, whole, wholeOrZero } from '../fields.ts';
+import type { Field, Values } from '../fields.ts';
+import { HttpError } from '../http-error.ts';
+import { mediaTypeOf } from '../stream-format.ts';
+import { SECONDS_MAX } from '../stream-headers.ts';
 
 const MIB = 1024 * 1024;
 /** The last moment that a Date can show. */

@@ -1,17 +1,17 @@
 // `sidelog cluster status`: shows the verdict on the cluster, or waits until all is well.
 import { setTimeout as pause } from 'node:timers/promises';
-import type { LogStatus, ReplicaStatus } from '../catalog/status.ts';
-import type { Status } from '../http/status.ts';
-import type { ClusterStatus } from '../node/cluster/report.ts';
-import { formatSize, parseDuration } from '../text/units.ts';
-import { fetchCluster } from './cluster-page.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, ExitCode, OptionValues } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
-import type { ServerOptions } from './connection.ts';
-import { fetchPage } from './page.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
+import type { LogStatus, ReplicaStatus } from '../../catalog/status.ts';
+import type { Status } from '../../http/status.ts';
+import type { ClusterStatus } from '../../node/cluster/report.ts';
+import { formatSize, parseDuration } from '../../text/units.ts';
+import { fetchCluster } from './page.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, ExitCode, OptionValues } from '../command.ts';
+import { CONNECTION_OPTIONS, connectOptions, parsedOption } from '../connection.ts';
+import type { ServerOptions } from '../connection.ts';
+import { fetchPage } from '../page.ts';
+import { printJson, writeStdout } from '../stdout.ts';
+import { formatTable } from '../terminal.ts';
 
 const WATCH_MS = 1_000;
 const WAIT_STEP_MS = 250;

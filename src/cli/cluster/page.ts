@@ -1,8 +1,8 @@
 // Gets the status of a cluster from a node that can speak for it.
-import type { ClusterStatus } from '../node/cluster/report.ts';
-import { CliError } from './command.ts';
-import type { ServerOptions } from './connection.ts';
-import { fetchPage } from './page.ts';
+import type { ClusterStatus } from '../../node/cluster/report.ts';
+import { CliError } from '../command.ts';
+import type { ServerOptions } from '../connection.ts';
+import { fetchPage } from '../page.ts';
 
 /**
  * A node that was removed, or is refused by the others, answers with its `doubt`. That answer counts only

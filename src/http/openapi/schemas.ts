@@ -1,8 +1,8 @@
-// The JSON Schemas of what the API takes and answers, for the OpenAPI document (openapi.ts).
-import { NAME_SIZE_MAX, U16_MAX, U64_MAX } from '../wire/limits.ts';
-import type { Fields, Schema } from './fields.ts';
-import { CHANGE_FIELDS, CREATE_FIELDS } from './log-settings.ts';
-import { POSITION_FIELDS } from './position-routes.ts';
+// The JSON Schemas of what the API takes and answers, for the OpenAPI document (document.ts).
+import { NAME_SIZE_MAX, U16_MAX, U64_MAX } from '../../wire/limits.ts';
+import type { Fields, Schema } from '../fields.ts';
+import { CHANGE_FIELDS, CREATE_FIELDS } from '../logs/log-settings.ts';
+import { POSITION_FIELDS } from '../logs/position-routes.ts';
 
 export type Properties = Record<string, Schema>;
 

@@ -1,11 +1,11 @@
 // /v1/logs/NAME/positions: where the readers of a log are, and how far behind.
-import { NONE } from '../wire/limits.ts';
-import type { LogState } from '../wire/session/logs.ts';
-import { answer, answerJson } from './answer.ts';
-import type { Call, Methods } from './call.ts';
-import { refuseConditions } from './conditions.ts';
-import { bodyOf, LOG_UID, queryOf, refuseBody, whole } from './fields.ts';
-import { HttpError } from './http-error.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { LogState } from '../../wire/session/logs.ts';
+import { answer, answerJson } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { refuseConditions } from '../conditions.ts';
+import { bodyOf, LOG_UID, queryOf, refuseBody, whole } from '../fields.ts';
+import { HttpError } from '../http-error.ts';
 import { LOG_QUERY } from './log-routes.ts';
 
 export const POSITION_CONDITIONS = {

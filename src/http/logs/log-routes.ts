@@ -1,15 +1,15 @@
 // /v1/logs and /v1/logs/NAME: list, create, describe, alter and delete logs, in JSON.
-import { NAME_SIZE_MAX, NONE } from '../wire/limits.ts';
-import type { LogRef, LogState } from '../wire/session/logs.ts';
-import { NO_NOTE } from '../wire/stream.ts';
-import { answer, answerJson } from './answer.ts';
-import { NO_BODY } from './body.ts';
-import type { Call, Methods } from './call.ts';
-import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
-import type { IsCurrent } from './conditions.ts';
-import { ensureLog, isBlank } from './ensure-log.ts';
-import { bodyOf, LOG_UID, queryOf, refuseBody, text, whole } from './fields.ts';
-import { HttpError } from './http-error.ts';
+import { NAME_SIZE_MAX, NONE } from '../../wire/limits.ts';
+import type { LogRef, LogState } from '../../wire/session/logs.ts';
+import { NO_NOTE } from '../../wire/stream.ts';
+import { answer, answerJson } from '../answer.ts';
+import { NO_BODY } from '../body.ts';
+import type { Call, Methods } from '../call.ts';
+import { checkConditions, isConditional, isUnchanged } from '../conditions.ts';
+import type { IsCurrent } from '../conditions.ts';
+import { ensureLog, isBlank } from '../ensure-log.ts';
+import { bodyOf, LOG_UID, queryOf, refuseBody, text, whole } from '../fields.ts';
+import { HttpError } from '../http-error.ts';
 import {
   CHANGE_FIELDS,
   CREATE_FIELDS,
