@@ -102,6 +102,7 @@ export const SLOW = [
   'test/sim/outage',
   'test/sim/sim',
   'test/tls/chains',
+  'test/workers/cli',
   'test/workers/examples',
   'test/workers/guide',
   'test/workers/proof',

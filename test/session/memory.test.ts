@@ -14,6 +14,9 @@ const CONNECTIONS = 2_000;
 /** Bytes of our own objects per quiet connection. */
 const QUIET_SIZE_MAX = 2_048;
 
+// What the optimizing compilers hold at the moment of a measurement would count as the connections'.
+setFlagsFromString('--max-optimized-bytecode-size=0');
+setFlagsFromString('--no-maglev');
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
