@@ -378,6 +378,8 @@ export class LogOpener {
   async #close(slot: LogSlot): Promise<void> {
     const replica = slot.replica!;
     slot.replica = null;
+    // Lists and descriptions do not wait for the closing, and must not get the figures of an earlier one.
+    slot.noteLast(replica);
     try {
       await replica.group.settled();
       const hasTime = (): boolean => this.#context.clock.monotonicMs() < this.#snapshotsUntilMs;
@@ -406,6 +408,7 @@ export class LogOpener {
 
   async #reinstall(slot: LogSlot, replica: LogReplica, replacement: Replacement): Promise<void> {
     slot.replica = null;
+    slot.noteLast(replica);
     void replica.group.close();
     try {
       await slot.upkeep!.finish();

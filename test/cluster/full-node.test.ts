@@ -21,8 +21,8 @@ async function newestRecords(address, log) {
   let text = '';
   for await (const chunk of response.body) {
     text += Buffer.from(chunk).toString();
-    const event = /^data:(\{"records".*)\n/m.exec(text);
-    if (event !== null) return JSON.parse(event[1]).records;
+    const event = /^data:(\{"page".*)\n/m.exec(text);
+    if (event !== null) return JSON.parse(event[1]).page;
   }
 }
 

@@ -34,7 +34,7 @@ async function assertAcksNothing(node) {
     )
     .then(
       () => 'acked',
-      (error) => error.message,
+      (error) => `${error.code}: ${error.message}`,
     );
   assert.match(outcome, /takes no writes|OVERLOADED/, outcome);
   assert.is((await post(node)).status, 503);
