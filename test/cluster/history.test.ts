@@ -34,9 +34,9 @@ async function assertAcksNothing(node) {
     )
     .then(
       () => 'acked',
-      (error) => `${error.code}: ${error.message}`,
+      (error) => error.message,
     );
-  assert.match(outcome, /takes no writes|OVERLOADED/, outcome);
+  assert.match(outcome, /takes no writes|cannot take this request/, outcome);
   assert.is((await post(node)).status, 503);
 }
 
@@ -160,8 +160,11 @@ test('a first node that is set back to a snapshot from before it had peers gives
   const snapshot = copyOf(first.dataDir);
   await first.start();
   await startAll(others);
-  await cluster.voters('default', 3);
+  // A closed log is described by its desired placement, so only the verdict says that the others vote.
   await produce(first, 'first');
+  for (const node of others) await until(async () => (await whyUnready(node)) === '', PATIENCE_MS);
+  await cluster.voters('default', 3);
+  assert.is((await run(['cluster', 'status', '--wait', '30s', '--to', first.address])).code, 0);
   await killAll(cluster.nodes);
   first.dataDir = snapshot;
   await first.start();
