@@ -8,7 +8,7 @@ import { formatSize } from '../text/units.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { Durability } from '../wire/ops.ts';
-import type { Logs, NewSettings } from '../wire/session/logs.ts';
+import { DEFAULT_SETTINGS, type Logs } from '../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { changeAtLeader } from './leaders.ts';
 import { letterWriter } from './letters.ts';
@@ -19,16 +19,6 @@ import type { ForwardSettings } from './settings.ts';
 
 const PAUSE_MS_MAX = 5_000;
 const READY = Promise.resolve();
-
-const NEW_LOG: NewSettings = {
-  durability: Durability.FSYNC,
-  replication: 0,
-  intervalMs: 0,
-  retainBytes: 0,
-  retainMs: 0,
-  segmentBytes: 0,
-  compressions: 0,
-};
 
 export class LogSetup {
   /** Why the last try failed; '' if it did not. */
@@ -135,7 +125,7 @@ export class LogSetup {
   async #createLog(): Promise<void> {
     if (this.#service.parts.directory.find(this.#log) !== null) return;
     try {
-      await this.#logs.create(this.#log, NEW_LOG);
+      await this.#logs.create(this.#log, DEFAULT_SETTINGS);
       this.#owesRules = true;
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;

@@ -7,7 +7,7 @@ import type { GroupRows, Row } from '../replica/modules/group-rows.ts';
 import { NO_KEY } from '../replica/modules/group-rows.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../serve/dead-letters.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import type { RetryDeadResponse } from '../wire/groups.ts';
 import { CLAIM_RECORDS_MAX, RowState } from '../wire/groups.ts';
 import { NONE } from '../wire/limits.ts';
@@ -273,8 +273,4 @@ export class DeadLetters {
     scan.retried += rows.size;
     return scan.offset === end;
   }
-}
-
-function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
-  return error instanceof ProtocolError && error.status === code;
 }

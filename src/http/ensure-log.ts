@@ -1,22 +1,11 @@
 // The first step of a PUT: finds the log, or creates it. Many clients may do so at once, on any nodes.
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { Durability } from '../wire/ops.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import type { Logs, LogState, NewSettings } from '../wire/session/logs.ts';
-import { hasCode, notNow } from './http-error.ts';
+import { notNow } from './http-error.ts';
 import type { HttpError } from './http-error.ts';
 
 /** How often a PUT looks again because the log was made or deleted meanwhile. */
 export const TRIES_MAX = 4;
-
-export const DEFAULT_SETTINGS: NewSettings = {
-  durability: Durability.FSYNC,
-  replication: 0,
-  intervalMs: 0,
-  retainBytes: 0,
-  retainMs: 0,
-  segmentBytes: 0,
-  compressions: 0,
-};
 
 export interface Ensured {
   readonly logUid: Buffer;

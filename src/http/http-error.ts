@@ -64,10 +64,6 @@ export function unauthorized(message: string, code: number): HttpError {
   return new HttpError(401, message, headers, { code: errorName(code) });
 }
 
-export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
-  return error instanceof ProtocolError && error.status === code;
-}
-
 /** A client's text inside a message: one line, and short. */
 export function quoted(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);

@@ -4,14 +4,15 @@
 // Invariants: success is answered only once the service has acked the entry. A request that is sent again
 // finds what the first one did. A refusal that time will not mend rests on a state that the leader confirmed.
 import type { IncomingHttpHeaders } from 'node:http';
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode, hasCode } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
+import { DEFAULT_SETTINGS } from '../wire/session/logs.ts';
 import type { Append, Logs, LogState } from '../wire/session/logs.ts';
 import { NO_NOTE, Outcome } from '../wire/stream.ts';
 import type { AppendStreamResponse, StreamNote, StreamProperties } from '../wire/stream.ts';
 import { checkConditions, isConditional, preconditionFailed } from './conditions.ts';
-import { DEFAULT_SETTINGS, ensureLog, isBlank, keepsChanging, TRIES_MAX } from './ensure-log.ts';
-import { hasCode, HttpError } from './http-error.ts';
+import { ensureLog, isBlank, keepsChanging, TRIES_MAX } from './ensure-log.ts';
+import { HttpError } from './http-error.ts';
 import type { Headers } from './http-error.ts';
 import { batchOf } from './new-batch.ts';
 import { NO_BODY } from './body.ts';

@@ -7,7 +7,7 @@
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo, PositionInfo } from '../wire/messages.ts';
@@ -256,10 +256,6 @@ function stateOf(log: string, replica: LogReplica): LogState {
 function isDroppedByReplica(error: unknown): boolean {
   if (hasCode(error, ErrorCode.NOT_LEADER)) return true;
   return hasCode(error, ErrorCode.OVERLOADED) && error.retryAfterMs === 0;
-}
-
-function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
-  return error instanceof ProtocolError && error.status === code;
 }
 
 /** TIMEOUT says that a request may have had its effect, and a read has none. */

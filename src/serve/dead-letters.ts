@@ -7,11 +7,10 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { BatchBuilder } from '../wire/batch.ts';
 import { deadLetterRecord, sizeAlone } from '../wire/dead-letter.ts';
 import type { DeadLetter, DeadLetterSource } from '../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
-import { Durability } from '../wire/ops.ts';
 import { SERVER_ORIGIN_PREFIX } from '../wire/origin.ts';
-import type { Logs } from '../wire/session/logs.ts';
+import { DEFAULT_SETTINGS, type Logs } from '../wire/session/logs.ts';
 
 /** The records of a source that are dying, as its committed state has them. */
 export interface Dying {
@@ -38,15 +37,6 @@ export const LETTERS_AT_ONCE = 256;
 
 const CHECK_SIZE = 16;
 const NO_BYTES = Buffer.alloc(0);
-const SETTINGS = {
-  durability: Durability.FSYNC,
-  replication: 0,
-  intervalMs: 0,
-  retainBytes: 0,
-  retainMs: 0,
-  segmentBytes: 0,
-  compressions: 0,
-} as const;
 
 export class DeadLetterWriter {
   readonly #logs: Logs;
@@ -81,7 +71,7 @@ export class DeadLetterWriter {
       await bind();
     } catch (error) {
       if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-      await unless(ErrorCode.LOG_EXISTS, this.#logs.create(log, SETTINGS));
+      await unless(ErrorCode.LOG_EXISTS, this.#logs.create(log, DEFAULT_SETTINGS));
       await bind();
     }
   }
@@ -174,8 +164,4 @@ async function unless(code: ErrorCode, work: Promise<unknown>): Promise<void> {
   } catch (error) {
     if (!hasCode(error, code)) throw error;
   }
-}
-
-function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
-  return error instanceof ProtocolError && error.status === code;
 }

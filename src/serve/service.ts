@@ -89,7 +89,9 @@ export class NodeService implements Service, LogService {
   constructor(node: Node, { cluster, policy = OPEN_POLICY, judged = () => undefined, quotas = null, waitsMax = WAITS_DEFAULT }: ServiceOptions) {
     const { context, directory, replicas: { opener } } = node;
     const deadlines = new DeadlineQueue(node.startedMs);
-    this.parts = { context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax };
+    this.parts = {
+      context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax,
+    };
     this.#standing = node.cluster?.standing ?? null;
     this.groups = new GroupService(this, node);
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);

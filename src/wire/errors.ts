@@ -211,6 +211,10 @@ export class ProtocolError extends Error {
   }
 }
 
+export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError {
+  return error instanceof ProtocolError && error.status === code;
+}
+
 /** For an answer that passes an error on. */
 export function optionsOf({ message, retryAfterMs, detail, class: classBits }: ProtocolError): ErrorOptions {
   return { ...detail, message, retryAfterMs, class: classBits };

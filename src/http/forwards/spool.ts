@@ -4,14 +4,14 @@
 // Invariant: 200 follows the sync, and a refusal that time may mend is 503 with Retry-After. Exporters drop
 // their data after most other statuses, 500 and 507 among them.
 import type { IncomingMessage } from 'node:http';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
 import { isPassedOn, PATH_HEADER, pathFault, QUERY_HEADER } from '../../wire/spooled.ts';
 import { NO_NOTE, Outcome } from '../../wire/stream.ts';
 import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
-import { HttpError, hasCode, httpErrorOf } from '../http-error.ts';
+import { HttpError, httpErrorOf } from '../http-error.ts';
 import { batchOf } from '../new-batch.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { refusalOf } from '../stream-write.ts';

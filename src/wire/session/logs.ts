@@ -1,5 +1,5 @@
-// The typed service: logs for callers inside the process, such as the HTTP API. Types only; serve/caller.ts
-// implements them.
+// The typed service: logs for callers inside the process, such as the HTTP API. serve/caller.ts
+// implements it.
 //
 // Every call is made for one identity. Permissions, quotas, forwarding to the leader and read-your-writes lie
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
@@ -12,7 +12,7 @@ import type {
   Settlement,
 } from '../groups.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
-import type { From } from '../ops.ts';
+import { Durability, type From } from '../ops.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
 import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
 import type { Identity } from './ports.ts';
@@ -43,6 +43,17 @@ export interface LogState extends StreamProperties {
 
 /** As in CREATE_LOG: 0 is the default of each. */
 export type NewSettings = Omit<CreateLogRequest, 'log' | 'restoreUid'>;
+
+/** Of a log that the server creates for somebody who has named none. */
+export const DEFAULT_SETTINGS: NewSettings = {
+  durability: Durability.FSYNC,
+  replication: 0,
+  intervalMs: 0,
+  retainBytes: 0,
+  retainMs: 0,
+  segmentBytes: 0,
+  compressions: 0,
+};
 
 /** What is left out stays as it is. */
 export interface SettingsChange {
