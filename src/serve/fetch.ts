@@ -57,7 +57,7 @@ export class Fetch extends StartingRead {
   protected serve(): void {
     const { client, offset, replica } = this;
     if (offset === replica.committedEnd) return this.#serveEnd();
-    if (!client.mayRead) return client.postpone(this);
+    if (!client.mayRead) return this.postpone();
     const index = indexToServe(replica, offset);
     const run = readCachedData(replica.log, index, this.#bytesMax, replica.commitIndex);
     if (run !== null) return this.#take(run);

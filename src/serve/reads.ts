@@ -89,8 +89,11 @@ const POSITIONS = { codec: positionInfo, write: (w: Writer, positions: PositionI
 
 function positionsOf(log: LogReplica): ListSource<Position, PositionInfo> {
   return {
-    // The log may have been deleted while the client took other answers.
-    begin: () => (log.condition.reads !== 0 ? log.condition.reads : log.state.positions.list()),
+    begin: () => {
+      // The log may have been deleted while the client took other answers. If it was only closed, its state still holds.
+      const refusal = log.condition.reads;
+      return refusal === 0 || refusal === ErrorCode.SHUTTING_DOWN ? log.state.positions.list() : refusal;
+    },
     element: ({ name, offset, updatedMs }) => ({ name, offset, updated: updatedMs }),
     ...POSITIONS,
   };

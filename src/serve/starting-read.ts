@@ -2,8 +2,9 @@
 // steps, and again after each wait: the log's condition, confirmed leadership, `after`, start, range, prev_term
 // (docs/protocol.md §10). The rules about a single log are in replica/read.ts.
 //
-// Invariant: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client, reading,
-// done).
+// Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client, reading,
+// done), and keeps its log open in each. It gets on even if only one sealed segment may be open: it uses a segment as soon
+// as that is opened, and does not repeat the steps that needed another.
 import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../replica/read.ts';
 import type { LogWait, ReadSpec } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -44,6 +45,11 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   /** It asks only because the replica may lack what this node has acked. Cut off, it serves what there is. */
   #isCautious = false;
   #waiting = false;
+  #isPostponed = false;
+  /** `offset` is a committed record that was found by its time. */
+  #isTimeFound = false;
+  /** The offset for which prev_term was found right; NONE = none. */
+  #termJudgedAt = NONE;
 
   constructor(client: Client, replica: LogReplica, id: number, request: FetchRequest | SubscribeRequest, isLinearizable: boolean) {
     this.client = client;
@@ -85,8 +91,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
       this.#start();
     } catch (error) {
       if (!(error instanceof ColdError)) throw error;
-      // The place of the records is in a segment whose files are closed.
-      this.client.readStored(this, error.load, () => this.advance());
+      // The place of the records is in a segment whose files are closed. Behind other reads it would find them closed again.
+      this.client.readStored(this, error.load, () => this.postpone(true));
     }
   }
 
@@ -105,10 +111,12 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   #start(): void {
     const { replica } = this;
     this.#firstIndex = replica.log.firstIndex;
-    const offset = startOf(replica, this.#spec, this.offset);
+    const isKept = this.#isTimeFound && this.offset >= replica.logStart;
+    const offset = isKept ? this.offset : startOf(replica, this.#spec, this.offset);
     if (offset === NONE) return this.fail(ErrorCode.POSITION_NOT_FOUND);
     this.offset = offset;
-    const code = judgeStart(replica, offset, this.#spec.prevTerm);
+    this.#isTimeFound = this.#spec.from === From.TIME && offset < replica.committedEnd;
+    const code = judgeStart(replica, offset, offset === this.#termJudgedAt ? NONE : this.#spec.prevTerm);
     if (isBeyondEnd(replica, offset, code) && this.ticket === 0) {
       this.#isBeyond = true;
       return this.askLeader();
@@ -119,6 +127,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
       return this.fail(ErrorCode.OVERLOADED, { retryAfterMs: 500, message });
     }
     if (code !== 0) return this.fail(code);
+    this.#termJudgedAt = offset;
     this.serve();
   }
 
@@ -140,12 +149,24 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   protected wait(bytes: number): void {
     if (this.replica.group.isCutOff) return this.fail(ErrorCode.NO_LEADER);
     this.#waiting = true;
+    // After a wait everything is judged again (SL-READ-11).
+    this.#isTimeFound = false;
+    this.#termJudgedAt = NONE;
     this.wakeBytes = this.replica.committedBytes + bytes;
     this.replica.readers.addWait(this);
     this.client.deadlines.add(this);
   }
 
+  /** Waits until the connection takes output. With `isBegun` it goes on before all others. */
+  protected postpone(isBegun = false): void {
+    this.#isPostponed = true;
+    this.replica.pin();
+    this.client.postpone(this, isBegun);
+  }
+
   protected stopWaiting(): void {
+    if (this.#isPostponed) this.replica.unpin();
+    this.#isPostponed = false;
     if (!this.#waiting) return;
     this.#waiting = false;
     this.replica.readers.removeWait(this);
