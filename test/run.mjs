@@ -13,6 +13,8 @@ import { availableParallelism } from 'node:os';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
+/** A file that has printed its totals and then does not end has left something open, often after a failure. */
+const END_TIMEOUT_MS = 20_000;
 /** Begun first, so that none of them runs on alone at the end. */
 const LONG = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
@@ -100,12 +102,19 @@ function run(path) {
       },
     });
     let output = '';
-    let timedOut = false;
-    const timer = setTimeout(() => {
-      timedOut = true;
-      child.kill('SIGKILL');
-    }, FILE_TIMEOUT_MS);
-    child.stdout.on('data', (chunk) => (output += chunk));
+    let timedOut = '';
+    const killAfter = (ms, since) =>
+      setTimeout(() => {
+        timedOut = `no end ${ms / 1000} s after ${since}: killed`;
+        child.kill('SIGKILL');
+      }, ms);
+    let timer = killAfter(FILE_TIMEOUT_MS, 'its start');
+    child.stdout.on('data', (chunk) => {
+      output += chunk;
+      if (!/^ +Duration: /m.test(String(chunk))) return;
+      clearTimeout(timer);
+      timer = killAfter(END_TIMEOUT_MS, 'its last test');
+    });
     child.stderr.on('data', (chunk) => (output += chunk));
     child.on('close', (code) => {
       clearTimeout(timer);
@@ -130,7 +139,7 @@ function count(path, code, output, timedOut, ms) {
   console.log(`${verdict.padEnd(4)} ${path}  ${passed} passed, ${failed} failed${skips ? `, ${skips} skipped` : ''}  ${ms} ms`);
   for (const line of output.matchAll(/^# skipped:.*$/gm)) console.log(`     ${line[0]}`);
   if (failed > 0) {
-    if (timedOut) console.log(`     no end after ${FILE_TIMEOUT_MS / 1000} s: killed`);
+    if (timedOut) console.log(`     ${timedOut}`);
     console.log(output.replace(/^/gm, '     '));
   }
 }
