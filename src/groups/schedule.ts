@@ -291,7 +291,8 @@ export class Schedule {
     this.#slots.set(row.offset, slot);
     if (row.key !== NO_KEY) this.#enqueue(slot);
     if (row.state === RowState.HELD) this.#hold(slot, UNKNOWN_WORKER, false);
-    if (row.state === RowState.WAITING) this.#becomeDue(slot);
+    const isDue = row.state === RowState.WAITING || (row.state === RowState.DELAYED && row.ms === 0);
+    if (isDue) this.#becomeDue(slot);
     else if (row.state !== RowState.DYING) this.#startTimer(slot, nowMs + row.ms);
   }
 

@@ -273,6 +273,13 @@ test('a crash keeps attempts and tokens, and starts leases anew', async () => {
   assert.equal([again.offset, again.attempt, fenceOf(again.token)], [0, 2, 4]);
 });
 
+test('after a crash a record that was given back without delay is still the first to be claimed', async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b']);
+  await worker.settle(await worker.claim(), AGAIN, { delayMs: 0 });
+  const back = await Worker.of(await world.crash());
+  assert.equal(offsetsOf(await back.claim(2)), [0, 1]);
+});
+
 test('a client that reads no answers is not handed more and more records', async () => {
   const { world, worker } = await withGroup();
   for (let i = 0; i < 12; i++) ok(await worker.client.produce('jobs', jobs('x'.repeat(900_000))));
