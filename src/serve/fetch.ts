@@ -51,7 +51,7 @@ export class Fetch extends StartingRead {
    * late.
    */
   get deadlineMs(): number {
-    return this.needsLeader ? this.#confirmByMs : this.#deadlineMs;
+    return this.awaitsLeader ? this.#confirmByMs : this.#deadlineMs;
   }
 
   protected serve(): void {

@@ -136,8 +136,13 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   }
 
   /** It cannot be answered at all before leadership is confirmed. */
-  protected get needsLeader(): boolean {
+  get #needsLeader(): boolean {
     return this.isUnconfirmed && !this.#isBeyond;
+  }
+
+  /** It waits for a leader's word, not for records. */
+  protected get awaitsLeader(): boolean {
+    return this.#needsLeader || (this.isUnconfirmed && this.ticket !== NONE);
   }
 
   #awaitRecords(): void {
@@ -180,7 +185,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   /** The deadline passed, or the connection is ending: answers with what there is. */
   expire(): void {
     this.final = true;
-    if (this.needsLeader) return failUnconfirmed(this, this.replica);
+    if (this.#needsLeader) return failUnconfirmed(this, this.replica);
     if (this.isUnconfirmed) return this.fail(ErrorCode.BEHIND);
     this.advance();
   }

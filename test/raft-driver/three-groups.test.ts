@@ -296,12 +296,12 @@ test('a follower says that an offset lies beyond the end only when it does on th
   const beyond = client.sendFetch(LOG, { value: 3, maxWaitMs: 5000 });
   const subscription = client.sendSubscribe(LOG, { value: 1 });
   await cluster.advance(300);
-  assert.is(client.fetched(early)!.code, 'BEHIND', 'it may be there');
+  assert.is(client.fetched(early), null, 'max_wait_ms does not limit the question to the leader');
   assert.is(client.fetched(waiting), null);
   assert.is(client.answers(subscription).length, 0);
   cluster.onMessage = null;
   await cluster.until('answers', () => client.fetched(waiting) !== null && client.fetched(beyond) !== null && client.answers(subscription).length > 1);
-  assert.equal(valuesOf(client.fetched(waiting)!.value.batches), ['1:b']);
+  for (const id of [early, waiting]) assert.equal(valuesOf(client.fetched(id)!.value.batches), ['1:b']);
   assert.is(client.fetched(beyond)!.code, 'OFFSET_OUT_OF_RANGE');
   assert.equal(client.fetched(beyond)!.error.detail.range, { logStart: 0, committedEnd: 2 });
   cluster.isolate(follower.number);
