@@ -399,6 +399,7 @@ export class Replicas {
   async #retire(slot: LogSlot, ending: Ending): Promise<void> {
     const { replica, uid } = slot;
     slot.replica = null;
+    if (replica !== null) slot.noteLast(replica);
     let { descriptor } = slot;
     try {
       await replica?.group.settled();

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeLogRequest, describeLogResponse } from '../../src/wire/messages.ts';
+import { deleteLogRequest, describeLogRequest, describeLogResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { encode, records, World } from './support.ts';
 
@@ -18,6 +18,22 @@ test('a log that is being closed is described with all that was acknowledged', a
     await world.settle();
     assert.is(client.result(id, describeLogResponse).value.committedEnd, expected);
   }
+});
+
+test('so is a log whose deletion is not on disk yet', async () => {
+  const world = await World.start();
+  const client = await world.connect();
+  await client.createLog('orders');
+  const slot = world.node.directory.find('orders').here;
+  await client.produce('orders', records('a'));
+  void world.node.replicas.opener.close(slot);
+  await world.settle();
+  await client.produce('orders', records('b'));
+  client.send(Op.DELETE_LOG, encode(deleteLogRequest, { log: 'orders' }));
+  for (let steps = 0; steps < 100 && slot.replica !== null; steps++) await Promise.resolve();
+  assert.is(slot.replica, null);
+  assert.is(slot.figures.committedEnd, 2);
+  await world.settle();
 });
 
 test.run();
