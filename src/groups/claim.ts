@@ -11,7 +11,14 @@ import { NOT_QUEUED } from '../serve/tasks.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../wire/errors.ts';
 import type { ClaimRequest, ClaimResponse } from '../wire/groups.ts';
-import { CLAIM_BYTES_MAX, claimRequest, claimResponse, Settle, settleRequest } from '../wire/groups.ts';
+import {
+  CLAIM_BYTES_MAX,
+  CLAIMED_OVERHEAD_SIZE,
+  claimRequest,
+  claimResponse,
+  Settle,
+  settleRequest,
+} from '../wire/groups.ts';
 import { NONE, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import type { Claimant, Dispatcher } from './dispatcher.ts';
@@ -87,6 +94,14 @@ abstract class Claim implements Fetching, Waiting {
     // The policy may have changed during the wait.
     if (!this.service.parts.policy.allows(session.identity, 'consume', log)) {
       this.fail(ErrorCode.FORBIDDEN, { message: `"${session.identity.name}" may no longer consume ${log}` });
+      return false;
+    }
+    // Only a single record can pass `maxBytes`, and only one from a time or node with a higher --max-batch.
+    const [first] = answer.records;
+    const frameSize = READ_OVERHEAD_SIZE + CLAIMED_OVERHEAD_SIZE + (first?.record.length ?? 0);
+    if (first !== undefined && frameSize > session.peerMaxFrame) {
+      const message = `offset ${first.offset} does not fit a frame: connect with a max_frame of ${frameSize}`;
+      this.fail(ErrorCode.BATCH_TOO_LARGE, { message, limit: session.peerMaxFrame });
       return false;
     }
     this.drop();

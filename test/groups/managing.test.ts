@@ -8,8 +8,10 @@ import {
   OPEN_PER_GROUP_MAX,
   OPEN_PER_GROUP_MIN,
 } from '../../src/wire/groups.ts';
-import { Durability, From } from '../../src/wire/ops.ts';
-import { World } from '../replica/support.ts';
+import { FRAME_OVERHEAD_SIZE } from '../../src/wire/limits.ts';
+import { helloRequest } from '../../src/wire/messages.ts';
+import { Durability, From, Op } from '../../src/wire/ops.ts';
+import { encode, TestClient, World } from '../replica/support.ts';
 import {
   AGAIN,
   ALREADY_SETTLED,
@@ -297,6 +299,30 @@ test('a backlog on disk is handed out in order, around damage', async () => {
     (await back.letters()).map(({ facts }) => facts.lost),
     ['it is damaged on disk'],
   );
+});
+
+/** Its connection takes no larger frames than the server demands. */
+async function workerWithSmallFrames(world) {
+  const client = new TestClient(world, { name: 'tester', mechanism: 'local', admin: true });
+  world.clients.push(client);
+  client.session.receive(Buffer.from('fa534c4743010100', 'hex'), world.clock.monotonicMs());
+  const maxFrame = world.config.maxBatchBytes + FRAME_OVERHEAD_SIZE;
+  const hello = { minor: 1, maxFrame, idleMs: 0, features: 3, clusterId: Buffer.alloc(16), client: 'test/1' };
+  client.send(Op.HELLO, encode(helloRequest, hello));
+  await world.settle();
+  return new Worker(client);
+}
+
+test('a record that does not fit the frames of a worker is refused to it, and loses no attempt', async () => {
+  const { world } = await withGroup({}, ['small', 'large'.padEnd(500_000)]);
+  const after = await world.restart({ maxBatchBytes: 64 * 1024 });
+  const worker = await workerWithSmallFrames(after);
+  assert.equal(offsetsOf(await worker.claim(2)), [0]);
+  const { code, error } = await worker.tryClaim();
+  assert.is(code, 'BATCH_TOO_LARGE');
+  assert.match(error.message, /offset 1 .*max_frame/);
+  const [{ offset, attempt }] = await (await Worker.of(after)).claim();
+  assert.equal([offset, attempt], [1, 1]);
 });
 
 test.run();
