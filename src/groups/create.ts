@@ -51,7 +51,8 @@ export async function createGroup(
       next,
       settings,
     });
-    service.groups.of(replica);
+    // Its leader watches it from now on, also if no request ever names it.
+    service.groups.of(replica)?.get(fields.group);
     await replica.modules.committed(service.deadline());
     return true;
   } finally {

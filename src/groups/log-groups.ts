@@ -27,10 +27,15 @@ export class LogGroups implements LeaderTask {
   #figuresAtMs = 0;
   #sweepAtMs = 0;
 
-  constructor(leader: Leader, stopped: (last: GroupInfo[]) => void) {
+  /** `before` is what the log's last task gave to `stopped`: a trim may have opened the log ahead of this one. */
+  constructor(leader: Leader, before: readonly GroupInfo[], stopped: (last: GroupInfo[]) => void) {
     this.leader = leader;
     this.#stopped = stopped;
     for (const group of leader.table.groups()) this.#led(group);
+    for (const { group: name, lost } of before) {
+      const group = leader.table.get(name);
+      if (group !== undefined && lost < group.totals.lost) this.#lostTold.set(group, lost);
+    }
     leader.replica.modules.onRecords = this.#onRecords;
   }
 

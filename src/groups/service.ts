@@ -55,7 +55,8 @@ export class GroupService implements Duty<LogGroups> {
     const { ages, clock } = this.#node.context;
     // The note outlives a restart, and tells `needsOpen` of the log before anybody asks for it.
     if (ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
-    return new LogGroups(new Leader(this.#service, replica), (groups) => {
+    const before = this.#closed.get(slot)?.groups ?? [];
+    return new LogGroups(new Leader(this.#service, replica), before, (groups) => {
       if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
       else this.#closed.delete(slot);
     });

@@ -175,6 +175,31 @@ test("lost records are told in the server's log, once", async () => {
   );
 });
 
+const lossesOf = ({ events }) =>
+  events
+    .filter(({ event }) => event === 'group lost records')
+    .map(({ fields }) => `${fields.group} ${fields.records}`);
+
+test('lost records are told also of a further group that nobody has asked for', async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b']);
+  ok(await worker.create({ group: 'sms' }));
+  ok(await worker.client.trim('jobs', 2));
+  await world.advance(3_000);
+  assert.equal(lossesOf(world), ['mail 2', 'sms 2']);
+});
+
+test('lost records are told also when their log was opened for the trim', async () => {
+  const { world, worker } = await withGroup({}, ['a', 'b'], { openLogsMax: 0 });
+  await worker.produce('c');
+  for (const offset of [2, 3]) {
+    await world.advance(30_000);
+    assert.not(replicaOf(world));
+    ok(await worker.client.trim('jobs', offset));
+  }
+  await world.advance(3_000);
+  assert.equal(lossesOf(world), ['mail 2', 'mail 1']);
+});
+
 test('a record that is gone with its letter counts as lost', async () => {
   const { world, worker } = await withGroup({}, ['a']);
   await worker.settle(await worker.claim(), DEAD);
