@@ -127,7 +127,8 @@ export class RunningProgram {
     if (code !== 0 && stderr?.closed === false) {
       await new Promise((resolve) => {
         stderr.once('close', resolve);
-        setTimeout(resolve, STDERR_WAIT_MS);
+        // After a stall timers fire before pipes are read, so one more turn must pass.
+        setTimeout(() => setImmediate(resolve), STDERR_WAIT_MS);
       });
     }
     if (this.#killTimer !== undefined) {
