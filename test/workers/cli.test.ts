@@ -58,29 +58,36 @@ test('a record reaches the command as data, whatever it holds', async ({ server,
   assert.not.ok(existsSync(join(cwd, 'made')));
 });
 
-test('failures, a timeout and a chosen exit code end among the dead letters', async ({
-  client,
-  server,
-  jobs,
-}) => {
-  const big = { value: `ok\n${'x'.repeat(500_000)}` };
-  const log = await jobs([big, 'fail', 'hang', 'hopeless'], { maxAttempts: 2 });
-  const script = `read job; case $job in
-    fail) echo first >&2; echo why >&2; exit 3;; hopeless) exit 65;;
-    hang) [ $SIDELOG_JOB_ATTEMPT = 1 ] && exit 1; trap 'exit 0' TERM; sleep 60;; esac`;
-  const options = ['--parallel', '4', '--until-empty', '--timeout', '1s', '--dead-on-exit', '65'];
-  const { code, stderr } = await run(['work', log, 'g', ...options, '--', 'sh', '-c', script], to(server));
-  assert.is(code, 0);
-  assert.match(stderr, 'sidelog: offset 1, attempt 1 of 2: the command exited with 3: why; it comes again');
-  const letters = (await client.fetch(`${log}.g.dead`)).records.map(({ value, headers }) => {
+async function deadLetters(client, log) {
+  const { records } = await client.fetch(`${log}.g.dead`);
+  const lines = records.map(({ value, headers }) => {
     const facts = Object.fromEntries(headers);
     return `${value} ${facts['dead-attempts']} ${facts['dead-error']}`;
   });
-  assert.equal(letters.sort(), [
+  return lines.sort();
+}
+
+test('failures and a chosen exit code end among the dead letters', async ({ client, server, jobs }) => {
+  const big = { value: `ok\n${'x'.repeat(500_000)}` };
+  const log = await jobs([big, 'fail', 'hopeless'], { maxAttempts: 2 });
+  const script = `read job; case $job in
+    fail) echo first >&2; echo why >&2; exit 3;; hopeless) exit 65;; esac`;
+  const options = ['--parallel', '4', '--until-empty', '--timeout', '1m', '--dead-on-exit', '65'];
+  const { code, stderr } = await run(['work', log, 'g', ...options, '--', 'sh', '-c', script], to(server));
+  assert.is(code, 0);
+  assert.match(stderr, 'sidelog: offset 1, attempt 1 of 2: the command exited with 3: why; it comes again');
+  assert.equal(await deadLetters(client, log), [
     'fail 2 the command exited with 3: why',
-    'hang 2 the command did not finish in 1s',
     'hopeless 1 the command exited with 65',
   ]);
+});
+
+test('a command that times out has failed, also if it exits with 0', async ({ client, server, jobs }) => {
+  const log = await jobs(['hang'], { maxAttempts: 2 });
+  const script = "[ $SIDELOG_JOB_ATTEMPT = 1 ] && exit 1; trap 'exit 0' TERM; sleep 60";
+  const args = ['work', log, 'g', '--until-empty', '--timeout', '1s', '--', 'sh', '-c', script];
+  assert.is((await run(args, to(server))).code, 0);
+  assert.equal(await deadLetters(client, log), ['hang 2 the command did not finish in 1s']);
 });
 
 test('a command that cannot be started uses up no attempt', async ({ client, server, jobs }) => {
@@ -121,11 +128,12 @@ for (const signal of ['SIGTERM', 'SIGHUP']) {
 test('a second signal ends the command with all that it has started', async ({ client, server, jobs }) => {
   const log = await jobs(['a']);
   const { child, output } = await started(server, log, "trap 'exit 0' TERM; sleep 60 & echo $!; wait");
-  // Signals that follow each other at once count as one.
-  await until(() => {
-    child.kill('SIGINT');
-    return !isRunning(Number(output.stdout));
-  });
+  child.kill('SIGINT');
+  await until(() => output.stderr.includes('waiting for 1 running command'));
+  // Signals within half a second count as one.
+  await new Promise((resolve) => setTimeout(resolve, 600));
+  child.kill('SIGINT');
+  await until(() => !isRunning(Number(output.stdout)));
   assert.is(await exitOf(child), 130);
   const [again] = await client.claim(log, 'g', { maxWaitMs: 10_000 });
   assert.is(again.attempt, 2);

@@ -121,12 +121,12 @@ test('many long errors do not burst a frame', async ({ client, jobs }) => {
 });
 
 test('a job outlasts its lease, and a new connection', async ({ client, server, jobs }) => {
-  const log = await jobs(['slow'], { leaseMs: 1_000 });
+  const log = await jobs(['slow'], { leaseMs: 4_000 });
   const proxy = await proxyTo(server.port);
   const own = await connect(proxy.address);
   const handler = async (_, { signal }) => {
     proxy.cut();
-    assert.equal(await client.claim(log, 'g', { maxWaitMs: 1_500 }), []);
+    assert.equal(await client.claim(log, 'g', { maxWaitMs: 4_500 }), []);
     signal.throwIfAborted();
   };
   await own.work(log, 'g', handler, TO_THE_END);
@@ -163,7 +163,7 @@ test('a worker that is cut off aborts its signal, and does not undo the other', 
 });
 
 test('deleting the group aborts the jobs, and ends the worker', async ({ client, jobs }) => {
-  const log = await jobs(['a'], { leaseMs: 3_000 });
+  const log = await jobs(['a']);
   let reason = null;
   const handler = async (_, { signal }) => {
     await client.groups.delete(log, 'g');
