@@ -129,7 +129,7 @@ export class Forwards implements ForwardControl {
         sleep: (untilMs) => alarm.sleep(untilMs),
         isOver: () => this.#isFinishing,
         look: async (patienceMs) => {
-          const { logUid, forwards } = await this.#survey.ofLog(log, patienceMs);
+          const { logUid, forwards } = await this.#survey.ofLog(log, patienceMs, name);
           return { logUid, status: named(forwards, name) };
         },
       });

@@ -25,8 +25,9 @@ export function forwardHandlers(duty: ForwardDuty): Handlers {
   return {
     [Op.DESCRIBE_FORWARDS]: (service, client, id, payload) => {
       const op = Op.DESCRIBE_FORWARDS;
-      const { log } = describeForwardsRequest.read(payload);
+      const { log, awaited } = describeForwardsRequest.read(payload);
       service.withLog(client, op, id, log, undefined, 'describe', (replica, { deadlineMs }) => {
+        if (awaited !== '') duty.runnerOf(replica, awaited)?.awaited();
         reply(client, op, id, describe(duty, replica, deadlineMs));
       });
     },

@@ -7,18 +7,18 @@ import { Exchange } from '../wire/session/exchange.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
 import { changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
-import type { ChangeRequest, Report } from './messages.ts';
+import type { ChangeRequest, DescribeRequest, Report } from './messages.ts';
 
 /** Rejects with ProtocolError; with NO_LEADER if there is no answer within `patienceMs`. */
 export async function describeAtLeader(
   service: NodeService,
   identity: Identity,
-  log: string,
+  request: DescribeRequest,
   patienceMs: number,
 ): Promise<Report> {
   const alarm = new Alarm(service.parts.deadlines);
   const asking = ask(service, identity, Op.DESCRIBE_FORWARDS, (w) =>
-    describeForwardsRequest.write(w, { log }),
+    describeForwardsRequest.write(w, request),
   );
   try {
     const report = await Promise.race([asking, alarm.sleep(service.clockMs + patienceMs)]);
@@ -26,7 +26,7 @@ export async function describeAtLeader(
   } finally {
     alarm.ring();
   }
-  throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the leader of ${log} does not answer` });
+  throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the leader of ${request.log} does not answer` });
 }
 
 /** Rejects with ProtocolError. */

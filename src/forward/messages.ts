@@ -1,10 +1,12 @@
 // What a node asks a log's leader about its forwards. Both ops are private and never come over a client's
 // connection; they need active version 2. Both are answered with a Report.
-import { answer, bytes, layout, name, oneOf, u64OrNone } from '../wire/layout.ts';
+import { answer, bytes, layout, name, oneOf, str, u64OrNone } from '../wire/layout.ts';
 import type { Field, Values } from '../wire/layout.ts';
 import type { ForwardStatus } from './control.ts';
 
-export const describeForwardsRequest = layout({ log: name });
+/** `awaited`: the forward that the caller waits for; '' = none. */
+export const describeForwardsRequest = layout({ log: name, awaited: str });
+export type DescribeRequest = Values<typeof describeForwardsRequest>;
 
 export const Change = {
   /** Makes the position unless it exists. Only for the server itself. */

@@ -4,6 +4,8 @@ import { printable } from '../text/printable.ts';
 
 const PAUSE_MS_MIN = 200;
 export const PAUSE_MS_MAX = 30_000;
+/** However many clients wait for a forward, and however often, they end only one pause in this time. */
+const CUT_EVERY_MS = 5_000;
 /** A wrong `Retry-After` must not stop a forward for days. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 const MESSAGE_LENGTH_MAX = 600;
@@ -109,6 +111,7 @@ export class Backoff {
   #failures = 0;
   #ownUntilMs = 0;
   #askedUntilMs = 0;
+  #cutAtMs = -Infinity;
 
   constructor(log: FailureLog, clockMs: () => number, random: () => number) {
     this.#log = log;
@@ -139,6 +142,16 @@ export class Backoff {
     if (this.failure !== null) this.#log.recovered();
     this.failure = null;
     this.#failures = 0;
+  }
+
+  /** Ends this pause only, unless the upstream has asked for it. Returns whether it did. */
+  cutShort(): boolean {
+    const nowMs = this.#clockMs();
+    const isOwnPause = nowMs < this.#ownUntilMs && nowMs >= this.#askedUntilMs;
+    if (!isOwnPause || nowMs - this.#cutAtMs < CUT_EVERY_MS) return false;
+    this.#cutAtMs = nowMs;
+    this.#ownUntilMs = 0;
+    return true;
   }
 
   /** Ends the pause, except for what the upstream has asked for. */

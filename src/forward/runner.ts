@@ -95,6 +95,11 @@ export class Runner {
     this.#alarm.ring();
   }
 
+  /** Somebody waits for the forward, and the cause of its pause may have passed. */
+  awaited(): void {
+    if (this.#localBackoff.cutShort() || this.#upstreamBackoff.cutShort()) this.#alarm.ring();
+  }
+
   /** An administrator has changed the position or the origin. */
   changed(): void {
     this.#localBackoff.reset();

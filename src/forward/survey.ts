@@ -53,10 +53,16 @@ export class Survey {
     return sorted(found);
   }
 
-  /** As the leader has them. Rejects with ProtocolError. */
-  async ofLog(log: string, patienceMs = LEADER_PATIENCE_MS): Promise<LogForwards> {
+  /** As the leader has them. `awaited`: a forward that the caller waits for. Rejects with ProtocolError. */
+  async ofLog(log: string, patienceMs = LEADER_PATIENCE_MS, awaited = ''): Promise<LogForwards> {
     if (this.#hasPositions) {
-      const { logUid, forwards } = await describeAtLeader(this.#service, SERVER_IDENTITY, log, patienceMs);
+      const request = { log, awaited };
+      const { logUid, forwards } = await describeAtLeader(
+        this.#service,
+        SERVER_IDENTITY,
+        request,
+        patienceMs,
+      );
       const figures = figuresOf(this.#service.parts.directory.find(log));
       const isComplete = this.#missingIn(log, forwards, figures).length === 0;
       if (isComplete) return { logUid, forwards: forwards.map((status) => this.#withTarget(status)) };

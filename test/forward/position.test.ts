@@ -133,6 +133,43 @@ test('wait ends when what was there at its start has passed, or at its timeout',
   );
 });
 
+/** An edge with one record, whose upstream has just failed and is to be left alone for 30 s. */
+async function inLongPause(endpoint) {
+  const edge = await Edge.start([forwardTo(endpoint)]);
+  await edge.produce(['a']);
+  while (endpoint.requests.length < 9) await edge.advance(500);
+  return edge;
+}
+
+test('a wait cuts the pause short, at its start and while it lasts', async () => {
+  for (const outageMs of [0, 1000]) {
+    const endpoint = failing();
+    const edge = await inLongPause(endpoint);
+    const backAtMs = edge.world.clock.monotonic + outageMs;
+    endpoint.answer = () => (edge.world.clock.monotonic < backAtMs ? 503 : 200);
+    const timeoutMs = outageMs === 0 ? 500 : 6000;
+    assert.ok((await edge.run(edge.forwards.wait(ADMIN, 'out', { timeoutMs }))).isDone, `${outageMs} ms`);
+  }
+});
+
+test('a client that polls with waits causes one try in 5 s, and the pauses stay as long as they were', async () => {
+  const endpoint = failing();
+  const edge = await inLongPause(endpoint);
+  const triesDuring = async (ms, poll) => {
+    const before = endpoint.requests.length;
+    for (let left = ms; left > 0; left -= 500) {
+      await edge.run(poll());
+      await edge.advance(500);
+    }
+    return endpoint.requests.length - before;
+  };
+  const wait = () => edge.forwards.wait(ADMIN, 'out', { timeoutMs: 0 });
+  assert.is(await triesDuring(20_000, wait), 4);
+  assert.is(await triesDuring(20_000, () => edge.forwards.status(ADMIN, 'out')), 0);
+  endpoint.answer = () => ({ status: 429, retryAfterMs: 60_000 });
+  assert.is(await triesDuring(20_000, wait), 1);
+});
+
 test('a forward makes no request that would keep an idle sidecar alive, and an idle one touches no disk', async () => {
   const edge = await Edge.start([forwardTo(failing(400))]);
   const { counters } = edge.world.node;
