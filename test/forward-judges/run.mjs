@@ -155,7 +155,8 @@ const CASES = {
     const exporting = tracedApp(PROTO, 'full')(['late']);
     assert.equal(await Promise.race([exporting, sleep(300, 'still trying')]), 'still trying');
     upstream.isDown = false;
-    await exporting;
+    // The exporter gives up after 5 s, and the forward's pause may be longer by now. A wait ends it.
+    await Promise.all([delivered('full'), exporting]);
     assert.deepEqual(spanNamesIn((await delivered('full')).at(-1)), ['late']);
   },
   'standardwebhooks accepts each signature with either key, and none that was tampered with': async () => {
