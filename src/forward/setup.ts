@@ -4,7 +4,7 @@
 import { FORWARDS } from '../replica/modules/forwards.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
-import { formatSize } from '../text/units.ts';
+import { exactSize, formatSize } from '../text/units.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { Durability } from '../wire/ops.ts';
@@ -105,7 +105,9 @@ export class LogSetup {
       await this.#createLog();
       // A cluster that is not upgraded gets its buffer all the same; its leader holds back drop-read.
       const logUid = await this.#createPositions().finally(() => this.#makeBuffer());
+      const isFirstTime = this.#lacksDeadLetterLog;
       await this.#prepareDeadLetterLogs();
+      if (isFirstTime) await this.#warnIfUnlimited();
       this.#readyUid = logUid;
       this.problem = '';
     } catch (error) {
@@ -153,12 +155,46 @@ export class LogSetup {
   async #makeBuffer(): Promise<void> {
     if (!this.#owesRules) return;
     const log = this.#log;
-    const budgetBytes = Math.max(...this.#forwards.map((forward) => forward.budgetBytes));
+    const budgetBytes = this.#budgetBytes;
     await this.#logs.alter({ log }, { budgetBytes, dropRead: true });
     this.#owesRules = false;
     const effect = 'records are deleted once they are forwarded, and refused while the budget is used up';
     const fields = { log, budget: formatSize(budgetBytes), dropRead: true, effect };
     this.#service.parts.context.logEvent('info', 'log created as a buffer for a forward', fields);
+  }
+
+  get #budgetBytes(): number {
+    return Math.max(...this.#forwards.map((forward) => forward.budgetBytes));
+  }
+
+  /** They are made last, so no setup of these forwards has come to its end yet. */
+  get #lacksDeadLetterLog(): boolean {
+    const { directory } = this.#service.parts;
+    return this.#forwards.some(({ deadLetterLog }) => directory.find(deadLetterLog) === null);
+  }
+
+  /**
+   * A crash between a log's creation and its rules leaves one that cannot be told from a log that somebody
+   * means to keep. Drop-read would delete the records of that one, so the operator decides.
+   */
+  async #warnIfUnlimited(): Promise<void> {
+    const log = this.#log;
+    const { directory, context } = this.#service.parts;
+    const settings = directory.find(log)?.log.settings;
+    if (settings?.retainBytes !== 0 || settings.retainMs !== 0) return;
+    try {
+      const { rules } = await this.#logs.confirmedState({ log });
+      if (rules.budgetBytes > 0 || rules.dropRead) return;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      return;
+    }
+    const command = `sidelog log buffer ${log} --budget ${exactSize(this.#budgetBytes)} --drop-read`;
+    context.logEvent('warn', 'forwarded log has no limit', {
+      log,
+      effect: 'it existed before and keeps its settings: records stay after they are forwarded',
+      remedy: `none if that is meant; else make it a buffer with "${command}"`,
+    });
   }
 
   /** Now, because on a full disk no log can be created. A failure is met again at the first letter. */

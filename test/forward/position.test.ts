@@ -27,6 +27,27 @@ test('a missing log becomes a buffer, and an existing one keeps its rules', asyn
   assert.equal((await stateOf(kept)).rules, { budgetBytes: 0, dropRead: false });
 });
 
+test('a first start that ends before the log is a buffer is followed by a warning, once', async () => {
+  const warningsOf = ({ world }) =>
+    world.events.filter(({ event }) => event === 'forwarded log has no limit');
+  const configured = [forwardTo(new Endpoint(), { budgetBytes: 2 ** 24 })];
+  const edge = await Edge.start([]);
+  await edge.crash(configured, ({ service }) => {
+    const open = service.open.bind(service);
+    const alter = () => Promise.reject(new ProtocolError(ErrorCode.CANCELED));
+    service.open = (identity) => Object.assign(open(identity), { alter });
+  });
+  await edge.crash();
+  assert.equal((await stateOf(edge)).rules, { budgetBytes: 0, dropRead: false });
+  assert.is(warningsOf(edge).length, 1);
+  assert.match(warningsOf(edge)[0].fields.remedy, '"sidelog log buffer orders --budget 16MiB --drop-read"');
+  await edge.crash();
+  assert.equal(warningsOf(edge), []);
+  const limited = (edge) => edge.run(edge.logs.create('orders', { ...NEW_LOG, retainMs: 3_600_000 }));
+  assert.equal(warningsOf(await Edge.start(configured, {}, limited)), []);
+  assert.equal(warningsOf(await Edge.start(configured)), []);
+});
+
 test('a log that acknowledges before it syncs is not forwarded', async () => {
   const endpoint = new Endpoint();
   const unsynced = (edge) => edge.run(edge.logs.create('orders', { ...NEW_LOG, durability: 3 }));
