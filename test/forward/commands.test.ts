@@ -36,4 +36,14 @@ test('log delete names unsent records and backlogs, and undelete names --as', as
   assert.match((await command('log', 'undelete', JSON.parse(stdout).logUid)).stderr, '--as');
 });
 
+test('the commands of a forward whose log is deleted advise undelete, not a log without a budget', async () => {
+  const { address } = (await edgeWithBacklog()).edge;
+  await withClient(address, (client) => client.logs.delete(LOG));
+  for (const verb of ['wait', 'skip']) {
+    const { code, stderr } = await run(['forward', verb, LOG, '--to', address]);
+    assert.is(code, 1);
+    assert.match(stderr, /^sidelog: orders was deleted: .*log undelete.*empty buffer\n$/);
+  }
+});
+
 test.run();

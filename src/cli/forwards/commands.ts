@@ -111,7 +111,18 @@ async function withForward(
 ): Promise<ExitCode> {
   const name = operands[0]!;
   checkName('FORWARD', name);
-  await withClient(values, (client) => use(client, name));
+  await withClient(values, async (client) => {
+    try {
+      await use(client, name);
+    } catch (error) {
+      if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_NOT_FOUND) throw error;
+      // The usual advice is to create the log, which would then have neither a budget nor drop-read.
+      const { log, lastError } = await client.forwards.status(name);
+      throw new CliError(
+        printable(lastError) || `log ${log} of forward ${name} is not set up yet: try again`,
+      );
+    }
+  });
   return Exit.ok;
 }
 
