@@ -50,7 +50,7 @@ export class Forwards implements ForwardControl {
   readonly #setups = new Map<string, LogSetup>();
   /** Of the waits in progress. */
   readonly #alarms = new Set<Alarm>();
-  #isFinishing = false;
+  #isStopped = false;
 
   /** Must be made before the node's first tick, at which drop-read could act. */
   constructor(options: ForwardsOptions) {
@@ -88,15 +88,15 @@ export class Forwards implements ForwardControl {
 
   /** Sends nothing new, and resolves once the answers under way have moved their positions. */
   finish(): Promise<void> {
-    this.#isFinishing = true;
     for (const setup of this.#setups.values()) setup.stop();
-    for (const alarm of this.#alarms) alarm.ring();
     return this.#duty.finish();
   }
 
   /** Ends everything at once, and closes the upstreams. */
   stop(): void {
+    this.#isStopped = true;
     void this.finish();
+    for (const alarm of this.#alarms) alarm.ring();
     for (const runner of this.#duty.runners) runner.stop();
     for (const { upstream } of this.#options.forwards) upstream.close();
     this.#logs.end();
@@ -127,7 +127,7 @@ export class Forwards implements ForwardControl {
       return await waitFor(options, {
         clockMs: () => service.clockMs,
         sleep: (untilMs) => alarm.sleep(untilMs),
-        isOver: () => this.#isFinishing,
+        isOver: () => this.#isStopped,
         look: async (patienceMs) => {
           const { logUid, forwards } = await this.#survey.ofLog(log, patienceMs, name);
           return { logUid, status: named(forwards, name) };

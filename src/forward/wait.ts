@@ -16,7 +16,7 @@ interface Sight {
 export interface WaitPorts {
   clockMs(): number;
   sleep(untilMs: number): Promise<void>;
-  /** The node stops. */
+  /** The node has stopped. */
   isOver(): boolean;
   /** Rejects with ProtocolError. */
   look(patienceMs: number): Promise<Sight>;

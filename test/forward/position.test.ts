@@ -154,6 +154,21 @@ test('wait ends when what was there at its start has passed, or at its timeout',
   );
 });
 
+test('at a stop, a wait goes on while the last answers come, and ends with the node', async () => {
+  const endpoint = new Endpoint();
+  const held = endpoint.hold();
+  const edge = await Edge.start([forwardTo(endpoint)]);
+  await edge.produce(['a', 'b']);
+  const waitUntil = (until) => edge.forwards.wait(ADMIN, 'out', { timeoutMs: 600_000, until });
+  const [first, second] = [waitUntil(1), waitUntil(2)];
+  void edge.forwards.finish();
+  await edge.advance(1000);
+  held.get('a')(200);
+  assert.ok((await edge.run(first)).isDone);
+  edge.forwards.stop();
+  assert.not.ok((await edge.run(second)).isDone);
+});
+
 /** An edge with one record, whose upstream has just failed and is to be left alone for 30 s. */
 async function inLongPause(endpoint) {
   const edge = await Edge.start([forwardTo(endpoint)]);

@@ -15,7 +15,6 @@ import {
 import { isNameRange } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
-import type { Identity } from '../../wire/session/ports.ts';
 
 /** Requests of one connection in progress. Each may ask other nodes, and have a long answer. */
 const OPEN_MAX = 32;
@@ -39,7 +38,7 @@ export function controlHandlers(control: ForwardControl): Handlers {
         if (!(error instanceof ProtocolError)) throw error;
         task.refuse(error);
       };
-      void carryOut(control, client.session.identity, request)
+      void carryOut(control, client, request)
         .finally(() => open.set(client, open.get(client)! - 1))
         .then(answer, refuse);
     },
@@ -48,9 +47,10 @@ export function controlHandlers(control: ForwardControl): Handlers {
 
 async function carryOut(
   control: ForwardControl,
-  identity: Identity,
+  { session }: Client,
   { action, forward, offset: given, timeoutMs }: ForwardControlRequest,
 ): Promise<unknown> {
+  const { identity } = session;
   if (action === ForwardAction.LIST) return control.list(identity);
   const bytes = Buffer.from(forward);
   if (!isNameRange(bytes, 0, bytes.length)) throw invalid('forward');
@@ -62,6 +62,7 @@ async function carryOut(
       return control.wait(identity, forward, {
         timeoutMs: Math.min(timeoutMs, FORWARD_WAIT_MS_MAX),
         until: offset,
+        isAbandoned: () => session.draining,
       });
     case ForwardAction.SKIP:
     case ForwardAction.DISCARD:
