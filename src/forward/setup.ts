@@ -205,6 +205,8 @@ export class LogSetup {
         await letterWriter(this.#logs, forward, context.maxBatchBytes).prepare();
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
+        // The nodes of a new cluster all try at once, and one of them is making the log.
+        if (error.status === ErrorCode.NO_LEADER) continue;
         const fields = { forward: forward.name, log: forward.deadLetterLog, reason: error.message };
         if (!this.#isStopped) context.logEvent('warn', 'dead-letter log is not ready', fields);
       }

@@ -48,6 +48,21 @@ test('a first start that ends before the log is a buffer is followed by a warnin
   assert.equal(warningsOf(await Edge.start(configured)), []);
 });
 
+test('a dead-letter log that another node is making is no cause for a warning', async () => {
+  const warningsAfter = async (code) => {
+    const edge = await Edge.start([forwardTo(new Endpoint())], {}, ({ world: { service } }) => {
+      const open = service.open.bind(service);
+      const appendOrigin = () => Promise.reject(new ProtocolError(code));
+      service.open = (identity) => Object.assign(open(identity), { appendOrigin });
+    });
+    return edge.world.events.filter(({ event }) => event === 'dead-letter log is not ready').length;
+  };
+  assert.equal(
+    [await warningsAfter(ErrorCode.NO_LEADER), await warningsAfter(ErrorCode.STORAGE_FULL)],
+    [0, 1],
+  );
+});
+
 test('a log that acknowledges before it syncs is not forwarded', async () => {
   const endpoint = new Endpoint();
   const unsynced = (edge) => edge.run(edge.logs.create('orders', { ...NEW_LOG, durability: 3 }));
