@@ -75,7 +75,8 @@ export class Relay implements Subscribed {
     if (batches.length > 0 && this.#balance > 0) {
       value = endOf(found);
       this.#balance -= batches.length;
-      session.replyWithData(this.#id, this.#op, (w) => writeDeliverHead(w, committedEnd), [batches], true);
+      const fits = session.replyWithData(this.#id, this.#op, (w) => writeDeliverHead(w, committedEnd), [batches], true);
+      if (!fits) return this.drop();
     }
     this.#start = { ...this.#start, from: From.OFFSET, value, positionName: '', after: undefined, prevTerm: undefined, logUid: this.#start.logUid ?? Buffer.from(logUid!) };
     this.#isAsking = false;

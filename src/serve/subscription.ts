@@ -119,7 +119,8 @@ export class Subscription extends StartingRead {
     this.offset = run.nextOffset;
     this.#balance -= run.bytes;
     replica.countRead(run.bytes);
-    client.session.replyWithData(this.id, Op.DELIVER, (w) => writeDeliverHead(w, replica.committedEnd), run.buffers, true);
+    const writeHead = (w: Writer): void => writeDeliverHead(w, replica.committedEnd);
+    if (!client.session.replyWithData(this.id, Op.DELIVER, writeHead, run.buffers, true)) this.drop();
   }
 
   addCredit(bytes: number): void {

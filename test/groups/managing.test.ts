@@ -9,9 +9,8 @@ import {
   OPEN_PER_GROUP_MIN,
 } from '../../src/wire/groups.ts';
 import { FRAME_OVERHEAD_SIZE } from '../../src/wire/limits.ts';
-import { helloRequest } from '../../src/wire/messages.ts';
-import { Durability, From, Op } from '../../src/wire/ops.ts';
-import { encode, TestClient, World } from '../replica/support.ts';
+import { Durability, From } from '../../src/wire/ops.ts';
+import { World } from '../replica/support.ts';
 import {
   AGAIN,
   ALREADY_SETTLED,
@@ -301,22 +300,10 @@ test('a backlog on disk is handed out in order, around damage', async () => {
   );
 });
 
-/** Its connection takes no larger frames than the server demands. */
-async function workerWithSmallFrames(world) {
-  const client = new TestClient(world, { name: 'tester', mechanism: 'local', admin: true });
-  world.clients.push(client);
-  client.session.receive(Buffer.from('fa534c4743010100', 'hex'), world.clock.monotonicMs());
-  const maxFrame = world.config.maxBatchBytes + FRAME_OVERHEAD_SIZE;
-  const hello = { minor: 1, maxFrame, idleMs: 0, features: 3, clusterId: Buffer.alloc(16), client: 'test/1' };
-  client.send(Op.HELLO, encode(helloRequest, hello));
-  await world.settle();
-  return new Worker(client);
-}
-
 test('a record that does not fit the frames of a worker is refused to it, and loses no attempt', async () => {
   const { world } = await withGroup({}, ['small', 'large'.padEnd(500_000)]);
   const after = await world.restart({ maxBatchBytes: 64 * 1024 });
-  const worker = await workerWithSmallFrames(after);
+  const worker = new Worker(await after.connect({}, after.config.maxBatchBytes + FRAME_OVERHEAD_SIZE));
   assert.equal(offsetsOf(await worker.claim(2)), [0]);
   const { code, error } = await worker.tryClaim();
   assert.is(code, 'BATCH_TOO_LARGE');

@@ -166,10 +166,10 @@ export class World {
     } while (left > 0);
   }
 
-  async connect(identity: Partial<Identity> = {}): Promise<TestClient> {
+  async connect(identity: Partial<Identity> = {}, maxFrame?: number): Promise<TestClient> {
     const client = new TestClient(this, { name: 'tester', mechanism: 'local', admin: true, ...identity });
     this.clients.push(client);
-    await client.hello();
+    await client.hello(maxFrame);
     return client;
   }
 }
@@ -263,10 +263,10 @@ export class TestClient implements SessionHost {
     }
   }
 
-  async hello(): Promise<void> {
+  async hello(maxFrame = 4 * 1024 * 1024): Promise<void> {
     this.session.receive(Buffer.from('fa534c4743010100', 'hex'), this.world.clock.monotonicMs());
     const value = {
-      minor: 1, maxFrame: 4 * 1024 * 1024, idleMs: 0xffff_ffff, features: 3, clusterId: Buffer.alloc(16), client: 'test/1',
+      minor: 1, maxFrame, idleMs: 0xffff_ffff, features: 3, clusterId: Buffer.alloc(16), client: 'test/1',
     };
     this.send(Op.HELLO, encode(helloRequest, value));
     await this.world.settle();

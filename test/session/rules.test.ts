@@ -117,11 +117,16 @@ rules('asserts that only open requests are answered, and only once', () => {
   assert.throws(() => connection.session.error(5, Op.PRODUCE, ErrorCode.TIMEOUT), /only an open request/);
 });
 
-rules('asserts that an answer fits the frames of the client', () => {
+rules('refuses a request whose answer does not fit the frames of the client', () => {
   const connection = connectReady();
   connection.send(frame(Op.FETCH, 5));
   const data = [Buffer.alloc(4 * 1024 * 1024 - 8)];
-  assert.throws(() => connection.session.replyWithData(5, Op.FETCH, (w) => w.u8(0), data, false), /fits the frames/);
+  assert.not(connection.session.replyWithData(5, Op.FETCH, (w) => w.u8(0), data, false));
+  connection.send(frame(Op.DESCRIBE_CLUSTER, 6));
+  connection.session.reply(6, Op.DESCRIBE_CLUSTER, (w) => w.raw(Buffer.alloc(4 * 1024 * 1024)));
+  connection.host.settle();
+  const answers = connection.fresh().map(({ id, status }) => [id, status]);
+  assert.equal(answers, [[5, ErrorCode.BATCH_TOO_LARGE], [6, ErrorCode.BATCH_TOO_LARGE]]);
 });
 
 rules('turns a ProtocolError of the service into the error answer', () => {

@@ -98,6 +98,7 @@ const CONSTANTS = [
   ['Body of an endpoint', 'upstream/http-exchange.ts', 'ANSWER_SIZE_MAX'],
   ['Wait for a forward', 'http/forwards/control-routes.ts', 'WAIT_MS_MAX'],
   ['Pause between attempts', 'forward/retries.ts', 'PAUSE_MS_MAX'],
+  ['Pauses that `forward wait`', 'forward/retries.ts', 'CUT_EVERY_MS'],
   ['`Retry-After` of an endpoint', 'forward/retries.ts', 'RETRY_AFTER_MS_MAX'],
   ['Former origins', 'replica/modules/forwards.ts', 'FORMER_ORIGINS_MAX'],
   ['Origins of a log', 'wire/origin.ts', 'ORIGINS_MAX'],

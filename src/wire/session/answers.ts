@@ -46,12 +46,16 @@ export function writeProduceAck(
   out.chunk.set(logUid, at + 54);
 }
 
-/** OK answer; `write` null = an empty ext, `grease` a TLV type to add (0 = none). Returns the frame's length field. */
+/**
+ * OK answer; `write` null = an empty ext, `grease` a TLV type to add (0 = none). Returns the frame's length field. A frame
+ * above `lengthMax` is not queued.
+ */
 export function writeOk(
   out: OutputQueue, op: number, id: number, write: ((w: Writer) => void) | null, more: boolean, extraSize = 0, grease = 0,
+  lengthMax = Infinity,
 ): number {
   const flags = more ? FLAG_RESPONSE | FLAG_MORE : FLAG_RESPONSE;
-  return writeFrame(out, op, flags, 0, id, write ?? writeEmptyExt, extraSize, grease);
+  return writeFrame(out, op, flags, 0, id, write ?? writeEmptyExt, extraSize, grease, lengthMax);
 }
 
 export function writeError(out: OutputQueue, op: number, id: number, code: number, options: ErrorOptions): void {
@@ -84,7 +88,7 @@ function writeEmptyExt(w: Writer): void {
 /** `extraSize` bytes of payload follow from elsewhere. Returns the frame's length field. */
 function writeFrame(
   out: OutputQueue, op: number, flags: number, status: number, id: number,
-  write: (w: Writer) => void, extraSize = 0, grease = 0,
+  write: (w: Writer) => void, extraSize = 0, grease = 0, lengthMax = Infinity,
 ): number {
   assert(!isWriting, 'no answer is written inside the writing of another');
   isWriting = true;
@@ -94,8 +98,9 @@ function writeFrame(
     const at = beginFrame(scratch, op, flags, status, id);
     write(scratch);
     endFrame(scratch, at, extraSize);
-    out.append(scratch.buffer, 0, scratch.length);
-    return scratch.length - 4 + extraSize;
+    const length = scratch.length - 4 + extraSize;
+    if (length <= lengthMax) out.append(scratch.buffer, 0, scratch.length);
+    return length;
   } finally {
     isWriting = false;
     if (scratch.buffer.length > SCRATCH_KEEP_SIZE) scratch = new Writer(4 * 1024);

@@ -105,14 +105,15 @@ export class Exchange implements Session {
     this.replyWithData(id, op, write ?? ((w) => w.u16(0)), NO_DATA, more);
   }
 
-  replyWithData(id: number, _op: Op, head: (w: Writer) => void, data: readonly Buffer[], more = false): void {
+  replyWithData(id: number, _op: Op, head: (w: Writer) => void, data: readonly Buffer[], more = false): boolean {
     const call = this.#calls.get(id);
-    if (call === undefined) return;
+    if (call === undefined) return true;
     const w = new Writer();
     head(w);
     const payload = new Reader(w.buffer, 0, w.length);
     if (more) call.earlier = [...call.earlier, payload];
     else this.settle(id, { payload, data, earlier: call.earlier } satisfies Answer);
+    return true;
   }
 
   error(id: number, _op: Op, code: ErrorCode, options: ErrorOptions = {}): void {

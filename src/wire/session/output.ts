@@ -114,17 +114,21 @@ export abstract class SessionOutput implements ConnectedSession {
   reply(id: number, op: Op, write: ((w: Writer) => void) | null, more = false): void {
     if (!this.#takesAnswer(id, op, more)) return;
     const grease = greaseAtRandom(this.config.random(), GREASE_EVERY);
-    this.#assertFits(writeOk(this.out, op, id, write, more, 0, grease));
+    const length = writeOk(this.out, op, id, write, more, 0, grease, this.peerMaxFrame);
+    if (length > this.peerMaxFrame) this.#refuseLength(id, op, more, length);
     this.queued();
   }
 
-  replyWithData(id: number, op: Op, head: (w: Writer) => void, data: readonly Buffer[], more: boolean): void {
-    if (!this.#takesAnswer(id, op, more)) return;
+  replyWithData(id: number, op: Op, head: (w: Writer) => void, data: readonly Buffer[], more: boolean): boolean {
+    if (!this.#takesAnswer(id, op, more)) return true;
     let size = 0;
     for (const buffer of data) size += buffer.length;
-    this.#assertFits(writeOk(this.out, op, id, head, more, size));
-    for (const buffer of data) this.out.appendForeign(buffer);
+    const length = writeOk(this.out, op, id, head, more, size, 0, this.peerMaxFrame);
+    const fits = length <= this.peerMaxFrame;
+    if (fits) for (const buffer of data) this.out.appendForeign(buffer);
+    else this.#refuseLength(id, op, more, length);
     this.queued();
+    return fits;
   }
 
   error(id: number, op: Op, code: ErrorCode, options: ErrorOptions = {}): void {
@@ -166,8 +170,11 @@ export abstract class SessionOutput implements ConnectedSession {
     return false;
   }
 
-  #assertFits(length: number): void {
-    assert(length <= this.peerMaxFrame, 'an answer fits the frames that the client takes');
+  /** Ends a request whose answer is too long. HELLO cannot rule that out: a batch may stem from a higher max_batch. */
+  #refuseLength(id: number, op: Op, more: boolean, length: number): void {
+    if (more) this.requests.answer(id, op, false);
+    const message = `the answer does not fit a frame: connect with a max_frame of at least ${length}`;
+    writeError(this.out, op, id, ErrorCode.BATCH_TOO_LARGE, { message, limit: this.peerMaxFrame });
   }
 
   protected queued(): void {

@@ -161,8 +161,11 @@ export interface Session {
   reply(id: number, op: Op, write: ((w: Writer) => void) | null, more?: boolean): void;
   /** An error answer; one whose class says fatal becomes a GOAWAY and ends the connection. */
   error(id: number, op: Op, code: ErrorCode, options?: ErrorOptions): void;
-  /** OK whose payload is what `head` appends, then `data`. It is not copied, so the buffers must not change any more. */
-  replyWithData(id: number, op: Op, head: (w: Writer) => void, data: readonly Buffer[], more: boolean): void;
+  /**
+   * OK whose payload is what `head` appends, then `data`. It is not copied, so the buffers must not change any more.
+   * False when that is above `peerMaxFrame`: then the request has ended with BATCH_TOO_LARGE.
+   */
+  replyWithData(id: number, op: Op, head: (w: Writer) => void, data: readonly Buffer[], more: boolean): boolean;
   /** From now on `id` does not count as in flight. False when too many of its kind wait: answer TOO_MANY_INFLIGHT. */
   toWaiting(id: number, kind: 'fetch' | 'subscription'): boolean;
 }
