@@ -6,7 +6,7 @@ import { until } from '../support/sidecar.ts';
 import { numbered, withSidecar } from './support.ts';
 
 const test = suite('workers/http');
-withSidecar(test);
+withSidecar(test, ['--max-batch', '24MiB', '--max-frame', '32MiB']);
 
 function groupAt({ address }, log, group = 'g') {
   const url = `http://${address}/v1/logs/${log}/groups/${group}`;
@@ -126,6 +126,22 @@ test('a claim whose client has gone takes no record', async ({ client, server, j
 test('a wait that a claim does not take is refused with the maximum', async ({ server, jobs }) => {
   const url = `http://${server.address}/v1/logs/${await jobs([])}/groups/g/claim?wait=99h`;
   assert.match(await (await fetch(url, { method: 'POST' })).text(), 'at most 60s');
+});
+
+test('a record whose JSON exceeds the budget for answers is claimed, and others wait until it is sent', async ({
+  server,
+  jobs,
+}) => {
+  // Each of these bytes takes six in JSON.
+  const log = await jobs([{ value: Buffer.alloc(22 * 1024 * 1024, 1) }]);
+  const { url, post } = groupAt(server, log);
+  const unread = await fetch(`${url}/claim`, { method: 'POST' });
+  assert.is(unread.status, 200);
+  await send(`http://${server.address}/v1/logs/${log}/records`, 'POST', { value: 'x'.repeat(20_000) });
+  assert.is((await post('claim')).status, 503);
+  await unread.body.cancel();
+  const [{ offset, attempt }] = await until(async () => (await post('claim')).json.records);
+  assert.equal([offset, attempt], [1, 1]);
 });
 
 test.run();

@@ -46,8 +46,10 @@ async function claim(call: Call): Promise<void> {
   let isSent = false;
   try {
     if (waitMs > 0) call.identifyAgain();
+    // By their stored size, as in a read: the JSON of one record can be larger than the whole budget.
+    const size = records.reduce((sum, { record }) => sum + record.length, 0);
+    if (!call.hasRoomToSend(size)) throw notNow('the server is sending too much at once: try again');
     const body = `{"records":[${records.map(jsonOfClaimed).join(',')}],${JSON.stringify(facts).slice(1)}\n`;
-    if (!call.hasRoomToSend(body.length)) throw notNow('the server is sending too much at once: try again');
     isSent = !call.response.destroyed && !call.response.headersSent;
     call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(body));
   } finally {
