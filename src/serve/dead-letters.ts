@@ -42,7 +42,8 @@ export class DeadLetterWriter {
   readonly #logs: Logs;
   readonly #log: string;
   readonly #source: DeadLetterSource;
-  /** Lowered when the node that leads the dead-letter log takes less. */
+  readonly #ownBatchBytesMax: number;
+  /** Lowered when the leader of the dead-letter log takes less, until those letters are written. */
   #batchBytesMax: number;
 
   /** `logs` must be open for SERVER_IDENTITY. */
@@ -50,6 +51,7 @@ export class DeadLetterWriter {
     this.#logs = logs;
     this.#log = log;
     this.#source = source;
+    this.#ownBatchBytesMax = batchBytesMax;
     this.#batchBytesMax = batchBytesMax;
   }
 
@@ -81,11 +83,18 @@ export class DeadLetterWriter {
    * Rejects with ProtocolError; the call may then simply be made again.
    */
   async write(dying: Dying): Promise<Written> {
+    const written = await this.#write(dying);
+    // That leader may take more by the next letter, and a stub cannot be made whole afterwards.
+    this.#batchBytesMax = this.#ownBatchBytesMax;
+    return written;
+  }
+
+  async #write(dying: Dying): Promise<Written> {
     try {
       return await this.#append(dying, dying.first === 0 ? NONE : dying.first);
     } catch (error) {
       if (hasCode(error, ErrorCode.CURSOR_MISMATCH)) return this.#reconcile(dying, error);
-      if (this.#takeLimit(error)) return this.write(dying);
+      if (this.#takeLimit(error)) return this.#write(dying);
       if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
       await this.prepare();
       return this.#append(dying, NONE);

@@ -75,4 +75,20 @@ test('a dead-letter log has one source, and reading it takes the permission to c
   assert.is((await (await world.connect()).fetch('dead')).code, 'OK');
 });
 
+test('a limit that the dead-letter log had earlier makes no stub of a later letter', async () => {
+  let world = await World.start({ maxBatchBytes: BATCH_BYTES });
+  const logs = {
+    create: (...args) => open().create(...args),
+    appendOrigin: (...args) => open().appendOrigin(...args),
+  };
+  const open = () => world.service.open(SERVER_IDENTITY);
+  const source = { log: 'default', kind: 'group', name: 'mail' };
+  const writer = new DeadLetterWriter(logs, 'dead', source, 2 * BATCH_BYTES);
+  await settled(world, writer.prepare());
+  await settled(world, writer.write(dying(0, [13])));
+  world = await world.restart({ maxBatchBytes: 2 * BATCH_BYTES });
+  await settled(world, writer.write(dying(1, [13])));
+  assert.equal(await letters(world), ['13 lost', '13 whole']);
+});
+
 test.run();
