@@ -108,7 +108,7 @@ export class LogWrites {
     if (this.#refusedByGroup(session, id, Op.APPEND_STREAM)) return;
     const hasRecords = batch.length > 0;
     const fault = hasRecords ? replica.faultOf(batch, 0, batch.length) : 0;
-    if (fault !== 0) return this.#answer(session, id, Op.APPEND_STREAM, fault);
+    if (fault !== 0) return this.#answer(session, id, Op.APPEND_STREAM, fault, replica.faultDetail(fault, batch, 0));
     const note = hasRecords ? noteOf(batch, 0) : alone;
     const producer = note.producer === null ? null : overlay.stream.find(note.producer.id);
     const outcome = judgeStream(overlay.stream, note, overlay, expectedOffset);
@@ -284,9 +284,9 @@ export class LogWrites {
     return true;
   }
 
-  #answer(session: Session, id: number, op: Op, code: ErrorCode): void {
+  #answer(session: Session, id: number, op: Op, code: ErrorCode, detail = 0): void {
     this.#replica.countError(code);
-    session.error(id, op, code, writeErrorOptions(this.#replica, code, 0, null));
+    session.error(id, op, code, writeErrorOptions(this.#replica, code, detail, null));
   }
 }
 

@@ -7,7 +7,9 @@ import type { Write, Written } from '../../src/http/stream-write.ts';
 import { HttpError } from '../../src/http/http-error.ts';
 import { batchCount, batchSize } from '../../src/wire/batch.ts';
 import { ProtocolError } from '../../src/wire/errors.ts';
-import { valuesOf, World } from './support.ts';
+import { NONE } from '../../src/wire/limits.ts';
+import { NO_NOTE } from '../../src/wire/stream.ts';
+import { sized, valuesOf, World } from './support.ts';
 
 const test = suite('replica/streams');
 
@@ -100,6 +102,16 @@ test('one that ended is brought back for good', async () => {
   await world.advance(20_000);
   assert.equal(await valuesIn(world), ['0:v']);
   await world.stop();
+});
+
+test('an append above the limit of the leader is refused with that limit', async () => {
+  const world = await World.start({ maxBatchBytes: 65_536 });
+  const logs = world.service.open({ name: 'local', mechanism: 'local', admin: true });
+  const append = { batch: sized(100_000), note: NO_NOTE, expectedOffset: NONE };
+  const refusal = logs.append({ log: 'default' }, append).catch((error) => error);
+  await world.settle();
+  const { code, detail } = await refusal;
+  assert.equal([code, detail.limit], ['BATCH_TOO_LARGE', 65_536]);
 });
 
 test.run();
