@@ -48,16 +48,22 @@ export class Letters {
     const row = await position.committed();
     const { dying } = row;
     if (dying === null) return;
+    let isReadable = false;
     try {
       const { lost } = await this.#writer.write({
         series: row.series,
         first: row.letters,
         offsets: [row.position],
-        load: () => this.#load(row.position, dying),
+        load: async () => {
+          const letter = await this.#load(row.position, dying);
+          isReadable = letter.record !== null;
+          return letter;
+        },
         confirm: () => position.confirm(),
       });
       position.buried(row, lost > 0);
-      this.#log(row, dying, lost > 0);
+      if (lost > 0 && isReadable) this.#logTooLarge(row, dying);
+      else this.#log(row, dying, lost > 0);
     } catch (error) {
       if (!(error instanceof ProtocolError) || !position.isLeading) throw error;
       const { name, deadLetterLog } = this.#settings;
@@ -93,6 +99,21 @@ export class Letters {
       if (!(error instanceof UnreadableError)) throw error;
       return { offset, record: null, details: { ...details, lost: error.message } };
     }
+  }
+
+  #logTooLarge({ position: offset }: ForwardRow, { reason, status }: DyingRange): void {
+    const { name: forward, log, deadLetterLog } = this.#settings;
+    const givenUp = `${reason} ${status}`.trim();
+    const read = `"sidelog consume ${log} --from ${offset} --count 1"`;
+    this.#replica.context.logEvent('error', 'forward has lost records', {
+      forward,
+      log,
+      offset,
+      deadLetterLog,
+      records: 1,
+      reason: `${givenUp}, and the record is too large for a dead letter`,
+      remedy: `save it with ${read} while the log has it; raise --max-batch so that further letters fit`,
+    });
   }
 
   #log(

@@ -194,4 +194,14 @@ test('a stop waits for the answer under way, and sends nothing new', async () =>
   assert.equal(endpoint.requests, [['r0'], ['r1']]);
 });
 
+test('a refused record that is too large for a dead letter is logged with that cause', async () => {
+  const { edge, endpoint } = await start({}, { maxBatchBytes: 65_536 });
+  endpoint.answer = () => 413;
+  await edge.produce(['x'.repeat(65_400)]);
+  await edge.advance(500);
+  const { fields } = edge.world.events.find(({ event }) => event === 'forward has lost records');
+  assert.is(fields.reason, 'refused 413, and the record is too large for a dead letter');
+  assert.match(fields.remedy, /"sidelog consume orders --from 0 --count 1".*--max-batch/);
+});
+
 test.run();
