@@ -5,6 +5,7 @@
 import { alteredSettings, isFault, SEGMENT_BYTES_DEFAULT } from '../replica/settings.ts';
 import type { LogFigures, LogSettings } from '../replica/settings.ts';
 import { ErrorCode } from '../wire/errors.ts';
+import { tooManyLogs } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
 import type { Catalog } from './catalog.ts';
 import { done, outdated, refuse } from './commands.ts';
@@ -60,7 +61,7 @@ function faultOfNew(catalog: Catalog, uid: Id, name: string, logsMax: number): O
   if (holder !== null && holder.askedAs === uid) return done(holder);
   if (holder !== null) return refuse(ErrorCode.LOG_EXISTS, { logUid: Buffer.from(holder.uid, 'hex') });
   if (catalog.logs.has(uid)) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log_uid', message: 'there was a log with this uid' });
-  if (catalog.namesTaken >= logsMax) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log', limit: logsMax });
+  if (catalog.namesTaken >= logsMax) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log', ...tooManyLogs(logsMax) });
   return null;
 }
 

@@ -6,6 +6,7 @@ import { alteredSettings, isFault } from '../replica/settings.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
+import { tooManyLogs } from '../wire/log-rules.ts';
 import { LocalVersion } from './active-version.ts';
 import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';
@@ -161,7 +162,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     const { doubt } = this.#replicas;
     // A log that cannot be read may have this name, and a start could serve only one of the two.
     if (doubt !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: doubt });
-    if (this.#namesTaken() >= this.#logsMax) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', limit: this.#logsMax });
+    if (this.#namesTaken() >= this.#logsMax) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', ...tooManyLogs(this.#logsMax) });
     const making = make();
     this.#creating.set(name, making);
     try {

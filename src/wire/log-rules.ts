@@ -15,6 +15,12 @@ export interface RuleFault {
   readonly limit?: number;
 }
 
+/** Why no further log is made. There may be more than `logsMax` already, if it was lowered. */
+export function tooManyLogs(logsMax: number): RuleFault {
+  const message = `at most ${logsMax} logs are allowed: delete some, or raise --max-logs`;
+  return { message, limit: logsMax };
+}
+
 /** `replication` 0 = the default. */
 export function faultOfReplication(replication: number, durability: number): RuleFault | null {
   if (replication !== 0 && replication !== 1 && replication !== 3 && replication !== 5) return { message: 'replication is 1, 3 or 5' };

@@ -212,4 +212,11 @@ test('a batch that only the leader finds too large is refused with the name of t
   assert.match(message, new RegExp(`^${leader.name} leads this log .* --max-batch$`));
 });
 
+test('a cluster that has all the logs it may have names the setting', async () => {
+  const { story, follower } = await begin(3, { logsMax: 2 });
+  const { code, message } = await refusal(story, story.create(follower, 'third'));
+  assert.is(code, ErrorCode.INVALID_ARGUMENT);
+  assert.match(message, 'raise --max-logs');
+});
+
 test.run();

@@ -111,6 +111,7 @@ test('more logs than the limit are refused with it', async () => {
   const over = await client.createLog('c');
   assert.is(over.code, 'INVALID_ARGUMENT');
   assert.equal([over.error.detail.limit, over.error.detail.field], [3, 'log']);
+  assert.match(over.error.message, 'raise --max-logs');
 });
 
 test('logs created one while the other is being opened reach the limit exactly', async () => {
