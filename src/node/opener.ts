@@ -133,6 +133,12 @@ export class LogSlot {
     for (const task of due) task.fail(ErrorCode.TIMEOUT, 'the log is still being opened');
   }
 
+  /** Gives the replica no more requests. Its figures are kept for lists, which do not wait for its closing. */
+  withdraw(): void {
+    if (this.replica !== null) this.noteLast(this.replica);
+    this.replica = null;
+  }
+
   /** Remembers figures and readers for the time in which the replica is closed. */
   noteLast({ figures, state }: LogSummary): void {
     const log = { descriptor: this.descriptor, state, committedEnd: figures.committedEnd };
@@ -377,9 +383,7 @@ export class LogOpener {
 
   async #close(slot: LogSlot): Promise<void> {
     const replica = slot.replica!;
-    slot.replica = null;
-    // Lists and descriptions do not wait for the closing, and must not get the figures of an earlier one.
-    slot.noteLast(replica);
+    slot.withdraw();
     try {
       await replica.group.settled();
       const hasTime = (): boolean => this.#context.clock.monotonicMs() < this.#snapshotsUntilMs;
@@ -407,8 +411,7 @@ export class LogOpener {
   }
 
   async #reinstall(slot: LogSlot, replica: LogReplica, replacement: Replacement): Promise<void> {
-    slot.replica = null;
-    slot.noteLast(replica);
+    slot.withdraw();
     void replica.group.close();
     try {
       await slot.upkeep!.finish();

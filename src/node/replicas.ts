@@ -398,8 +398,7 @@ export class Replicas {
 
   async #retire(slot: LogSlot, ending: Ending): Promise<void> {
     const { replica, uid } = slot;
-    slot.replica = null;
-    if (replica !== null) slot.noteLast(replica);
+    slot.withdraw();
     let { descriptor } = slot;
     try {
       await replica?.group.settled();
