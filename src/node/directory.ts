@@ -162,7 +162,9 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     const { doubt } = this.#replicas;
     // A log that cannot be read may have this name, and a start could serve only one of the two.
     if (doubt !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: doubt });
-    if (this.#namesTaken() >= this.#logsMax) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', ...tooManyLogs(this.#logsMax) });
+    if (this.#namesTaken() >= this.#logsMax) {
+      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, tooManyLogs(this.#logsMax));
+    }
     const making = make();
     this.#creating.set(name, making);
     try {

@@ -90,7 +90,8 @@ const POSITIONS = { codec: positionInfo, write: (w: Writer, positions: PositionI
 function positionsOf(log: LogReplica): ListSource<Position, PositionInfo> {
   return {
     begin: () => {
-      // The log may have been deleted while the client took other answers. If it was only closed, its state still holds.
+      // The log may have been deleted while the client took other answers.
+      // If it was only closed, its state still holds.
       const refusal = log.condition.reads;
       return refusal === 0 || refusal === ErrorCode.SHUTTING_DOWN ? log.state.positions.list() : refusal;
     },

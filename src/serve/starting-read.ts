@@ -2,9 +2,9 @@
 // steps, and again after each wait: the log's condition, confirmed leadership, `after`, start, range, prev_term
 // (docs/protocol.md §10). The rules about a single log are in replica/read.ts.
 //
-// Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client, reading,
-// done), and keeps its log open in each. It gets on even if only one sealed segment may be open: it uses a segment as soon
-// as that is opened, and does not repeat the steps that needed another.
+// Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client,
+// reading, done), and keeps its log open until it is done. It gets on even if only one sealed segment may be open: it
+// uses a segment as soon as that is opened, and does not repeat the steps that needed another.
 import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../replica/read.ts';
 import type { LogWait, ReadSpec } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -91,7 +91,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
       this.#start();
     } catch (error) {
       if (!(error instanceof ColdError)) throw error;
-      // The place of the records is in a segment whose files are closed. Behind other reads it would find them closed again.
+      // The place of the records is in a segment whose files are closed.
+      // It goes on first: behind other reads it would find them closed again.
       this.client.readStored(this, error.load, () => this.postpone(true));
     }
   }
@@ -135,14 +136,10 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     return this.ticket === NONE || this.ticket > this.replica.group.confirmedTicket;
   }
 
-  /** It cannot be answered at all before leadership is confirmed. */
-  get #needsLeader(): boolean {
-    return this.isUnconfirmed && !this.#isBeyond;
-  }
-
   /** It waits for a leader's word, not for records. */
   protected get awaitsLeader(): boolean {
-    return this.#needsLeader || (this.isUnconfirmed && this.ticket !== NONE);
+    const hasNobodyToAsk = this.#isBeyond && this.ticket === NONE;
+    return this.isUnconfirmed && !hasNobodyToAsk;
   }
 
   #awaitRecords(): void {
@@ -185,9 +182,9 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   /** The deadline passed, or the connection is ending: answers with what there is. */
   expire(): void {
     this.final = true;
-    if (this.#needsLeader) return failUnconfirmed(this, this.replica);
-    if (this.isUnconfirmed) return this.fail(ErrorCode.BEHIND);
-    this.advance();
+    if (!this.isUnconfirmed) return this.advance();
+    if (this.#isBeyond) return this.fail(ErrorCode.BEHIND);
+    failUnconfirmed(this, this.replica);
   }
 
   readFailed(error: unknown): void {

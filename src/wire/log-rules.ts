@@ -16,9 +16,9 @@ export interface RuleFault {
 }
 
 /** Why no further log is made. There may be more than `logsMax` already, if it was lowered. */
-export function tooManyLogs(logsMax: number): RuleFault {
+export function tooManyLogs(logsMax: number): RuleFault & { readonly field: string } {
   const message = `at most ${logsMax} logs are allowed: delete some, or raise --max-logs`;
-  return { message, limit: logsMax };
+  return { field: 'log', message, limit: logsMax };
 }
 
 /** `replication` 0 = the default. */

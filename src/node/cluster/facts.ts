@@ -140,7 +140,7 @@ export class ClusterFacts {
   rolesOf({ log, here }: Pick<Place, 'log' | 'here'>): LogRoles {
     const replica = here?.replica ?? null;
     const known = this.#own.catalog.logs.get(log.uid);
-    const roles = replica?.group.core.isListed === true ? configured(replica) : known === undefined ? [] : reported(known);
+    const roles = replica?.group.core.isListed === true ? configured(replica) : reported(known);
     const { nodeId: self } = this.#context.raft;
     // A closed log with no other voter leads as soon as it is used.
     const leadsWhenOpen = here?.failure === '' && known !== undefined && isOnlyVoter(known, self);
@@ -240,8 +240,9 @@ function configured({ group }: LogReplica): { nodeId: Id; role: Role }[] {
 }
 
 /** A replica that is meant to vote is a learner until the log's leader has reported its promotion. */
-function reported(log: CatalogLog): { nodeId: Id; role: Role }[] {
-  const { voters } = log.configured;
-  const holders = [...log.members, ...log.former.filter(({ replicaId }) => voters.includes(replicaId))];
-  return holders.map(({ nodeId, replicaId }) => ({ nodeId, role: voters.includes(replicaId) ? Role.VOTER : Role.LEARNER }));
+function reported(log: CatalogLog | undefined): { nodeId: Id; role: Role }[] {
+  if (log === undefined) return [];
+  const isVoter = ({ replicaId }: { replicaId: number }): boolean => log.configured.voters.includes(replicaId);
+  const holders = [...log.members, ...log.former.filter(isVoter)];
+  return holders.map((holder) => ({ nodeId: holder.nodeId, role: isVoter(holder) ? Role.VOTER : Role.LEARNER }));
 }

@@ -47,8 +47,8 @@ export function writeProduceAck(
 }
 
 /**
- * OK answer; `write` null = an empty ext, `grease` a TLV type to add (0 = none). Returns the frame's length field. A frame
- * above `lengthMax` is not queued.
+ * OK answer; `write` null = an empty ext, `grease` a TLV type to add (0 = none). Returns the frame's length field.
+ * A frame above `lengthMax` is not queued.
  */
 export function writeOk(
   out: OutputQueue, op: number, id: number, write: ((w: Writer) => void) | null, more: boolean, extraSize = 0, grease = 0,
