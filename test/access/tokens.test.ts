@@ -86,7 +86,8 @@ test('list shows whose they are; what is not there is named', async () => {
   assert.equal([client, expired], ['a', false]);
   assert.ok(Date.parse(expires as string) > Date.now() + 86_400_000);
   assert.match((await run(['token', 'revoke', 'b', '--tokens', 't'], { cwd })).stderr, 't has no token of "b"');
-  assert.match((await run(['token', 'create', 'a b', '--tokens', 't'], { cwd })).stderr, 'sidelog: "a b" is not a name');
+  const misnamed = await run(['token', 'create', 'a b', '--tokens', 't'], { cwd });
+  assert.match(misnamed.stderr, 'sidelog: "a b" is not a name');
   assert.match((await run(['token', 'create', 'local', '--tokens', 't'], { cwd })).stderr, '"local" is kept for clients without');
 });
 

@@ -57,7 +57,8 @@ test("a terminal's Ctrl-C reaches the app once", async () => {
   const app = join(temporaryFolder(), 'app.sh');
   // Short sleeps, because the signal may come before the first one has begun.
   const awaitSignal = 'i=0; while [ $n -eq 0 ] && [ $i -lt 600 ]; do sleep 0.1; i=$((i+1)); done';
-  writeFileSync(app, `n=0; trap 'n=$((n+1))' INT; printf 'go on? [y/N] '; ${awaitSignal}; sleep 0.3; echo signals: $n; exit 4\n`);
+  const countSignals = "n=0; trap 'n=$((n+1))' INT";
+  writeFileSync(app, `${countSignals}; printf 'go on? [y/N] '; ${awaitSignal}; sleep 0.3; echo signals: $n; exit 4\n`);
   const { code, screen } = await onTerminal(['run', '--data-dir', temporaryFolder(), '--listen', '127.0.0.1:0', '--log-level', 'error', '--', 'sh', app], '\x03');
   assert.match(screen, /signals: 1\n/);
   assert.is(code, 4, screen);

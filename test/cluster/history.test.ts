@@ -160,7 +160,6 @@ test('a first node that is set back to a snapshot from before it had peers gives
   const snapshot = copyOf(first.dataDir);
   await first.start();
   await startAll(others);
-  // A closed log is described by its desired placement, so only the verdict says that the others vote.
   await produce(first, 'first');
   for (const node of others) await until(async () => (await whyUnready(node)) === '', PATIENCE_MS);
   await cluster.voters('default', 3);

@@ -7,20 +7,12 @@ import { splitDeadHeaders } from '../../src/wire/dead-letter.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { From } from '../../src/wire/ops.ts';
+import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
 import { NO_NOTE } from '../../src/wire/stream.ts';
 import { walkBatches } from '../../src/client/batches.ts';
 import { World } from '../replica/support.ts';
 
 export const ADMIN = { name: 'admin', mechanism: 'local', admin: true };
-export const NEW_LOG = {
-  durability: 1,
-  replication: 0,
-  intervalMs: 0,
-  retainBytes: 0,
-  retainMs: 0,
-  segmentBytes: 0,
-  compressions: 0,
-};
 
 export function forwardTo(upstream, changes = {}) {
   const names = { name: 'out', log: 'orders', target: 'test://up', deadLetterLog: 'orders.dead' };
@@ -192,7 +184,7 @@ export class Hub extends Site {
   static async start(options = {}) {
     const hub = new Hub();
     hub.world = await World.start({ seed: 99, ...options });
-    await hub.run(hub.logs.create('orders', NEW_LOG));
+    await hub.run(hub.logs.create('orders', DEFAULT_SETTINGS));
     return hub;
   }
 

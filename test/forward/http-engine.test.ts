@@ -3,7 +3,8 @@ import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BatchBuilder } from '../../src/wire/batch.ts';
-import { ADMIN, Edge, Endpoint, forwardTo, NEW_LOG, numbered } from './edge.ts';
+import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
+import { ADMIN, Edge, Endpoint, forwardTo, numbered } from './edge.ts';
 
 const test = suite('forward to HTTP');
 
@@ -108,7 +109,8 @@ test('parallel requests never run further ahead of the position than their numbe
 
 test('where the dead letter cannot be written the forward holds, until the record is discarded', async () => {
   const endpoint = new Endpoint();
-  const unsynced = (edge) => edge.run(edge.logs.create('orders.dead', { ...NEW_LOG, durability: 3 }));
+  const unsynced = (edge) =>
+    edge.run(edge.logs.create('orders.dead', { ...DEFAULT_SETTINGS, durability: 3 }));
   const edge = await Edge.start([forwardTo(endpoint)]);
   await edge.run(edge.logs.delete({ log: 'orders.dead' }));
   await unsynced(edge);

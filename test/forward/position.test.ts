@@ -4,7 +4,8 @@ import * as assert from 'uvu/assert';
 import { nodeLags } from '../../src/http/status.ts';
 import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
-import { ADMIN, Edge, Endpoint, forwardTo, NEW_LOG, numbered } from './edge.ts';
+import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
+import { ADMIN, Edge, Endpoint, forwardTo, numbered } from './edge.ts';
 
 const test = suite('the position of a forward');
 const ORDERS = { log: 'orders' };
@@ -22,7 +23,7 @@ test('a missing log becomes a buffer, and an existing one keeps its rules', asyn
   assert.equal((await stateOf(made)).rules, { budgetBytes: 2 ** 24, dropRead: true });
   assert.ok(made.world.events.some(({ event }) => event === 'log created as a buffer for a forward'));
   const kept = await Edge.start([forwardTo(new Endpoint())], {}, (edge) =>
-    edge.run(edge.logs.create('orders', NEW_LOG)),
+    edge.run(edge.logs.create('orders', DEFAULT_SETTINGS)),
   );
   assert.equal((await stateOf(kept)).rules, { budgetBytes: 0, dropRead: false });
 });
@@ -43,7 +44,8 @@ test('a first start that ends before the log is a buffer is followed by a warnin
   assert.match(warningsOf(edge)[0].fields.remedy, '"sidelog log buffer orders --budget 16MiB --drop-read"');
   await edge.crash();
   assert.equal(warningsOf(edge), []);
-  const limited = (edge) => edge.run(edge.logs.create('orders', { ...NEW_LOG, retainMs: 3_600_000 }));
+  const limited = (edge) =>
+    edge.run(edge.logs.create('orders', { ...DEFAULT_SETTINGS, retainMs: 3_600_000 }));
   assert.equal(warningsOf(await Edge.start(configured, {}, limited)), []);
   assert.equal(warningsOf(await Edge.start(configured)), []);
 });
@@ -65,7 +67,7 @@ test('a dead-letter log that another node is making is no cause for a warning', 
 
 test('a log that acknowledges before it syncs is not forwarded', async () => {
   const endpoint = new Endpoint();
-  const unsynced = (edge) => edge.run(edge.logs.create('orders', { ...NEW_LOG, durability: 3 }));
+  const unsynced = (edge) => edge.run(edge.logs.create('orders', { ...DEFAULT_SETTINGS, durability: 3 }));
   const edge = await Edge.start([forwardTo(endpoint)], {}, unsynced);
   await edge.produce(['a']);
   await edge.advance(2000);
@@ -94,7 +96,7 @@ test('drop-read waits for every forward, whatever other readers have read', asyn
 });
 
 test('drop-read does not act before a new forward has its position', async () => {
-  const edge = await Edge.start([], {}, (edge) => edge.run(edge.logs.create('orders', NEW_LOG)));
+  const edge = await Edge.start([], {}, (edge) => edge.run(edge.logs.create('orders', DEFAULT_SETTINGS)));
   await edge.produce(numbered(0, 5));
   await edge.run(edge.logs.putPosition(ORDERS, 'reader', 5, NONE));
   await edge.run(edge.logs.alter(ORDERS, { dropRead: true }));

@@ -2,11 +2,12 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { notInSettings } from '../../src/forward/status.ts';
-import { ADMIN, Edge, Endpoint, forwardTo, Hub, NEW_LOG, numbered } from './edge.ts';
+import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
+import { ADMIN, Edge, Endpoint, forwardTo, Hub, numbered } from './edge.ts';
 
 const test = suite('repairing a forward');
 
-const keeping = (edge) => edge.run(edge.logs.create('orders', NEW_LOG));
+const keeping = (edge) => edge.run(edge.logs.create('orders', DEFAULT_SETTINGS));
 const warnings = (edge, pattern) =>
   edge.world.events.filter(({ level, event }) => level === 'warn' && pattern.test(event));
 

@@ -5,12 +5,13 @@ import * as assert from 'uvu/assert';
 import { Forwards } from '../../src/forward/forwards.ts';
 import { BatchBuilder, batchCompression, buildBatch } from '../../src/wire/batch.ts';
 import { Prng, testSeed } from '../support/prng.ts';
-import { ADMIN, Edge, forwardTo, Hub, NEW_LOG, numbered } from './edge.ts';
+import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
+import { ADMIN, Edge, forwardTo, Hub, numbered } from './edge.ts';
 
 const test = suite('forward to a sidelog');
 
 /** The log exists before the forward, so it keeps its records. */
-const keeping = (edge) => edge.run(edge.logs.create('orders', NEW_LOG));
+const keeping = (edge) => edge.run(edge.logs.create('orders', DEFAULT_SETTINGS));
 
 async function start(hubOptions = {}) {
   const hub = await Hub.start(hubOptions);
@@ -22,7 +23,7 @@ async function undelete(edge) {
   await edge.run(edge.logs.delete({ log: 'orders' }));
   await edge.advance(1000);
   assert.match((await edge.status()).lastError, 'orders was deleted');
-  await edge.run(edge.logs.create('orders', { ...NEW_LOG, restoreUid: logUid }));
+  await edge.run(edge.logs.create('orders', { ...DEFAULT_SETTINGS, restoreUid: logUid }));
 }
 
 function batchOf(records, isCompressed) {
@@ -193,7 +194,7 @@ test('a move back refills a new upstream log', async () => {
   const { edge, hub } = await start();
   await edge.produce(numbered(0, 3));
   await hub.run(hub.logs.delete({ log: 'orders' }));
-  await hub.run(hub.logs.create('orders', NEW_LOG));
+  await hub.run(hub.logs.create('orders', DEFAULT_SETTINGS));
   await edge.run(edge.forwards.move(ADMIN, 'out', 'earliest'));
   assert.equal(await hub.values(), numbered(0, 3));
 });
