@@ -1,6 +1,6 @@
 // The tables of forwards and groups in `sidelog status`.
 import type { Status } from '../http/status.ts';
-import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { ForwardView, GroupView } from '../page/sight.ts';
 import { printable } from '../text/printable.ts';
 import { type Columns, formatAge, tableOf } from './output.ts';
 
@@ -11,7 +11,7 @@ function ageOf(backlog: number | null, ms: number | null): string {
   return backlog === 0 ? '-' : formatAge(ms);
 }
 
-const FORWARD_COLUMNS: Columns<ForwardSight> = {
+const FORWARD_COLUMNS: Columns<ForwardView> = {
   FORWARD: ({ name }) => name,
   LOG: ({ log }) => log,
   STATE: ({ state }) => state,
@@ -22,7 +22,7 @@ const FORWARD_COLUMNS: Columns<ForwardSight> = {
   LOST: ({ behind, lost }) => (behind === null ? UNKNOWN : lost),
 };
 
-const GROUP_COLUMNS: Columns<GroupSight> = {
+const GROUP_COLUMNS: Columns<GroupView> = {
   GROUP: ({ group }) => group,
   LOG: ({ log }) => log,
   BACKLOG: ({ backlog }) => backlog,

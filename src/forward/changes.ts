@@ -7,7 +7,7 @@ import type { LogReplica } from '../replica/replica.ts';
 import { unreachable } from '../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
-import type { ForwardDuty } from './duty.ts';
+import type { ForwardService } from './leader-service.ts';
 import { Change } from './messages.ts';
 import type { ChangeRequest } from './messages.ts';
 import { ForwardPosition } from './position.ts';
@@ -21,13 +21,15 @@ export class PositionChange {
   readonly #runner: Runner | undefined;
   readonly #isConfigured: boolean;
 
-  constructor(duty: ForwardDuty, replica: LogReplica, request: ChangeRequest) {
+  constructor(leaderService: ForwardService, replica: LogReplica, request: ChangeRequest) {
     const { forward } = request;
     this.#replica = replica;
     this.#request = request;
     this.#position = new ForwardPosition(replica, forward);
-    this.#runner = duty.runnerOf(replica, forward);
-    this.#isConfigured = duty.forwardsOf(replica.name).some(({ settings }) => settings.name === forward);
+    this.#runner = leaderService.runnerOf(replica, forward);
+    this.#isConfigured = leaderService
+      .forwardsOf(replica.name)
+      .some(({ settings }) => settings.name === forward);
   }
 
   /** Resolves with the position before the change, once that is committed. Rejects with ProtocolError. */
@@ -82,7 +84,7 @@ export class PositionChange {
     }
     try {
       // The first call may find the letter before this one being finished.
-      while (this.#position.row.letters === row.letters) await runner.letters.bury();
+      while (this.#position.row.letters === row.letters) await runner.letters.write();
     } catch (error) {
       if (!(error instanceof ForwardError)) throw error;
       runner.changed();

@@ -22,7 +22,7 @@ export const FORWARD_STATES = [
   'held',
   /** The position exists, but the log's leader has no such forward in its settings. */
   'unconfigured',
-  /** The log's leader did not answer; the figures are this node's last knowledge, or 0. */
+  /** The log's leader did not answer; the numbers are this node's last knowledge, or 0. */
   'unknown',
 ] as const;
 export type ForwardState = (typeof FORWARD_STATES)[number];

@@ -19,7 +19,7 @@ import type {
   ForwardWait,
   ForwardWaitResult,
 } from './control.ts';
-import { ForwardDuty } from './duty.ts';
+import { ForwardService } from './leader-service.ts';
 import { forwardHandlers } from './handlers.ts';
 import { changeAtLeader } from './leaders.ts';
 import { Change } from './messages.ts';
@@ -45,7 +45,7 @@ export class Forwards implements ForwardControl {
   readonly configured: readonly ForwardSettings[];
   readonly #options: ForwardsOptions;
   readonly #logs: Logs;
-  readonly #duty: ForwardDuty;
+  readonly #leaderService: ForwardService;
   readonly #survey: Survey;
   readonly #setups = new Map<string, LogSetup>();
   /** Of the waits in progress. */
@@ -56,19 +56,23 @@ export class Forwards implements ForwardControl {
   constructor(options: ForwardsOptions) {
     const { node, service, forwards, random } = options;
     const logs = service.open(SERVER_IDENTITY);
-    const duty = new ForwardDuty(node, forwards, { logs, deadlines: service.parts.deadlines, random });
+    const leaderService = new ForwardService(node, forwards, {
+      logs,
+      deadlines: service.parts.deadlines,
+      random,
+    });
     this.configured = forwards.map(({ settings }) => settings);
     this.#options = options;
     this.#logs = logs;
-    this.#duty = duty;
-    for (const log of duty.logs) {
+    this.#leaderService = leaderService;
+    for (const log of leaderService.logs) {
       const ofLog = this.configured.filter((settings) => settings.log === log);
       this.#setups.set(log, new LogSetup(service, logs, ofLog));
     }
-    this.#survey = new Survey(service, logs, duty, this.#setups);
-    node.context.awaitsPosition = (replica) => duty.awaitsPosition(replica);
-    node.leaderWork.add(duty);
-    service.addHandlers(forwardHandlers(duty));
+    this.#survey = new Survey(service, logs, leaderService, this.#setups);
+    node.context.awaitsPosition = (replica) => leaderService.awaitsPosition(replica);
+    node.leaderWork.add(leaderService);
+    service.addHandlers(forwardHandlers(leaderService));
   }
 
   /** Why the settings cannot work with the logs that exist, in one line; '' if they can. */
@@ -83,13 +87,13 @@ export class Forwards implements ForwardControl {
 
   /** Ends the pauses between tries, because the process is about to end. */
   hurry(): void {
-    for (const runner of this.#duty.runners) runner.hurry();
+    for (const runner of this.#leaderService.runners) runner.hurry();
   }
 
   /** Sends nothing new, and resolves once the answers under way have moved their positions. */
   finish(): Promise<void> {
     for (const setup of this.#setups.values()) setup.stop();
-    return this.#duty.finish();
+    return this.#leaderService.finish();
   }
 
   /** Ends everything at once, and closes the upstreams. */
@@ -97,7 +101,7 @@ export class Forwards implements ForwardControl {
     this.#isStopped = true;
     void this.finish();
     for (const alarm of this.#alarms) alarm.ring();
-    for (const runner of this.#duty.runners) runner.stop();
+    for (const runner of this.#leaderService.runners) runner.stop();
     for (const { upstream } of this.#options.forwards) upstream.close();
     this.#logs.end();
   }

@@ -5,7 +5,7 @@ import type { Handlers } from '../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { PositionChange } from './changes.ts';
-import type { ForwardDuty } from './duty.ts';
+import type { ForwardService } from './leader-service.ts';
 import { Change, changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
 import type { ChangeRequest, Report } from './messages.ts';
 
@@ -21,14 +21,14 @@ const EFFECTS: Record<Change, string> = {
   [Change.FORGET]: 'forget',
 };
 
-export function forwardHandlers(duty: ForwardDuty): Handlers {
+export function forwardHandlers(leaderService: ForwardService): Handlers {
   return {
     [Op.DESCRIBE_FORWARDS]: (service, client, id, payload) => {
       const op = Op.DESCRIBE_FORWARDS;
       const { log, awaited } = describeForwardsRequest.read(payload);
       service.withLog(client, op, id, log, undefined, 'describe', (replica, { deadlineMs }) => {
-        if (awaited !== '') duty.runnerOf(replica, awaited)?.awaited();
-        reply(client, op, id, describe(duty, replica, deadlineMs));
+        if (awaited !== '') leaderService.runnerOf(replica, awaited)?.awaited();
+        reply(client, op, id, describe(leaderService, replica, deadlineMs));
       });
     },
     [Op.CHANGE_FORWARD]: (service, client, id, payload) => {
@@ -36,27 +36,31 @@ export function forwardHandlers(duty: ForwardDuty): Handlers {
       const request = changeForwardRequest.read(payload);
       const action = client.session.identity.isServer === true ? 'describe' : 'manage';
       service.withLog(client, op, id, request.log, undefined, action, (replica) => {
-        reply(client, op, id, change(duty, replica, request, client.session.identity.name));
+        reply(client, op, id, change(leaderService, replica, request, client.session.identity.name));
       });
     },
   };
 }
 
-async function describe(duty: ForwardDuty, replica: LogReplica, deadlineMs: number): Promise<Report> {
+async function describe(
+  leaderService: ForwardService,
+  replica: LogReplica,
+  deadlineMs: number,
+): Promise<Report> {
   // A sole voter on a full or broken disk does not lead, and still knows the truth.
   const { writes } = replica.condition;
   const isStuck = writes === ErrorCode.STORAGE_FULL || writes === ErrorCode.LOG_STOPPED;
   if (!isStuck) await replica.modules.confirmed(deadlineMs);
-  return reportOf(duty, replica);
+  return reportOf(leaderService, replica);
 }
 
 async function change(
-  duty: ForwardDuty,
+  leaderService: ForwardService,
   replica: LogReplica,
   request: ChangeRequest,
   by: string,
 ): Promise<Report> {
-  const before = await new PositionChange(duty, replica, request).carryOut();
+  const before = await new PositionChange(leaderService, replica, request).carryOut();
   if (request.change !== Change.CREATE) {
     const fields = {
       forward: request.forward,
@@ -67,12 +71,12 @@ async function change(
     };
     replica.context.logEvent('warn', 'forward changed by an administrator', fields);
   }
-  return { ...(await reportOf(duty, replica)), before };
+  return { ...(await reportOf(leaderService, replica)), before };
 }
 
-async function reportOf(duty: ForwardDuty, replica: LogReplica): Promise<Report> {
-  await duty.renewAges(replica);
-  return { logUid: replica.descriptor.uid, forwards: duty.statusesOf(replica) };
+async function reportOf(leaderService: ForwardService, replica: LogReplica): Promise<Report> {
+  await leaderService.renewAges(replica);
+  return { logUid: replica.descriptor.uid, forwards: leaderService.statusesOf(replica) };
 }
 
 function reply(client: Client, op: Op, id: number, work: Promise<Report>): void {

@@ -12,7 +12,7 @@ import type { Logs } from '../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { UnreadableError } from './batches.ts';
 import { HttpSender } from './http-sender.ts';
-import { Letters } from './letters.ts';
+import { DeadLetters } from './dead-letters.ts';
 import { ForwardPosition } from './position.ts';
 import { Backoff, FailureLog, ForwardError } from './retries.ts';
 import type { Failure } from './retries.ts';
@@ -36,7 +36,7 @@ export function mustSync(log: string): string {
 export class Runner {
   readonly forward: Forward;
   readonly failures: FailureLog;
-  readonly letters: Letters;
+  readonly letters: DeadLetters;
   /** Resolves when the loop has ended. */
   readonly ended: Promise<void>;
   readonly #replica: LogReplica;
@@ -61,7 +61,7 @@ export class Runner {
     this.#upstreamBackoff = new Backoff(this.failures, clockMs, random);
     this.#localBackoff = new Backoff(this.failures, clockMs, random);
     this.#seenLogStart = replica.logStart;
-    this.letters = new Letters(logs, settings, replica, this.#position);
+    this.letters = new DeadLetters(logs, settings, replica, this.#position);
     const parts: SenderParts = {
       settings,
       replica,
@@ -155,7 +155,7 @@ export class Runner {
     const { committedBytes } = this.#replica;
     let idle: Idle | null = null;
     try {
-      if (row.dying !== null) await this.letters.bury();
+      if (row.dying !== null) await this.letters.write();
       else idle = await this.#sender.step(row);
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error;

@@ -11,7 +11,7 @@ import { Durability } from '../wire/ops.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { changeAtLeader } from './leaders.ts';
-import { letterWriter } from './letters.ts';
+import { letterWriter } from './dead-letters.ts';
 import { Change } from './messages.ts';
 import { pauseMs } from './retries.ts';
 import { mustSync } from './runner.ts';

@@ -122,21 +122,21 @@ export class SidelogSender implements Sender {
 
   async #resumeAt(row: ForwardRow, cursor: Found): Promise<void> {
     const { position, replica, settings } = this.#parts;
-    const verdict = resume(row, cursor, needsFit(row, cursor) ? await this.#fitOf(cursor) : 'fits');
-    if (verdict.kind === 'advance') {
-      position.advance(row, verdict.offset);
-    } else if (verdict.kind === 'lose') {
+    const decision = resume(row, cursor, needsFit(row, cursor) ? await this.#fitOf(cursor) : 'fits');
+    if (decision.kind === 'advance') {
+      position.advance(row, decision.offset);
+    } else if (decision.kind === 'lose') {
       const why = 'the records are gone, and the upstream may or may not have them';
-      position.lose(row, Math.max(verdict.offset, replica.logStart), why);
-    } else if (verdict.kind === 'rewind') {
-      position.rewind(row, verdict.offset);
-      const fields = { forward: settings.name, from: row.position, to: verdict.offset };
+      position.lose(row, Math.max(decision.offset, replica.logStart), why);
+    } else if (decision.kind === 'rewind') {
+      position.rewind(row, decision.offset);
+      const fields = { forward: settings.name, from: row.position, to: decision.offset };
       replica.context.logEvent(
         'warn',
         'forward goes back: the upstream lacks records that were sent',
         fields,
       );
-    } else if (verdict.kind === 'cloned') {
+    } else if (decision.kind === 'cloned') {
       // A leader that was replaced sees the same.
       await position.confirm();
       throw new ForwardError('cloned', twoLogs(settings.name, cursor.next));

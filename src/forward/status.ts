@@ -9,15 +9,20 @@ import type { ForwardSettings } from './settings.ts';
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
 
-export interface Figures {
+export interface Progress {
   readonly position: number;
   readonly end: number;
 }
 
 /** For a forward of which no leader has told: it has no position yet, or its log is out of reach. */
-export function bareStatus(names: Names, state: ForwardState, why: string, figures?: Figures): ForwardStatus {
+export function bareStatus(
+  names: Names,
+  state: ForwardState,
+  why: string,
+  progress?: Progress,
+): ForwardStatus {
   const { name, log, target = '', deadLetterLog = '' } = names;
-  const { position = 0, end = 0 } = figures ?? {};
+  const { position = 0, end = 0 } = progress ?? {};
   return {
     name,
     log,

@@ -8,12 +8,12 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Logs } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { ForwardStatus } from './control.ts';
-import type { ForwardDuty } from './duty.ts';
+import type { ForwardService } from './leader-service.ts';
 import { describeAtLeader } from './leaders.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
 import { bareStatus, notInSettings } from './status.ts';
-import type { Figures } from './status.ts';
+import type { Progress } from './status.ts';
 
 /** Longer than an election takes. */
 export const LEADER_PATIENCE_MS = 5_000;
@@ -28,13 +28,18 @@ export interface LogForwards {
 export class Survey {
   readonly #service: NodeService;
   readonly #logs: Logs;
-  readonly #duty: ForwardDuty;
+  readonly #leaderService: ForwardService;
   readonly #setups: ReadonlyMap<string, LogSetup>;
 
-  constructor(service: NodeService, logs: Logs, duty: ForwardDuty, setups: ReadonlyMap<string, LogSetup>) {
+  constructor(
+    service: NodeService,
+    logs: Logs,
+    leaderService: ForwardService,
+    setups: ReadonlyMap<string, LogSetup>,
+  ) {
     this.#service = service;
     this.#logs = logs;
-    this.#duty = duty;
+    this.#leaderService = leaderService;
     this.#setups = setups;
   }
 
@@ -48,7 +53,7 @@ export class Survey {
     for (const [log, setup] of this.#setups) {
       const place = this.#service.parts.directory.find(log);
       if (place !== null && setup.wasDone) continue;
-      found.push(...this.#missingIn(log, found, figuresOf(place)));
+      found.push(...this.#missingIn(log, found, progressOf(place)));
     }
     return sorted(found);
   }
@@ -63,8 +68,8 @@ export class Survey {
         request,
         patienceMs,
       );
-      const figures = figuresOf(this.#service.parts.directory.find(log));
-      const isComplete = this.#missingIn(log, forwards, figures).length === 0;
+      const progress = progressOf(this.#service.parts.directory.find(log));
+      const isComplete = this.#missingIn(log, forwards, progress).length === 0;
       if (isComplete) return { logUid, forwards: forwards.map((status) => this.#withTarget(status)) };
       return this.#withMissing(log, forwards);
     }
@@ -80,8 +85,8 @@ export class Survey {
       if (error.status === ErrorCode.LOG_NOT_FOUND) return this.#missingIn(log, [], undefined);
       const place = this.#service.parts.directory.find(log);
       const replica = place?.here?.replica;
-      const known = replica == null ? [] : this.#duty.statusesOf(replica);
-      const all = [...known, ...this.#missingIn(log, known, figuresOf(place))];
+      const known = replica == null ? [] : this.#leaderService.statusesOf(replica);
+      const all = [...known, ...this.#missingIn(log, known, progressOf(place))];
       return all.map((status) => ({ ...status, state: 'unknown', leader: '', lastError: error.message }));
     }
   }
@@ -115,15 +120,15 @@ export class Survey {
     const { replica, name: log, sleep } = slot;
     if (replica !== null) {
       const { office, core } = replica.group;
-      return office === 'leading' || core.isSoleVoter ? this.#duty.statusesOf(replica) : [];
+      return office === 'leading' || core.isSoleVoter ? this.#leaderService.statusesOf(replica) : [];
     }
     if (sleep !== null) return [];
-    return closedPositions(slot).map(({ name, ...figures }) => {
+    return closedPositions(slot).map(({ name, ...progress }) => {
       const settings = this.#settingsOf(log).find((forward) => forward.name === name);
-      if (settings !== undefined) return bareStatus(settings, 'starting', '', figures);
+      if (settings !== undefined) return bareStatus(settings, 'starting', '', progress);
       const { context, directory } = this.#service.parts;
       const why = notInSettings(context.nodeName, { name, log }, directory.cluster !== null);
-      return bareStatus({ name, log }, 'unconfigured', why, figures);
+      return bareStatus({ name, log }, 'unconfigured', why, progress);
     });
   }
 
@@ -133,15 +138,15 @@ export class Survey {
     return { logUid: logUid.toString('hex'), forwards };
   }
 
-  /** The forwards of the settings that have no position. `figures` is missing if the log is. */
-  #missingIn(log: string, found: readonly ForwardStatus[], figures: Figures | undefined): ForwardStatus[] {
+  /** The forwards of the settings that have no position. `progress` is missing if the log is. */
+  #missingIn(log: string, found: readonly ForwardStatus[], progress: Progress | undefined): ForwardStatus[] {
     const setup = this.#setups.get(log);
     if (setup === undefined) return [];
-    const isDeleted = figures === undefined && setup.wasDone;
+    const isDeleted = progress === undefined && setup.wasDone;
     const why = isDeleted ? wasDeleted(log) : setup.problem;
     return this.#settingsOf(log)
       .filter(({ name }) => !found.some((status) => status.log === log && status.name === name))
-      .map((settings) => bareStatus(settings, why === '' ? 'starting' : 'held', why, figures));
+      .map((settings) => bareStatus(settings, why === '' ? 'starting' : 'held', why, progress));
   }
 
   /** A leader that lacks the forward does not know them. */
@@ -152,7 +157,7 @@ export class Survey {
   }
 
   #settingsOf(log: string): ForwardSettings[] {
-    return this.#duty.forwardsOf(log).map(({ settings }) => settings);
+    return this.#leaderService.forwardsOf(log).map(({ settings }) => settings);
   }
 }
 
@@ -165,13 +170,13 @@ function wasDeleted(log: string): string {
 }
 
 /** For a forward without a position, everything in the log is unsent. */
-function figuresOf(place: Place | null): Figures | undefined {
+function progressOf(place: Place | null): Progress | undefined {
   if (place === null) return undefined;
   const { logStart = 0, committedEnd = 0 } = place.here?.replica ?? place.here?.figures ?? {};
   return { position: logStart, end: committedEnd };
 }
 
-function closedPositions({ lags }: LogSlot): (Figures & { name: string })[] {
+function closedPositions({ lags }: LogSlot): (Progress & { name: string })[] {
   return lags
     .filter(({ position }) => position.startsWith(FORWARD_POSITION_PREFIX))
     .map(({ position, offset, lag }) => ({

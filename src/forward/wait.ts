@@ -8,7 +8,7 @@ const LOOK_EVERY_MS_MAX = 250;
 /** A look that began just before the timeout may still take this long. */
 const LAST_LOOK_MS = 500;
 
-interface Sight {
+interface Observation {
   readonly logUid: string;
   readonly status: ForwardStatus;
 }
@@ -19,7 +19,7 @@ export interface WaitPorts {
   /** The node has stopped. */
   isOver(): boolean;
   /** Rejects with ProtocolError. */
-  look(patienceMs: number): Promise<Sight>;
+  look(patienceMs: number): Promise<Observation>;
 }
 
 export async function waitFor(options: ForwardWait, ports: WaitPorts): Promise<ForwardWaitResult> {
@@ -28,20 +28,20 @@ export async function waitFor(options: ForwardWait, ports: WaitPorts): Promise<F
   const isLate = (): boolean =>
     ports.clockMs() >= deadlineMs || ports.isOver() || options.isAbandoned?.() === true;
   let { until } = options;
-  let last: Sight | null = null;
+  let last: Observation | null = null;
   for (;;) {
     try {
       const leftMs = Math.max(LAST_LOOK_MS, deadlineMs - ports.clockMs());
-      const sight = await ports.look(
+      const seen = await ports.look(
         last === null ? LEADER_PATIENCE_MS : Math.min(leftMs, LEADER_PATIENCE_MS),
       );
-      if (last !== null && last.logUid !== sight.logUid) {
-        const message = `${sight.status.log} was deleted during the wait, and another log has its name`;
+      if (last !== null && last.logUid !== seen.logUid) {
+        const message = `${seen.status.log} was deleted during the wait, and another log has its name`;
         throw new ProtocolError(ErrorCode.LOG_CHANGED, { message });
       }
-      last = sight;
-      until ??= sight.status.end;
-      if (sight.status.position >= until) return { isDone: true, until, status: sight.status };
+      last = seen;
+      until ??= seen.status.end;
+      if (seen.status.position >= until) return { isDone: true, until, status: seen.status };
     } catch (error) {
       const mayPass = error instanceof ProtocolError && error.retriable;
       if (!mayPass || (last === null && isLate())) throw error;

@@ -109,7 +109,7 @@ export class DeadLetters {
     // Otherwise the next try finds them written.
     if (!this.#mayStage) return;
     this.#schedule.noticeTrims();
-    this.#schedule.bury(count, lost);
+    this.#schedule.lettersWritten(count, lost);
   }
 
   #failed(error: unknown): void {

@@ -294,14 +294,14 @@ export class Dispatcher {
 
   #release(): void {
     if (this.#toRelease.length === 0) return;
-    const verdicts = this.#toRelease.map((token) => ({
+    const requests = this.#toRelease.map((token) => ({
       token,
       action: Settle.RELEASE,
       delayMs: NONE,
       error: '',
     }));
     this.#toRelease = [];
-    this.schedule.settle(verdicts, this.#leader.nowMs);
+    this.schedule.settle(requests, this.#leader.nowMs);
   }
 }
 

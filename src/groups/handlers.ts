@@ -80,11 +80,11 @@ function remove(request: RequestOf<typeof wire.deleteGroupRequest>): void {
 function describe(request: RequestOf<typeof wire.describeGroupsRequest>): void {
   const { service, client, fields } = request;
   const answer = async (replica: Leader['replica'], groups: LedGroup[]): Promise<Reply> => {
-    await Promise.all(groups.map(({ figures }) => figures.refresh()));
+    await Promise.all(groups.map(({ stats }) => stats.refresh()));
     const mayConsume = service.parts.policy.allows(client.session.identity, 'consume', fields.log);
-    const infos = groups.map(({ figures }) => ({
-      ...figures.info(),
-      open: fields.group === '' ? [] : figures.open(mayConsume),
+    const infos = groups.map(({ stats }) => ({
+      ...stats.info(),
+      open: fields.group === '' ? [] : stats.open(mayConsume),
     }));
     await replica.modules.confirmed(service.deadline());
     return (w) => wire.describeGroupsResponse.write(w, { logUid: replica.uid, groups: infos });
@@ -112,10 +112,10 @@ function settle(request: RequestOf<typeof wire.settleRequest>): void {
     const { replica, service, nowMs } = log.leader;
     // Asked for first, so that the claims which these settlements make possible get into their entry.
     log.dispatchSoon();
-    const verdicts = settlements.map(({ token, action, delayMs, error }) => {
+    const requests = settlements.map(({ token, action, delayMs, error }) => {
       return { token: readToken(token, replica.uid), action, delayMs, error };
     });
-    const outcomes = dispatcher.schedule.settle(verdicts, nowMs);
+    const outcomes = dispatcher.schedule.settle(requests, nowMs);
     const { modules } = replica;
     const deadlineMs = service.deadline();
     await (outcomes.includes(Outcome.OK) ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));

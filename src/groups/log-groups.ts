@@ -4,16 +4,16 @@ import type { LeaderTask } from '../node/leader-work.ts';
 import type { GroupRows } from '../replica/modules/group-rows.ts';
 import type { GroupInfo } from '../wire/groups.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { GroupFigures } from './figures.ts';
+import { GroupStats } from './stats.ts';
 import type { Leader } from './leader.ts';
 
-const FIGURES_EVERY_MS = 1_000;
+const STATS_EVERY_MS = 1_000;
 /** Records that nobody has asked for in this time leave the memory. */
 const SWEEP_EVERY_MS = 5_000;
 
 export interface LedGroup {
   readonly dispatcher: Dispatcher;
-  readonly figures: GroupFigures;
+  readonly stats: GroupStats;
 }
 
 export class LogGroups implements LeaderTask {
@@ -24,7 +24,7 @@ export class LogGroups implements LeaderTask {
   readonly #lostTold = new WeakMap<GroupRows, number>();
   #isPinned = false;
   #isDeferred = false;
-  #figuresAtMs = 0;
+  #statsAtMs = 0;
   #sweepAtMs = 0;
 
   /** `before` is what the log's last task gave to `stopped`: a trim may have opened the log ahead of this one. */
@@ -85,9 +85,9 @@ export class LogGroups implements LeaderTask {
       dispatcher.tick(nowMs);
     }
     this.#setPinned(isBusy);
-    if (nowMs >= this.#figuresAtMs) {
-      this.#figuresAtMs = nowMs + FIGURES_EVERY_MS;
-      for (const { figures } of this.#groups.values()) void figures.refresh();
+    if (nowMs >= this.#statsAtMs) {
+      this.#statsAtMs = nowMs + STATS_EVERY_MS;
+      for (const { stats } of this.#groups.values()) void stats.refresh();
       this.#warnOfLosses();
     }
     if (nowMs >= this.#sweepAtMs) {
@@ -99,7 +99,7 @@ export class LogGroups implements LeaderTask {
 
   stop(): void {
     const { modules } = this.leader.replica;
-    this.#stopped(this.all().map(({ figures }) => figures.info()));
+    this.#stopped(this.all().map(({ stats }) => stats.info()));
     this.leader.isStopped = true;
     if (modules.onRecords === this.#onRecords) modules.onRecords = null;
     this.#setPinned(false);
@@ -110,7 +110,7 @@ export class LogGroups implements LeaderTask {
     let led = this.#groups.get(group);
     if (led === undefined) {
       const dispatcher = new Dispatcher(this.leader, group, this.dispatchSoon);
-      led = { dispatcher, figures: new GroupFigures(this.leader, dispatcher) };
+      led = { dispatcher, stats: new GroupStats(this.leader, dispatcher) };
       this.#groups.set(group, led);
       this.#lostTold.set(group, group.totals.lost);
     }

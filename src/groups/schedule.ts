@@ -23,7 +23,7 @@ const EXPIRIES_MAX = 1_000;
 /** The worker that lost one lease may have died of anything. After two the record itself is in doubt. */
 const ATTEMPTS_BEFORE_ISOLATION = 2;
 
-export interface Verdict {
+export interface SettleRequest {
   /** Null = the token is not of this log. */
   readonly token: TokenParts | null;
   readonly action: Settle;
@@ -168,12 +168,12 @@ export class Schedule {
 
   // Settlements
 
-  settle(verdicts: readonly Verdict[], nowMs: number): Outcome[] {
+  settle(requests: readonly SettleRequest[], nowMs: number): Outcome[] {
     const done: number[] = [];
-    const outcomes = verdicts.map((verdict) => {
-      const slot = this.#slotOf(verdict.token);
+    const outcomes = requests.map((request) => {
+      const slot = this.#slotOf(request.token);
       if (typeof slot === 'number') return slot;
-      if (verdict.action !== Settle.DONE) return this.#giveBack(slot, verdict, nowMs);
+      if (request.action !== Settle.DONE) return this.#giveBack(slot, request, nowMs);
       done.push(slot.row.offset);
       this.#drop(slot);
       return Outcome.OK;
@@ -214,7 +214,7 @@ export class Schedule {
   }
 
   /** Removes the first `count` dying rows, whose letters are written. */
-  bury(count: number, lost: number): void {
+  lettersWritten(count: number, lost: number): void {
     for (const offset of this.group.deaths.slice(0, count)) this.#drop(this.#slots.get(offset)!);
     this.#stage({ type: GroupChangeType.BURY, groupId: this.group.id, count, lost });
   }
@@ -244,7 +244,7 @@ export class Schedule {
     return slot.row.state === RowState.DYING ? Outcome.ALREADY_SETTLED : slot;
   }
 
-  #giveBack(slot: Slot, { action, delayMs, error }: Verdict, nowMs: number): Outcome {
+  #giveBack(slot: Slot, { action, delayMs, error }: SettleRequest, nowMs: number): Outcome {
     if (action === Settle.DEAD) {
       this.#die(slot, false, cut(error));
     } else if (slot.row.isGivenBack) {

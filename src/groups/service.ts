@@ -1,6 +1,6 @@
 // Groups on one node: starts their task on each log that it leads, knows which connections are workers, and
-// gives the figures for status pages. The requests are in handlers.ts.
-import type { Duty } from '../node/leader-work.ts';
+// gives the stats for status pages. The requests are in handlers.ts.
+import type { LeaderService } from '../node/leader-work.ts';
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { GROUPS } from '../replica/modules/groups.ts';
@@ -19,7 +19,7 @@ import { LogGroups } from './log-groups.ts';
 import { UNKNOWN_WORKER } from './schedule.ts';
 
 /** The groups of one log, for status pages and metrics. */
-export interface LogGroupFigures {
+export interface LogGroupStats {
   readonly log: string;
   readonly logUid: Buffer;
   readonly groups: readonly GroupInfo[];
@@ -32,7 +32,7 @@ interface Worker {
   readonly logs: Set<string>;
 }
 
-export class GroupService implements Duty<LogGroups> {
+export class GroupService implements LeaderService<LogGroups> {
   /** Claims of this node's clients that wait at other nodes. */
   waitsElsewhere = 0;
   readonly #service: NodeService;
@@ -48,7 +48,7 @@ export class GroupService implements Duty<LogGroups> {
     node.leaderWork.add(this);
   }
 
-  // The duty
+  // As a leader service
 
   start(replica: LogReplica, slot: LogSlot): LogGroups | null {
     if (!replica.overlay.modules.has(GROUPS)) return null;
@@ -66,7 +66,7 @@ export class GroupService implements Duty<LogGroups> {
     this.#wereOpen.add(slot);
   }
 
-  /** Once after a start, so that leases run, letters are written and the figures are known. */
+  /** Once after a start, so that leases run, letters are written and the stats are known. */
   needsOpen(slot: LogSlot): boolean {
     const isNoted = this.#node.context.ages.usedAt(slot.uid) !== undefined;
     return isNoted && slot.properties === null && !this.#wereOpen.has(slot);
@@ -79,24 +79,24 @@ export class GroupService implements Duty<LogGroups> {
   }
 
   /** The groups of the logs that this node leads, by log and name. It waits for nothing. */
-  figures(): LogGroupFigures[] {
-    const figures: LogGroupFigures[] = [];
+  stats(): LogGroupStats[] {
+    const stats: LogGroupStats[] = [];
     for (const slot of this.#node.replicas.slots()) {
-      const groups = slot.replica === null ? this.#figuresOfClosed(slot) : this.#figuresOfOpen(slot);
-      if (groups.length > 0) figures.push({ log: slot.name, logUid: Buffer.from(slot.uid, 'hex'), groups });
+      const groups = slot.replica === null ? this.#statsOfClosed(slot) : this.#statsOfOpen(slot);
+      if (groups.length > 0) stats.push({ log: slot.name, logUid: Buffer.from(slot.uid, 'hex'), groups });
     }
-    return figures.sort((a, b) => (a.log < b.log ? -1 : 1));
+    return stats.sort((a, b) => (a.log < b.log ? -1 : 1));
   }
 
-  #figuresOfOpen(slot: LogSlot): GroupInfo[] {
+  #statsOfOpen(slot: LogSlot): GroupInfo[] {
     const groups = this.#node.leaderWork.taskOf(this, slot)?.all() ?? [];
-    return groups.map(({ figures }) => {
-      void figures.refresh();
-      return figures.info();
+    return groups.map(({ stats }) => {
+      void stats.refresh();
+      return stats.info();
     });
   }
 
-  #figuresOfClosed(slot: LogSlot): GroupInfo[] {
+  #statsOfClosed(slot: LogSlot): GroupInfo[] {
     const closed = this.#closed.get(slot);
     if (closed === undefined || slot.sleep !== null) return [];
     const passedMs = Math.floor(this.#service.clockMs - closed.atMs);

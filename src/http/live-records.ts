@@ -6,7 +6,7 @@ import {
   PAGE_LENGTH,
   type Preview,
   type RecordPage,
-  type RecordSight,
+  type RecordView,
 } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { From } from '../wire/ops.ts';
@@ -31,7 +31,7 @@ export class RecordWindow {
   #logUid = '';
   #found: number | undefined;
   /** What is known of the offsets from `#start` up to `#next`; newest first. */
-  #records: RecordSight[] = [];
+  #records: RecordView[] = [];
   #start = 0;
   #next = 0;
   /** Why records below `end` could not be read. */
@@ -92,7 +92,7 @@ export class RecordWindow {
     try {
       const read = await logs.read(state, { from: From.OFFSET, value: from }, AT_ONCE);
       await scan(read, end - from, (record) => {
-        this.#records = [sightOf(record), ...this.#records];
+        this.#records = [viewOf(record), ...this.#records];
         this.#next = record.offset + 1;
       });
     } catch (error) {
@@ -115,7 +115,7 @@ function offsetAfterDamage({ status, detail }: ProtocolError): number | undefine
   return status === ErrorCode.CORRUPT_BATCH ? detail.nextOffset : undefined;
 }
 
-function sightOf(record: ScannedRecord): RecordSight {
+function viewOf(record: ScannedRecord): RecordView {
   const key = record.key();
   const value = record.value();
   const headers = record.ownHeaders();

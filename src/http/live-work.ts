@@ -1,9 +1,9 @@
 // The forwards and groups of logs that other nodes lead, for the dashboard. Its events wait only a moment
 // for them, since a log may have no leader.
-import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { ForwardView, GroupView } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { LogService } from '../wire/session/logs.ts';
-import { forwardSightOf, groupSightOf, type Work } from './work-status.ts';
+import { forwardViewOf, groupViewOf, type Work } from './work-status.ts';
 
 /** How often logs that had no group, and a cluster that had no forward, are asked again. */
 const SEARCH_EVERY_MS = 10_000;
@@ -45,9 +45,9 @@ async function ask<Row>(heard: Heard<Row>, question: () => Promise<Row[]>): Prom
 
 export class RemoteWork {
   readonly #service: LogService;
-  readonly #forwards = unheard<ForwardSight>();
+  readonly #forwards = unheard<ForwardView>();
   /** By log. */
-  #groups = new Map<string, Heard<GroupSight>>();
+  #groups = new Map<string, Heard<GroupView>>();
 
   constructor(service: LogService) {
     this.#service = service;
@@ -69,7 +69,7 @@ export class RemoteWork {
   }
 
   /** `local` are those of this node, which are fresher than what it has heard of them. */
-  forwards(local: readonly ForwardSight[]): ForwardSight[] {
+  forwards(local: readonly ForwardView[]): ForwardView[] {
     const heard = this.#forwards;
     const unknown = isStale(heard) ? { state: 'unknown', behind: null, oldestAgeMs: null } : {};
     const others = heard.rows.filter(
@@ -79,23 +79,23 @@ export class RemoteWork {
     return all.sort((a, b) => a.name.localeCompare(b.name));
   }
 
-  groups(local: readonly GroupSight[]): GroupSight[] {
+  groups(local: readonly GroupView[]): GroupView[] {
     const others = [...this.#groups]
       .filter(([log]) => !local.some((one) => one.log === log))
       .flatMap(([, heard]) => heard.rows.map((one) => ({ ...one, isStale: isStale(heard) })));
     return [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
   }
 
-  async #groupsOf({ identity }: Work, log: string): Promise<GroupSight[]> {
+  async #groupsOf({ identity }: Work, log: string): Promise<GroupView[]> {
     const logs = this.#service.open(identity);
     try {
-      return (await logs.groups.list({ log })).map((info) => groupSightOf(log, info));
+      return (await logs.groups.list({ log })).map((info) => groupViewOf(log, info));
     } finally {
       logs.end();
     }
   }
 }
 
-async function forwardsOf({ forwards, identity }: Work, isPublic: boolean): Promise<ForwardSight[]> {
-  return (await forwards.list(identity)).map((status) => forwardSightOf(status, isPublic));
+async function forwardsOf({ forwards, identity }: Work, isPublic: boolean): Promise<ForwardView[]> {
+  return (await forwards.list(identity)).map((status) => forwardViewOf(status, isPublic));
 }

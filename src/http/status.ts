@@ -10,7 +10,7 @@ import type { Gossip } from '../membership/gossip.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
-import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { ForwardView, GroupView } from '../page/sight.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { busiest, localForwards, localGroups } from './work-status.ts';
 import type { Work } from './work-status.ts';
@@ -55,8 +55,8 @@ export interface Status {
   /** The named positions that are furthest behind, in that order. */
   readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
   /** Those of the logs that this node leads; of very many groups, those with the largest backlogs. */
-  readonly forwards: readonly ForwardSight[];
-  readonly groups: readonly GroupSight[];
+  readonly forwards: readonly ForwardView[];
+  readonly groups: readonly GroupView[];
   /** The names of the other forwards in this node's settings. */
   readonly forwardsElsewhere: readonly string[];
 }

@@ -1,7 +1,7 @@
 // The metrics of forwards and groups. Only a log's leader has them, and a figure that is not known has no
 // sample, so no backlog ever reads 0 by mistake.
 import { FORWARD_STATES } from '../forward/control.ts';
-import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { ForwardView, GroupView } from '../page/sight.ts';
 import type { MetricsText } from './metrics.ts';
 import { busiest, localForwards, localGroups, type Work } from './work-status.ts';
 
@@ -14,11 +14,11 @@ type Metric<Row> = readonly [name: string, help: string, value: (row: Row) => nu
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
 
 /** Totals are known while the forward runs. A 0 in between would look like a reset, and then like a rise. */
-function total(field: 'sent' | 'dead' | 'lost' | 'discarded'): Metric<ForwardSight>[2] {
+function total(field: 'sent' | 'dead' | 'lost' | 'discarded'): Metric<ForwardView>[2] {
   return (forward) => (forward.behind === null || forward.state === 'unconfigured' ? null : forward[field]);
 }
 
-const FORWARD_METRICS: readonly Metric<ForwardSight>[] = [
+const FORWARD_METRICS: readonly Metric<ForwardView>[] = [
   ['behind_records', 'Records that the upstream does not have yet.', ({ behind }) => behind],
   [
     'oldest_age_seconds',
@@ -31,7 +31,7 @@ const FORWARD_METRICS: readonly Metric<ForwardSight>[] = [
   ['discarded_records_total', 'Records that an administrator has dropped.', total('discarded')],
 ];
 
-const GROUP_METRICS: readonly Metric<GroupSight>[] = [
+const GROUP_METRICS: readonly Metric<GroupView>[] = [
   ['backlog_records', 'Records that are neither done, dead nor lost.', ({ backlog }) => backlog],
   ['in_work_records', 'Records of the backlog that workers hold.', ({ inWork }) => inWork],
   ['failed_records', 'Records of the backlog that wait for a retry or a dead letter.', (one) => one.failed],

@@ -2,20 +2,20 @@
 //
 // Invariant: a figure that is not known is null, never 0.
 import type { ForwardControl, ForwardStatus } from '../forward/control.ts';
-import type { LogGroupFigures } from '../groups/service.ts';
-import type { ForwardSight, GroupSight } from '../page/sight.ts';
+import type { LogGroupStats } from '../groups/service.ts';
+import type { ForwardView, GroupView } from '../page/sight.ts';
 import type { GroupInfo } from '../wire/groups.ts';
 import type { Identity } from '../wire/session/ports.ts';
 
 export interface Work {
   readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
-  readonly groups: { figures(): LogGroupFigures[] };
+  readonly groups: { stats(): LogGroupStats[] };
   /** Passes every policy. What is fetched with it is shown only to those who may describe all logs. */
   readonly identity: Identity;
 }
 
 /** `isPublic`: anybody may see it. A target or an upstream's answer is then left out, since it is no figure. */
-export function forwardSightOf(status: ForwardStatus, isPublic: boolean): ForwardSight {
+export function forwardViewOf(status: ForwardStatus, isPublic: boolean): ForwardView {
   const { name, log, deadLetterLog, state, behind, oldestAgeMs, sent, dead, lost, discarded } = status;
   // A forward that could not be set up is held, and may not have seen its log.
   const isKnown = state !== 'starting' && state !== 'unknown' && !(state === 'held' && status.end === 0);
@@ -36,7 +36,7 @@ export function forwardSightOf(status: ForwardStatus, isPublic: boolean): Forwar
   };
 }
 
-export function groupSightOf(log: string, info: GroupInfo): GroupSight {
+export function groupViewOf(log: string, info: GroupInfo): GroupView {
   const { group, backlog, held, attempts, redeliveries, done, dead, lost, blockedReason } = info;
   const failed = info.delayed + info.dying;
   const unread = backlog - info.waiting - held - failed;
@@ -65,17 +65,17 @@ function ageOf(backlog: number, ageMs: number): number | null {
 }
 
 /** Of the logs that this node leads, by log and name. */
-export function localGroups(work: Work): GroupSight[] {
-  const figures = work.groups.figures();
-  return figures.flatMap(({ log, groups }) => groups.map((info) => groupSightOf(log, info)));
+export function localGroups(work: Work): GroupView[] {
+  const stats = work.groups.stats();
+  return stats.flatMap(({ log, groups }) => groups.map((info) => groupViewOf(log, info)));
 }
 
-export function localForwards(work: Work, isPublic: boolean): ForwardSight[] {
-  return work.forwards.local().map((status) => forwardSightOf(status, isPublic));
+export function localForwards(work: Work, isPublic: boolean): ForwardView[] {
+  return work.forwards.local().map((status) => forwardViewOf(status, isPublic));
 }
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */
-export function busiest(groups: readonly GroupSight[], most: number): GroupSight[] {
+export function busiest(groups: readonly GroupView[], most: number): GroupView[] {
   const kept = new Set(groups.toSorted((a, b) => b.backlog - a.backlog).slice(0, most));
   return groups.filter((group) => kept.has(group));
 }

@@ -11,13 +11,13 @@ import { ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { Directory } from './directory.ts';
-import type { Duty } from './leader-work.ts';
+import type { LeaderService } from './leader-work.ts';
 import type { LogSlot } from './opener.ts';
 
 /** How long it may take until a leader hears of a use at a follower. */
 const HEARSAY_MS = 2_000;
 
-export class Expiry implements Duty {
+export class Expiry implements LeaderService {
   readonly #context: NodeContext;
   readonly #directory: Directory;
   /** `activity` of open replicas at the last tick. */

@@ -1,4 +1,4 @@
-// The one place for work that runs on a log's leader: expiry, forwards, the leases of groups. A duty says
+// The one place for work that runs on a log's leader: expiry, forwards, the leases of groups. A service says
 // which logs need it; this file starts its task where this node leads, ticks it, and stops it.
 //
 // Invariant: a task belongs to one term of one open replica. What it keeps in memory ends with that term.
@@ -12,13 +12,13 @@ export interface LeaderTask {
   stop(): void;
 }
 
-export interface Duty<Task extends LeaderTask = LeaderTask> {
+export interface LeaderService<Task extends LeaderTask = LeaderTask> {
   /**
    * Called for a log that takes writes here; null = it needs nothing now, and is asked again within a
    * second. A task that needs the log to stay open pins it.
    */
   start(replica: LogReplica, slot: LogSlot): Task | null;
-  /** Whether a closed log must be opened for this duty. */
+  /** Whether a closed log must be opened for this service. */
   needsOpen?(slot: LogSlot): boolean;
   /** Called about once a second for every open log, also where this node only follows. */
   watch?(replica: LogReplica, slot: LogSlot): void;
@@ -37,7 +37,7 @@ const OPENS_MAX = 8;
 export class LeaderWork {
   readonly #slots: () => readonly LogSlot[];
   readonly #opener: LogOpener;
-  readonly #running = new Map<Duty, Map<LogReplica, Running>>();
+  readonly #running = new Map<LeaderService, Map<LogReplica, Running>>();
   #sweptMs = -Infinity;
   #isStopped = false;
 
@@ -46,26 +46,26 @@ export class LeaderWork {
     this.#opener = opener;
   }
 
-  add(duty: Duty): void {
-    this.#running.set(duty, new Map());
+  add(service: LeaderService): void {
+    this.#running.set(service, new Map());
     this.sweepSoon();
   }
 
-  /** The duty's task for this log, which is started if need be; null where this node does not lead it. */
-  taskOf<Task extends LeaderTask>(duty: Duty<Task>, slot: LogSlot): Task | null {
+  /** The service's task for this log, which is started if need be; null where this node does not lead it. */
+  taskOf<Task extends LeaderTask>(service: LeaderService<Task>, slot: LogSlot): Task | null {
     const { replica } = slot;
-    const tasks = this.#running.get(duty);
+    const tasks = this.#running.get(service);
     if (replica === null || tasks === undefined || this.#isStopped) return null;
     const running = tasks.get(replica);
     if (running !== undefined && isCurrent(replica, running)) return running.task as Task;
     tasks.delete(replica);
     running?.task.stop();
-    const task = replica.condition.writes === 0 ? duty.start(replica, slot) : null;
+    const task = replica.condition.writes === 0 ? service.start(replica, slot) : null;
     if (task !== null) tasks.set(replica, { task, slot, term: replica.group.term });
     return task;
   }
 
-  /** Some log has a new leader, or needs a duty: the next tick looks at all of them. */
+  /** Some log has a new leader, or needs a service: the next tick looks at all of them. */
   sweepSoon(): void {
     this.#sweptMs = -Infinity;
   }
@@ -96,16 +96,20 @@ export class LeaderWork {
   }
 
   #sweep(): void {
-    const duties = [...this.#running.keys()];
+    const services = [...this.#running.keys()];
     let opens = 0;
     for (const slot of this.#slots()) {
       const { replica } = slot;
       if (replica !== null) {
-        for (const duty of duties) {
-          duty.watch?.(replica, slot);
-          this.taskOf(duty, slot);
+        for (const service of services) {
+          service.watch?.(replica, slot);
+          this.taskOf(service, slot);
         }
-      } else if (opens < OPENS_MAX && canOpen(slot) && duties.some((duty) => duty.needsOpen?.(slot))) {
+      } else if (
+        opens < OPENS_MAX &&
+        canOpen(slot) &&
+        services.some((service) => service.needsOpen?.(slot))
+      ) {
         opens++;
         void this.#opener.open(slot);
       }

@@ -2,7 +2,7 @@
 import { fetchOfLog } from './api.ts';
 import { byId, type Child, element, facts, show, small } from './dom.ts';
 import { counted, isoTime, number, size, visible } from './format.ts';
-import type { RecordSight } from './sight.ts';
+import type { RecordView } from './sight.ts';
 import { bytesOf, type Encoded, hexOf, isText, render, SHOWN_SIZE_MAX, type View, viewsOf } from './value.ts';
 
 const FETCHED_UNASKED_SIZE_MAX = 2 * 1024 * 1024;
@@ -31,7 +31,7 @@ interface Opened {
 let opened: Opened | null = null;
 
 /** Fills the element `detail`. Nothing is fetched or drawn again while the same record stays open. */
-export function showDetail(log: string, logUid: string, record: RecordSight): void {
+export function showDetail(log: string, logUid: string, record: RecordView): void {
   if (opened?.logUid === logUid && opened.offset === record.offset) {
     if (!byId('detail').firstChild) draw();
     return;

@@ -1,7 +1,7 @@
 // What is wrong, what is worth knowing, and the verdict in the header.
 import { badge, element, heading, show } from './dom.ts';
 import { counted, visible } from './format.ts';
-import type { ForwardSight, Sight } from './sight.ts';
+import type { ForwardView, Sight } from './sight.ts';
 
 /** Who has it, by what it is: nodes and logs with the same problem share a line. */
 type Findings = Map<string, string[]>;
@@ -38,7 +38,7 @@ export function showProblems({ status, logs, nodes, isWell, forwards, groups }: 
   show('state', isGood ? badge('good', 'All is well') : badge('warn', 'Needs attention'));
 }
 
-function problemOf({ name, state, behind, lastError }: ForwardSight): string | null {
+function problemOf({ name, state, behind, lastError }: ForwardView): string | null {
   const reason = lastError || 'see sidelog forward list';
   const waiting = behind === null ? 'records wait' : `${counted(behind, 'record')} unsent`;
   if (state === 'retrying') return `delivery fails and is tried again, with ${waiting}: ${reason}`;

@@ -15,7 +15,7 @@ import {
 } from './dom.ts';
 import { counted, isoTime, moment, number, size, UNKNOWN, visible } from './format.ts';
 import { currentRoute, hrefOf, type Route, routeTo } from './route.ts';
-import { PAGE_LENGTH, type Preview, type RecordPage, type RecordSight } from './sight.ts';
+import { PAGE_LENGTH, type Preview, type RecordPage, type RecordView } from './sight.ts';
 
 const COLUMNS: readonly Column[] = [
   numberColumn('Offset'),
@@ -96,7 +96,7 @@ function emptyOf({ log }: Route, { logStart, committedEnd }: RecordPage): Elemen
   return element('p', { class: 'empty' }, `${state} Append one: `, command);
 }
 
-function rowsOf(route: Route, page: RecordPage, record: RecordSight): Element[] {
+function rowsOf(route: Route, page: RecordPage, record: RecordView): Element[] {
   const { offset, appendTime, key, value } = record;
   const isOpen = offset === route.open;
   // Opening a record pauses the page, or it would move away.
@@ -121,7 +121,7 @@ function previewOf({ text, isBinary, isCut, size }: Preview): Element {
   return element('code', {}, ...mark, visible(text) + (isCut ? '…' : ''));
 }
 
-function headersOf({ headers, headerCount }: RecordSight): Element {
+function headersOf({ headers, headerCount }: RecordView): Element {
   if (headerCount === 0) return small(UNKNOWN);
   const pairs = headers.map(([name, { text }]) => visible(`${name}: ${text}`));
   if (headerCount > headers.length) pairs.push(`and ${number(headerCount - headers.length)} more`);

@@ -34,7 +34,7 @@ export interface LogSight {
 }
 
 /** Also in /status, so its fields stay. */
-export interface ForwardSight {
+export interface ForwardView {
   readonly name: string;
   readonly log: string;
   readonly target: string;
@@ -53,7 +53,7 @@ export interface ForwardSight {
 }
 
 /** Also in /status, so its fields stay. */
-export interface GroupSight {
+export interface GroupView {
   readonly log: string;
   readonly group: string;
   readonly deadLetterLog: string;
@@ -102,8 +102,8 @@ export interface Sight {
   /** Those with a problem first; `logCount` says how many users have in all, without `$cluster`. */
   readonly logs: readonly LogSight[];
   readonly logCount: number;
-  readonly forwards: readonly ForwardSight[];
-  readonly groups: readonly GroupSight[];
+  readonly forwards: readonly ForwardView[];
+  readonly groups: readonly GroupView[];
   readonly fsync: Timing;
   readonly loop: Timing;
 }
@@ -118,7 +118,7 @@ export interface Preview {
   readonly size: number;
 }
 
-export interface RecordSight {
+export interface RecordView {
   readonly offset: number;
   readonly appendTime: number;
   readonly key: Preview | null;
@@ -144,7 +144,7 @@ export interface RecordPage {
   readonly start: number;
   readonly end: number;
   /** Newest first. */
-  readonly records: readonly RecordSight[];
+  readonly records: readonly RecordView[];
   /** The first offset at or after the time that was asked for. */
   readonly found?: number | undefined;
   /** Why some records of the page are missing; '' = none is. */

@@ -163,13 +163,13 @@ class Life {
     }
   }
 
-  bury() {
+  lettersWritten() {
     const [offset] = this.group.deaths;
     if (offset === undefined) return;
     assert.is(this.records[offset].state, 'dying');
     this.records[offset].fate = 'dead';
     this.deaths.push(offset);
-    this.schedule.bury(1, 0);
+    this.schedule.lettersWritten(1, 0);
   }
 
   revive() {
@@ -209,7 +209,7 @@ const WEIGHTS = {
   extend: 4,
   pass: 12,
   hangUp: 2,
-  bury: 4,
+  lettersWritten: 4,
   revive: 2,
   elect: 2,
 };

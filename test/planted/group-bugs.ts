@@ -23,7 +23,7 @@ export const groupBugs: readonly Patch[] = [
     file: 'src/groups/dead-letters.ts',
     find: 'this.#writeAtMs = nowMs + WRITE_AGAIN_MS;',
     replace:
-      "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.#mayStage) this.#schedule.bury(1, 0);",
+      "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.#mayStage) this.#schedule.lettersWritten(1, 0);",
   },
   {
     file: 'src/replica/modules/groups.ts',

@@ -18,10 +18,10 @@ import { CONNECTION_OPTIONS, connectOptions, setting, withClient } from '../conn
 import { Interrupt } from '../interrupt.ts';
 import { JSON_OPTION, printResult, wantsJson } from '../output.ts';
 import { fetchPage } from '../page.ts';
-import { type DiskFigures, measureDisk } from './disk.ts';
+import { type DiskStats, measureDisk } from './disk.ts';
 import type { Limits } from './meter.ts';
 import { describeDisk, describeServer } from './report.ts';
-import { ServerBench, type ServerFigures } from './server.ts';
+import { ServerBench, type ServerStats } from './server.ts';
 
 const RECORD_SIZE_DEFAULT = 100;
 const STEP_MS_DEFAULT = 1_000;
@@ -73,14 +73,14 @@ async function run({ values }: CommandInput): Promise<ExitCode> {
     if (client !== null) await demandMajority(values);
     const serverLimits = client === null ? limits : await withinFreeSpace(values, limits);
     const bench = client === null ? null : new ServerBench(client, recordBytes, serverLimits);
-    const disk = await diskFigures(values, limits);
+    const disk = await diskStats(values, limits);
     if (disk !== null) tell(describeDisk(disk));
-    const server = bench === null || interrupt.raised ? null : await serverFigures(bench, interrupt);
+    const server = bench === null || interrupt.raised ? null : await serverStats(bench, interrupt);
     if (server !== null) tell(describeServer(server));
     return { disk, server };
   };
-  const figures = await (values['disk-only'] === true ? measure(null) : withServer(values, measure));
-  if (wantsJson(values) && !interrupt.raised) printResult(values, figures);
+  const stats = await (values['disk-only'] === true ? measure(null) : withServer(values, measure));
+  if (wantsJson(values) && !interrupt.raised) printResult(values, stats);
   return interrupt.done();
 }
 
@@ -121,7 +121,7 @@ async function withinFreeSpace(values: OptionValues, limits: Limits): Promise<Li
 }
 
 /** Null when a folder that nobody has named cannot be written, as in a container. */
-async function diskFigures(values: OptionValues, limits: Limits): Promise<DiskFigures | null> {
+async function diskStats(values: OptionValues, limits: Limits): Promise<DiskStats | null> {
   const dir = resolve(typeof values['dir'] === 'string' ? values['dir'] : (setting({}, 'data-dir') ?? '.'));
   try {
     return await measureDisk(dir, limits);
@@ -137,7 +137,7 @@ async function diskFigures(values: OptionValues, limits: Limits): Promise<DiskFi
 }
 
 /** Null after a signal. The deletion then begins at once, since the command has less than a second left. */
-async function serverFigures(bench: ServerBench, interrupt: Interrupt): Promise<ServerFigures | null> {
+async function serverStats(bench: ServerBench, interrupt: Interrupt): Promise<ServerStats | null> {
   const stopped = new Promise<null>((stop) => interrupt.whenRaised(() => stop(null)));
   try {
     return await Promise.race([bench.measure(), stopped]);

@@ -16,7 +16,7 @@ const MEMORY_FILE_SYSTEMS = [0x0102_1994, 0x8584_58f6];
 const writeAt = promisify(write);
 const sync = promisify(fdatasync);
 
-export interface DiskFigures {
+export interface DiskStats {
   readonly dir: string;
   /** The folder is in memory, where a sync stores nothing. */
   readonly inMemory: boolean;
@@ -25,7 +25,7 @@ export interface DiskFigures {
 }
 
 /** Rejects with the error of the file system. */
-export async function measureDisk(dir: string, limits: Limits): Promise<DiskFigures> {
+export async function measureDisk(dir: string, limits: Limits): Promise<DiskStats> {
   const stats = statfsSync(dir);
   const bytesMax = Math.min(limits.bytesMax, stats.bavail * blockSizeOf(stats) * FREE_SHARE);
   const path = join(dir, `.sidelog-bench-${randomBytes(8).toString('hex')}`);

@@ -1,15 +1,15 @@
-// The figures of `sidelog bench` as lines for a person.
+// The results of `sidelog bench` as lines for a person.
 import { formatSize } from '../../text/units.ts';
 import { counted } from '../output.ts';
-import type { DiskFigures } from './disk.ts';
+import type { DiskStats } from './disk.ts';
 import type { Latency, Throughput } from './meter.ts';
-import type { ServerFigures } from './server.ts';
+import type { ServerStats } from './server.ts';
 
 const LABEL_COLUMNS = 26;
 /** A sync above this is what limits a single writer, whatever else the host does. */
 const SLOW_SYNC_MS = 5;
 
-export function describeDisk({ dir, inMemory, sync, writeBytesPerSecond }: DiskFigures): string[] {
+export function describeDisk({ dir, inMemory, sync, writeBytesPerSecond }: DiskStats): string[] {
   const lines = [
     `The disk of ${dir}, without sidelog:`,
     row('a small write and sync', latency(sync)),
@@ -22,8 +22,8 @@ export function describeDisk({ dir, inMemory, sync, writeBytesPerSecond }: DiskF
   return lines;
 }
 
-export function describeServer(figures: ServerFigures): string[] {
-  const { node, leader, replicas, recordBytes, single, concurrent, batched, read } = figures;
+export function describeServer(stats: ServerStats): string[] {
+  const { node, leader, replicas, recordBytes, single, concurrent, batched, read } = stats;
   const copies = replicas > 1 ? `${replicas} replicas, synced on a majority` : 'one replica, synced';
   const lines = [
     `Node ${node}, with records of ${formatSize(recordBytes)} (${copies} before each ack):`,
@@ -38,8 +38,8 @@ export function describeServer(figures: ServerFigures): string[] {
   return lines;
 }
 
-function row(label: string, figures: string): string {
-  return `  ${label.padEnd(LABEL_COLUMNS)}${figures}`;
+function row(label: string, stats: string): string {
+  return `  ${label.padEnd(LABEL_COLUMNS)}${stats}`;
 }
 
 function latency({ perSecond, p50Ms, p99Ms }: Latency): string {

@@ -15,7 +15,7 @@ const IN_FLIGHT_SIZE_MAX = 4 * 1024 * 1024;
 /** No run takes this long, so an older log of the bench is one that a killed run has left. */
 const LEFT_AFTER_MS = 15 * 60_000;
 
-export interface ServerFigures {
+export interface ServerStats {
   readonly node: string;
   /** The node that led the log. If it is not `node`, each append was passed on to it. */
   readonly leader: string;
@@ -46,7 +46,7 @@ export class ServerBench {
   }
 
   /** Call `cleanUp` afterwards, also when it has failed or was stopped. */
-  async measure(): Promise<ServerFigures> {
+  async measure(): Promise<ServerStats> {
     const client = this.#client;
     // Its records expire by themselves if this process is killed.
     this.#creation = client.logs.create(this.log, { retainMs: LEFT_AFTER_MS });

@@ -142,7 +142,7 @@ export class GroupRows {
     this.deaths.push(offset);
   }
 
-  bury(count: number, lost: number): void {
+  lettersWritten(count: number, lost: number): void {
     if (count > this.deaths.length || lost > count) throw this.#misfit(NONE);
     for (const offset of this.deaths.splice(0, count)) this.#remove(this.get(offset)!);
     this.buried += count;

@@ -87,7 +87,7 @@ export class GroupTable implements ModuleState<GroupChange> {
         group.die(change.offset, change.isExpiry, change.error);
         break;
       case GroupChangeType.BURY:
-        group.bury(change.count, change.lost);
+        group.lettersWritten(change.count, change.lost);
         break;
       case GroupChangeType.RETRY:
         for (const { offset, key, letterOffset } of change.rows) group.revive(offset, key, letterOffset);

@@ -20,7 +20,7 @@ export function letterWriter(logs: Logs, settings: ForwardSettings, batchBytesMa
   return new DeadLetterWriter(logs, deadLetterLog, { log, kind: 'forward', name }, batchBytesMax);
 }
 
-export class Letters {
+export class DeadLetters {
   readonly #settings: ForwardSettings;
   readonly #replica: LogReplica;
   readonly #position: ForwardPosition;
@@ -36,14 +36,14 @@ export class Letters {
   }
 
   /** The loop and a `skip` may both ask. Rejects with ForwardError or ProtocolError. */
-  bury(): Promise<void> {
-    this.#writing ??= this.#bury().finally(() => {
+  write(): Promise<void> {
+    this.#writing ??= this.#write().finally(() => {
       this.#writing = null;
     });
     return this.#writing;
   }
 
-  async #bury(): Promise<void> {
+  async #write(): Promise<void> {
     const position = this.#position;
     const row = await position.committed();
     const { dying } = row;

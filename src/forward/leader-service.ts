@@ -1,5 +1,5 @@
 // Runs the forwards of this node's settings on the logs that it leads, and knows how they are doing.
-import type { Duty, LeaderTask } from '../node/leader-work.ts';
+import type { LeaderService, LeaderTask } from '../node/leader-work.ts';
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { FORWARDS } from '../replica/modules/forwards.ts';
@@ -33,7 +33,7 @@ class LogTask implements LeaderTask {
   }
 }
 
-export class ForwardDuty implements Duty<LogTask> {
+export class ForwardService implements LeaderService<LogTask> {
   readonly #node: Node;
   readonly #ports: RunnerPorts;
   readonly #byLog = new Map<string, Forward[]>();

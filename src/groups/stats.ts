@@ -19,7 +19,7 @@ import type { StoredRecord } from './records.ts';
 /** Each read that finds damage is logged, so one that has failed is not repeated at once. */
 const READ_AGAIN_MS = 30_000;
 
-export class GroupFigures {
+export class GroupStats {
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
   /** The oldest record of the backlog, when it was last looked up. */
