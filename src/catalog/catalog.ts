@@ -15,7 +15,7 @@ import { CLUSTER_LOG, holdsName } from './types.ts';
 import type { CatalogLog, CatalogNode, Id } from './types.ts';
 
 /** What this build understands at most, and what a new cluster begins with. */
-export const ACTIVE_VERSION_MAX = 2;
+export const ACTIVE_VERSION_MAX = 3;
 
 const FORMAT = 1;
 

@@ -13,6 +13,8 @@ export { ACTIVE_VERSION_MAX };
 
 /** From this version on, logs have origin cursors, groups and forwards. */
 export const MODULES_VERSION = 2;
+/** From this version on, groups and dead letters can be changed, and appends can be scheduled or carry a key. */
+export const JOBS_VERSION = 3;
 
 export interface VersionNeed {
   readonly version: number;
