@@ -8,6 +8,7 @@ import type { Gate } from './selftest/gates.ts';
 import { SecondServer } from './selftest/second-server.ts';
 import { nothingFound } from './selftest/saved.ts';
 import { selftest } from './selftest/selftest.ts';
+import { skipUnless } from '../test/support/skip.ts';
 
 const test = suite('conformance/selftest');
 /** Others are tried every time: a failure prints the seed. */
@@ -15,7 +16,7 @@ const SEED = Number(process.env['SEED'] ?? Date.now() % 100_000);
 
 test('sound servers pass, and some of the mutants and the servers that do nothing right are caught', async () => {
   assert.ok(existsSync('conformance/second/server.py'));
-  if (!SecondServer.isThere()) console.log('# skipped: the second implementation, there is no python3');
+  skipUnless(SecondServer.isThere(), 'the second implementation, there is no python3');
   const log: string[] = [];
   const gates: Gate[] = await selftest(await buildTestServer(process.cwd()), {
     mode: 'quick', parts: ['plain', 'second', 'nulls', 'proxy', 'faults'], seed: SEED, only: [], found: nothingFound(), log: (line) => void log.push(line),

@@ -1,15 +1,16 @@
-// Builds every test file with esbuild, runs each in a process of its own, one more at a time than there
-// are cores (many of them wait for a server or a disk), and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
+// Builds every test file with esbuild, runs each in a process of its own, several at a time (runner/pool.mjs),
+// and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
 //
 //   node test/run.mjs [WORD...]   only files whose path contains one of the words
 //   --all                         type-check and build the product first
 //   --quick, --slow               without words: only the files that slow.mjs lacks, or only those it has
 //   --built                       run what the last call built (to test another Node version)
 import { spawn, spawnSync } from 'node:child_process';
+import { countsOf } from './runner/counts.mjs';
+import { runAll } from './runner/pool.mjs';
 import { globSync } from './support/glob.mjs';
 import { isSlow } from './slow.mjs';
 import { existsSync, rmSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
@@ -36,22 +37,9 @@ const sources = globSync('test', '.test.ts')
 const outputs = sources.map((path) => `build/${path.replace(/\.ts$/, '.mjs')}`);
 
 if (!flags.includes('--built')) {
-  const { build } = await import('esbuild');
-  if (words.length === 0 && !flags.includes('--slow')) rmSync('build', { recursive: true, force: true });
-  await build({
-    entryPoints: sources,
-    outdir: 'build',
-    outbase: '.',
-    bundle: true,
-    platform: 'node',
-    target: 'node20.19',
-    format: 'esm',
-    packages: 'external',
-    sourcemap: 'linked',
-    outExtension: { '.js': '.mjs' },
-    define: { __SIDELOG_VERSION__: '"test"' },
-    logLevel: 'warning',
-  });
+  const { bundle } = await import('./runner/bundle.mjs');
+  if (words.length === 0 && !flags.includes('--slow')) rmSync('build/test', { recursive: true, force: true });
+  await bundle(sources);
 }
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
@@ -59,31 +47,28 @@ const times = [];
 const isLong = (path) => LONG.some((part) => path.includes(part));
 const built = outputs.filter((path) => existsSync(path));
 const queue = [...built.filter(isLong), ...built.filter((path) => !isLong(path))];
-await Promise.all(Array.from({ length: Math.min(4, availableParallelism() + 1) }, worker));
+await runAll(queue, runAndCount);
 
 if (words.length === 0) {
   const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
   console.log(`\nslowest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
 }
 console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
-const skipped = totals.skipped > 0 ? `, ${totals.skipped} skipped` : '';
-console.log(`${totals.passed} passed, ${totals.failed} failed${skipped}`);
+console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 // An exit would cut off what a pipe has not taken yet.
-process.stdout.write('', () => process.exit(totals.failed > 0 || totals.passed === 0 ? 1 : 0));
+process.stdout.write('', () => process.exit(totals.failed > 0 || totals.passed + totals.skipped === 0 ? 1 : 0));
 
 function isWanted(path) {
   if (words.length > 0) return words.some((word) => path.includes(word));
   return !flags.includes(isSlow(path) ? '--quick' : '--slow');
 }
 
-async function worker() {
-  for (let path = queue.shift(); path !== undefined; path = queue.shift()) {
-    const began = Date.now();
-    const { code, output, timedOut } = await run(path);
-    const ms = Date.now() - began;
-    times.push({ path, ms });
-    count(path, code, output, timedOut, ms);
-  }
+async function runAndCount(path) {
+  const began = Date.now();
+  const { code, output, timedOut } = await run(path);
+  const ms = Date.now() - began;
+  times.push({ path, ms });
+  count(path, code, output, timedOut, ms);
 }
 
 /** Runs one built test file; resolves with its exit code and everything it printed. */
@@ -124,20 +109,13 @@ function run(path) {
 }
 
 function count(path, code, output, timedOut, ms) {
-  const sum = (label) =>
-    [...output.matchAll(new RegExp(`^\\s*${label}:\\s+(\\d+)`, 'gm'))].reduce((n, m) => n + Number(m[1]), 0);
-  const total = sum('Total');
-  const passed = sum('Passed');
-  const skips = sum('Skipped');
-  let failed = total - passed;
-  // A crash, a hang or a file without tests must never count as green.
-  if (failed === 0 && (code !== 0 || timedOut || total + skips === 0)) failed = 1;
+  const { passed, failed, skipped: skips, reasons } = countsOf(output, code === 0 && !timedOut);
   totals.passed += passed;
   totals.failed += failed;
   totals.skipped += skips;
   const verdict = failed > 0 ? 'FAIL' : 'ok';
   console.log(`${verdict.padEnd(4)} ${path}  ${passed} passed, ${failed} failed${skips ? `, ${skips} skipped` : ''}  ${ms} ms`);
-  for (const line of output.matchAll(/^# skipped:.*$/gm)) console.log(`     ${line[0]}`);
+  for (const reason of reasons) console.log(`     # skipped: ${path.replace(/^build\/|\.test\.mjs$/g, '')}: ${reason}`);
   if (failed > 0) {
     if (timedOut) console.log(`     ${timedOut}`);
     console.log(output.replace(/^/gm, '     '));
@@ -147,7 +125,7 @@ function count(path, code, output, timedOut, ms) {
 function step(name, [command, ...args]) {
   const result = spawnSync(command, args, { stdio: 'inherit' });
   if (result.status !== 0) {
-    console.log(`\n${name} failed\n0 passed, 1 failed`);
+    console.log(`\n${name} failed\n0 passed, 1 failed, 0 skipped`);
     process.exit(1);
   }
 }

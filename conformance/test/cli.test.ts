@@ -13,6 +13,7 @@ import { runCommand } from '../cli/run.ts';
 import { checkVectorsCommand, vectorsCommand } from '../cli/vectors.ts';
 import { ManifestError } from '../engine/target.ts';
 import { freePort, withMock } from './fake.ts';
+import { skipUnless } from '../../test/support/skip.ts';
 
 const test = suite('conformance/cli');
 const PROGRAM = resolve('dist/conformance.mjs');
@@ -127,7 +128,7 @@ test('vectors are written out, and a codec is checked over its lines', async () 
   assert.is(lazy.code, 1);
   assert.match(lazy.out, /^not ok 1 - decode golden-preface-request$/m);
   assert.is((await suiteOf('check-vectors', '--', process.execPath, '-e', '0')).code, 3, 'a codec that ends');
-  if (spawnSync('python3', ['--version']).status !== 0) return void console.log('# skipped: there is no python3');
+  if (!skipUnless(spawnSync('python3', ['--version']).status === 0, 'there is no python3')) return;
   const python = await suiteOf('check-vectors', '--', 'python3', resolve('conformance/vectors/check.py'), '--lines');
   assert.equal([python.code, /\d+ right, 0 wrong/.test(python.out)], [0, true]);
 });

@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from './fake.ts';
+import { skipUnless } from '../../test/support/skip.ts';
 
 const test = suite('conformance/ending');
 const PROGRAM = resolve('dist/conformance.mjs');
@@ -17,9 +18,6 @@ const root = mkdtempSync(join(tmpdir(), 'sidelog-ending-'));
 const PATIENCE_MS = 60_000;
 const GOING_MS = 3_000;
 
-test.before(() => {
-  if (!hasProc) console.log('# skipped: there is no /proc here to see processes with');
-});
 test.after(() => rmSync(root, { recursive: true, force: true }));
 
 /** The processes that have `folder` as their place for temporary files, so all that one program began. */
@@ -102,7 +100,7 @@ async function verdicts(): Promise<void> {
 }
 
 test('a selftest, a run with hooks and the verdicts, broken off, leave no server and no folder', async () => {
-  if (!hasProc) return;
+  if (!skipUnless(hasProc, 'there is no /proc here to see processes with')) return;
   // All have to end before their folder goes, also when one fails.
   const results = await Promise.allSettled([selftest('SIGINT'), selftest('closed stdout'), run('SIGTERM'), run('closed stdout'), verdicts()]);
   for (const result of results) if (result.status === 'rejected') throw result.reason;

@@ -17,6 +17,7 @@ import {
   until,
 } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
+import { skipUnless } from '../support/skip.ts';
 
 const test = suite('cli/bench');
 const folder = temporaryFolder();
@@ -61,7 +62,7 @@ test('a pipe gets one line of JSON, and no log, trash or file stays', () =>
   }));
 
 test('a person gets sentences, also for the largest record', async () => {
-  if (!hasTerminal) return;
+  if (!skipUnless(hasTerminal, 'no terminal')) return;
   const { code, screen } = await onTerminal([...SHORT, '--size', '1000KiB', '--to', server.address]);
   assert.is(code, 0, screen);
   assert.match(screen, /a small write and sync +[\d,]+ a second; typically [\d.]+ ms/);

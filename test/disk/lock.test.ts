@@ -17,6 +17,7 @@ import { NodeDisk } from '../../src/segment/node-disk.ts';
 import type { DiskError } from '../../src/index/disk.ts';
 import { Prng, testSeed } from '../support/prng.ts';
 import { hasProgram, until } from '../support/sidecar.ts';
+import { skipUnless } from '../support/skip.ts';
 
 const CHILD_VARIABLE = 'SIDELOG_LOCK_TEST_CHILD';
 if (process.env[CHILD_VARIABLE] === undefined) parent();
@@ -213,7 +214,7 @@ function parent(): void {
   });
 
   test('works where the path is longer than a socket address', async ({ directory }) => {
-    if (process.platform !== 'linux') return;
+    if (!skipUnless(process.platform === 'linux', 'it needs Linux')) return;
     for (const flock of kinds) {
       const long = join(directory, `${'x'.repeat(120)}${flock}`, 'y'.repeat(120));
       mkdirSync(long, { recursive: true });

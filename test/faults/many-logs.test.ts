@@ -7,6 +7,7 @@ import { endAll, memoryFolder, openFiles, residentBytes, run, serve } from '../s
 import type { Server } from '../support/sidecar.ts';
 import { connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
+import { skipUnless } from '../support/skip.ts';
 
 const test = suite('faults/many-logs');
 test.after(endAll);
@@ -25,7 +26,7 @@ async function each(count: number, work: (i: number) => Promise<unknown>): Promi
 function assertBounded({ pid }: Server, filesMax: number, bytesMax: number): void {
   const files = openFiles(pid);
   const bytes = residentBytes(pid);
-  if (files === null || bytes === null) return;
+  if (!skipUnless(files !== null && bytes !== null, 'there is no /proc')) return;
   assert.ok(files <= filesMax, `${files} files are open`);
   assert.ok(bytes <= bytesMax, `${(bytes / MIB).toFixed(0)} MiB are resident`);
 }

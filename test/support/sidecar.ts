@@ -204,11 +204,7 @@ export function residentBytes(pid: number): number | null {
   }
 }
 
-/** Says, in the form that the runner shows, that a test needs what this machine does not have. */
-export function skipUnless(condition: boolean, reason: string): boolean {
-  if (!condition) console.log(`\n# skipped: ${reason}`);
-  return condition;
-}
+export { skipUnless } from './skip.ts';
 
 /** File descriptors that a process has open; null where there is no /proc. */
 export function openFiles(pid: number): number | null {
