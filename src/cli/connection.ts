@@ -12,6 +12,7 @@ import { sentenceFor } from '../wire/error-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage } from './page.ts';
+import { writeStderr } from './stdout.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
 const DEFAULT_ADDRESS = '127.0.0.1:8400';
@@ -129,7 +130,7 @@ async function connected(options: ServerOptions): Promise<Client> {
     if (state.event === 'ready') giveUp = () => undefined;
     if (state.event === 'unserved' && !hasToldOfWait && (state.error as SidelogError).code === ErrorCode.NO_LEADER) {
       hasToldOfWait = true;
-      process.stderr.write(`sidelog: ${whyUnserved(state.address, state.error.message)}\n`);
+      writeStderr(`sidelog: ${whyUnserved(state.address, state.error.message)}\n`);
     }
     if (state.event !== 'failed') return;
     failures.set(state.address, state.error);
@@ -172,7 +173,7 @@ async function tellWhyRefused(options: ServerOptions): Promise<void> {
   const refusals = await Promise.all(options.address.map((address) => refusalAt(options, address)));
   const reasons = refusals.flatMap(({ reason }) => reason || []).join('; ');
   if (refusals.every(({ isFinal }) => isFinal)) throw new CliError(reasons, Exit.unreachable);
-  if (reasons !== '') process.stderr.write(`sidelog: waiting: ${reasons}\n`);
+  if (reasons !== '') writeStderr(`sidelog: waiting: ${reasons}\n`);
 }
 
 function refusalAt(options: ServerOptions, address: string): Promise<{ reason: string; isFinal: boolean }> {

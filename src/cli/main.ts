@@ -8,7 +8,7 @@ import { withClient } from './connection.ts';
 import { interrupted } from './interrupt.ts';
 import { nearest } from './nearest.ts';
 import { checkNames } from './operands.ts';
-import { checkStdout, outputTaken, watchOutput, writeStdout } from './stdout.ts';
+import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
 
 declare const __SIDELOG_VERSION__: string;
 
@@ -37,11 +37,11 @@ async function run(args: readonly string[]): Promise<ExitCode> {
 /** Prints to stderr why a command failed. */
 function report(error: unknown): ExitCode {
   if (error instanceof CliError) {
-    process.stderr.write(`sidelog: ${withoutSecrets(error.message)}\n`);
+    writeStderr(`sidelog: ${withoutSecrets(error.message)}\n`);
     return error.exitCode;
   }
   // A bug of sidelog: only here does a stack help, to whoever repairs the code.
-  process.stderr.write(`sidelog: internal error, please report it: ${(error as Error).stack ?? String(error)}\n`);
+  writeStderr(`sidelog: internal error, please report it: ${(error as Error).stack ?? String(error)}\n`);
   return Exit.failed;
 }
 

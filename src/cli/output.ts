@@ -31,7 +31,7 @@ export function printRows<Row>(
 }
 
 export function tableOf<Row>(rows: readonly Row[], columns: Columns<Row>): string {
-  const cells = rows.map((row) => Object.values(columns).map((cell) => printable(String(cell(row)))));
+  const cells = rows.map((row) => Object.values(columns).map((cell) => String(cell(row))));
   return formatTable([Object.keys(columns), ...cells]);
 }
 

@@ -4,6 +4,7 @@
 import { fdatasync, fstatSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Latch } from '../segment/gates.ts';
+import { printableLines } from '../text/printable.ts';
 import { CliError, Exit } from './command.ts';
 
 const STDOUT = 1;
@@ -56,9 +57,11 @@ export function checkStdout(more = ''): void {
 /**
  * Writes. When stdout is slow it returns a promise: wait for it, or the memory fills. `taken` is called when the file, the
  * terminal or the pipe has these bytes.
+ * Text may quote a record or a server, so what a terminal would act on is escaped. A Buffer is written as it is.
  */
-export function writeStdout(bytes: Buffer | string, taken?: () => void): Promise<void> | null {
+export function writeStdout(output: Buffer | string, taken?: () => void): Promise<void> | null {
   if (gone) return null;
+  const bytes = typeof output === 'string' ? printableLines(output) : output;
   isFile ??= isRegularFile();
   if (isFile) {
     if (writeFully(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)) taken?.();
@@ -68,6 +71,11 @@ export function writeStdout(bytes: Buffer | string, taken?: () => void): Promise
     if (error === null || error === undefined) taken?.();
   });
   return hasRoom ? null : drained.wait();
+}
+
+/** Text for people on stderr, escaped as that of `writeStdout`. */
+export function writeStderr(text: string): void {
+  process.stderr.write(printableLines(text));
 }
 
 /** One JSON line. */

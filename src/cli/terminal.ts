@@ -1,8 +1,10 @@
 // Tables and a progress line for a user at a terminal. In a pipe every command prints JSON lines instead.
+import { printable } from '../text/printable.ts';
 import { formatSize } from '../text/units.ts';
 
 /** One line per row, the first with the names of the columns; each column is as wide as its widest cell. */
-export function formatTable(rows: readonly (readonly string[])[]): string {
+export function formatTable(cells: readonly (readonly string[])[]): string {
+  const rows = cells.map((row) => row.map(printable));
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
   return rows.map((row) => `${row.map((cell, column) => cell.padEnd(widths[column]!)).join('  ').trimEnd()}\n`).join('');
 }

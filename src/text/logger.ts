@@ -1,6 +1,7 @@
 // Structured log lines: one JSON object per line, or a short form for a terminal. It never throws. Repeated
 // lines and long fields are cut: a client or disk that fails all the time must not fill the log.
 import { ALARMS } from './alarms.ts';
+import { printable } from './printable.ts';
 
 const LEVELS = { debug: 10, info: 20, warn: 30, error: 40 } as const;
 export type LogLevel = keyof typeof LEVELS;
@@ -92,20 +93,20 @@ class Repeats {
 }
 
 function jsonLine(level: LogLevel, event: string, fields: LogFields): string {
-  return `${JSON.stringify({ time: new Date().toISOString(), level, event, ...cut(fields) })}\n`;
+  return `${printable(JSON.stringify({ time: new Date().toISOString(), level, event, ...cut(fields) }))}\n`;
 }
 
 function prettyLine(level: LogLevel, event: string, fields: LogFields): string {
-  const details = Object.entries(cut(fields)).filter(([, value]) => value !== undefined).map(([key, value]) => `${key}=${shown(value)}`);
+  const details = Object.entries(cut(fields)).filter(([, value]) => value !== undefined).map(([key, value]) => `${key}=${printable(shown(value))}`);
   const time = new Date().toISOString().slice(11, 23);
   return `${time} ${level.toUpperCase().padEnd(5)} ${event}${details.length > 0 ? `  ${details.join(' ')}` : ''}\n`;
 }
 
-/** Quoted if it has spaces or quotes, with control characters escaped. */
+/** Quoted if it has spaces, quotes or control characters. */
 function shown(value: LogFields[string]): string {
   if (typeof value === 'object') return JSON.stringify(value);
   if (typeof value !== 'string' || /^[^\s"\p{Cc}]+$/u.test(value)) return String(value);
-  return JSON.stringify(value).replace(/\p{Cc}/gu, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return JSON.stringify(value);
 }
 
 function cut(fields: LogFields): LogFields {

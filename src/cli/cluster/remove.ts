@@ -11,6 +11,7 @@ import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
+import { writeStderr } from '../stdout.ts';
 import { JSON_OPTION, printResult } from '../output.ts';
 
 /** The node that was just stopped may have led the cluster. */
@@ -107,5 +108,5 @@ function tell(node: string, remaining: readonly Remainder[]): void {
     const text = left.length === 0 ? 'no replica is known to be in sync' : `in sync on ${nodes}`;
     logs.set(text, [...(logs.get(text) ?? []), log]);
   }
-  for (const [text, names] of logs) process.stderr.write(`without ${node}: ${abridged(names)}: ${text}\n`);
+  for (const [text, names] of logs) writeStderr(`without ${node}: ${abridged(names)}: ${text}\n`);
 }

@@ -10,14 +10,14 @@ import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from '../connection.ts';
 import type { ServerOptions } from '../connection.ts';
 import { fetchPage } from '../page.ts';
-import { printJson, writeStdout } from '../stdout.ts';
+import { printJson, writeStderr, writeStdout } from '../stdout.ts';
 import { formatTable } from '../terminal.ts';
 
 const WATCH_MS = 1_000;
 const WAIT_STEP_MS = 250;
 /** Between two lines on stderr about what is waited for. */
 const PROGRESS_MS = 5_000;
-const CLEAR_SCREEN = '\x1b[H\x1b[J';
+const CLEAR_SCREEN = Buffer.from('\x1b[H\x1b[J');
 
 /** What is shown of a node that takes no peers. */
 interface SingleNode {
@@ -73,7 +73,8 @@ export const clusterStatusCommand: Command = {
 
 async function show(status: Shown, values: OptionValues): Promise<void> {
   if (values.json === true || !process.stdout.isTTY) return printJson(status);
-  await writeStdout((values.watch === true ? CLEAR_SCREEN : '') + describe(status));
+  if (values.watch === true) void writeStdout(CLEAR_SCREEN);
+  await writeStdout(describe(status));
 }
 
 /** Rejects with CliError. */
@@ -109,7 +110,7 @@ async function waitUntilWell(server: ServerOptions, waitMs: number): Promise<Sho
     if (!(found instanceof CliError) && (problem === undefined || isLast)) return found;
     if (performance.now() - saidMs >= PROGRESS_MS) {
       saidMs = performance.now();
-      process.stderr.write(`waiting: ${problem?.split('\n', 1)[0]}\n`);
+      writeStderr(`waiting: ${problem?.split('\n', 1)[0]}\n`);
     }
     await pause(WAIT_STEP_MS);
   }

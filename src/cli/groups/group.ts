@@ -8,7 +8,6 @@ import type {
 } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import { exactDuration } from '../../text/units.ts';
-import { printable } from '../../text/printable.ts';
 import { ATTEMPTS_MAX, DELAY_MS_MAX } from '../../wire/groups.ts';
 import { U32_MAX } from '../../wire/limits.ts';
 import { Exit } from '../command.ts';
@@ -18,7 +17,7 @@ import { confirm } from '../log.ts';
 import { checkName, parseWhere } from '../operands.ts';
 import { counted, formatAge, JSON_OPTION, printResult, printRows, tableOf, wantsJson } from '../output.ts';
 import type { Columns } from '../output.ts';
-import { printJson, writeStdout } from '../stdout.ts';
+import { printJson, writeStderr, writeStdout } from '../stdout.ts';
 import { formatTable } from '../terminal.ts';
 import { durationWithin, leaseOption, withGroup } from './arguments.ts';
 
@@ -190,7 +189,7 @@ function describe(group: GroupDescription): string {
     ['done', number(group.done)],
     ['dead letters', `${number(dead)} in log ${group.deadLog}, ${number(retried)} retried`],
     ['lost', number(group.lost)],
-    ...(blocked === null ? [] : [['blocked', printable(blocked)]]),
+    ...(blocked === null ? [] : [['blocked', blocked]]),
   ]);
   return open.length === 0 ? facts : `${facts}\n${tableOf(open, OPEN_COLUMNS)}`;
 }
@@ -218,7 +217,7 @@ function retryDead(input: CommandInput): Promise<number> {
     if (left > 0) sentences.push(`${number(left)} left: run this again when the workers have caught up.`);
     printResult(values, { log, group, ...result }, ...sentences);
     const why = retried + skipped + left === 0 ? await whyNoneCameBack(client, before) : null;
-    if (why !== null) process.stderr.write(`sidelog: ${why}\n`);
+    if (why !== null) writeStderr(`sidelog: ${why}\n`);
   });
 }
 
