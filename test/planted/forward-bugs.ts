@@ -16,9 +16,9 @@ export const forwardBugs: readonly Patch[] = [
   },
   {
     file: 'src/forward/sidelog-sender.ts',
-    find: 'position.advance(row, verdict.offset);',
+    find: 'position.advance(row, decision.offset);',
     replace:
-      "if (MUT('lost-answer-sent-again')) position.renewOrigin(row); else position.advance(row, verdict.offset);",
+      "if (MUT('lost-answer-sent-again')) position.renewOrigin(row); else position.advance(row, decision.offset);",
   },
   {
     file: 'src/upstream/http.ts',
