@@ -10,7 +10,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { FrameReader } from '../wire/frame.ts';
 import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
-import { Op, opName } from '../wire/ops.ts';
+import { Op, opName, traitsOf } from '../wire/ops.ts';
 import { forCaller, LocalCode, LocalError, tooLarge } from './errors.ts';
 import { lacksFeature } from './features.ts';
 import type { Feature } from './features.ts';
@@ -134,15 +134,6 @@ export function uidFor(context: ClientContext, log: string, given: string | unde
   return given === undefined ? context.pins.get(log) : parseUid(given);
 }
 
-/** The requests that change nothing. */
-const READS: ReadonlySet<Op> = new Set([
-  Op.PING, Op.FETCH, Op.FIND_OFFSET, Op.GET_POSITION, Op.LIST_POSITIONS, Op.LIST_LOGS, Op.DESCRIBE_LOG, Op.DESCRIBE_CLUSTER,
-  Op.DESCRIBE_GROUPS,
-]);
-
-/** What they change is of no use once the client is closed, so close() does not wait for them. */
-const FOR_THIS_CLIENT: ReadonlySet<Op> = new Set([Op.INIT_PRODUCER, Op.CLAIM, Op.EXTEND]);
-
 /** How long the answer to a canceled request is waited for. */
 const CANCEL_MS = 2_000;
 
@@ -212,9 +203,9 @@ class Call<T> implements AnswerSink, LinkListener {
   }
 
   settled(): Promise<ProtocolError | null> {
-    const { op } = this.#spec;
+    const { effect } = traitsOf(this.#spec.op);
     // close() waits for what stores something.
-    if (READS.has(op) || FOR_THIS_CLIENT.has(op)) return Promise.resolve(null);
+    if (effect === 'none' || effect === 'lease') return Promise.resolve(null);
     return new Promise((resolve) => (this.#onDone = resolve));
   }
 
@@ -287,7 +278,8 @@ class Call<T> implements AnswerSink, LinkListener {
     if (machine === null && lastError !== null && lastError.status > 0 && !this.#wasLost) return this.#fail(lastError);
     const why = lastError ?? (machine === null ? this.#link.whyDown() : undefined);
     const message = `${opName(spec.op)} was not done in ${spec.timeoutMs} ms${why === undefined ? '' : `: ${why.message}`}`;
-    const isUnknown = !READS.has(spec.op) && (machine !== null || this.#wasLost || lastError?.outcomeUnknown === true);
+    const mayHaveArrived = machine !== null || this.#wasLost || lastError?.outcomeUnknown === true;
+    const isUnknown = mayHaveArrived && traitsOf(spec.op).effect !== 'none';
     this.#fail(new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why));
   }
 

@@ -14,7 +14,7 @@ import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import type { LeaderHint } from '../wire/errors.ts';
 import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { fetchRequest, subscribeRequest } from '../wire/messages.ts';
-import { Op } from '../wire/ops.ts';
+import { needsLeader, Op, traitsOf } from '../wire/ops.ts';
 import { ProduceView } from '../wire/produce-view.ts';
 import { Errand } from './client.ts';
 import type { Client, LogUse } from './client.ts';
@@ -30,18 +30,6 @@ import { Relay } from './relay.ts';
 import type { NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
 
-/** What these change is read only at the leader, so the replica here need not show it before the answer. */
-const GROUP_OPS: ReadonlySet<Op> = new Set([
-  Op.CREATE_GROUP, Op.DELETE_GROUP, Op.DESCRIBE_GROUPS, Op.CLAIM, Op.SETTLE, Op.EXTEND, Op.RETRY_DEAD,
-  Op.WORKER_GONE,
-]);
-/** Requests that only the leader answers. */
-const LEADERS_OPS: ReadonlySet<Op> = new Set([
-  Op.PRODUCE, Op.INIT_PRODUCER, Op.FENCE, Op.PUT_POSITION, Op.TRIM, Op.TRANSFER_LEADER, Op.APPEND_STREAM,
-  Op.ALTER_BUFFER, Op.APPEND_ORIGIN, Op.DESCRIBE_FORWARDS, Op.CHANGE_FORWARD, ...GROUP_OPS,
-]);
-/** Requests that say where a log ends. */
-const FIGURES_OPS: ReadonlySet<Op> = new Set([Op.DESCRIBE_LOG, Op.DESCRIBE_STREAM, Op.FIND_OFFSET]);
 /** Another node answers TIMEOUT by itself; this much later nothing is expected any more. */
 const LATE_MS = 2_000;
 /** Clocks drift apart, so an older reading of another node's clock is not used. */
@@ -135,11 +123,11 @@ export class Forwarder {
   /** Whether another node has to answer `op` for this log. */
   mustPass(op: Op, { here, leader }: Place, isForwarded = false): boolean {
     if (here === null || (here.failure !== '' && leader !== null) || this.#fallsBehind(here)) return true;
-    if (FIGURES_OPS.has(op)) {
+    if (traitsOf(op).route === 'in-sync') {
       const follows = here.sleep !== null || here.replica?.condition.writes === ErrorCode.NOT_LEADER;
       return (follows && isForwarded) || ((follows || this.#cluster !== null) && lacksRecords(here));
     }
-    return this.#cluster !== null && LEADERS_OPS.has(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
+    return this.#cluster !== null && needsLeader(op) && (here.replica === null || isElsewhere(here.replica.condition.writes));
   }
 
   /** A replica that cannot keep up, while the others go on without it. */
@@ -309,7 +297,8 @@ export class Forwarder {
 
   async #pass(client: Client, op: Op, id: number, first: Place, payload: Buffer, deadlineMs: number): Promise<void> {
     const { context: { raft }, deadlines } = this.#service.parts;
-    const isRead = !LEADERS_OPS.has(op) || op === Op.DESCRIBE_GROUPS;
+    const { effect, route } = traitsOf(op);
+    const isRead = effect === 'none';
     let sinceMs = this.#service.clockMs;
     const task = new ServiceTask(client, op, id, deadlineMs, isRead ? () => {} : null);
     deadlines.add(task);
@@ -333,7 +322,7 @@ export class Forwarder {
         // A read may wait long at a leader before that one is replaced.
         const answer = await asking?.finally(() => (sinceMs += this.#service.clockMs - askedMs)) ?? null;
         if (answer !== null) {
-          if (!isRead && !GROUP_OPS.has(op)) await this.#showWrite(name, uid);
+          if (!isRead && route === 'leader') await this.#showWrite(name, uid);
           const head = answer.bytes('head');
           if (op === Op.LIST_POSITIONS) return task.succeed(() => passPositions(client, id, deadlineMs, new Reader(head)));
           return task.succeed(() => client.session.replyWithData(id, op, (w) => w.raw(head), [answer.rest()], false));

@@ -2,7 +2,7 @@
 //
 // The rate is a bucket that may be overdrawn: whoever has something left may send a whole batch, and then waits until it is
 // paid for.
-import { Op } from '../wire/ops.ts';
+import { Op, traitsOf } from '../wire/ops.ts';
 import type { Client } from './client.ts';
 
 export interface Limits {
@@ -49,7 +49,7 @@ export class Quotas {
       for (const one of user.clients) open += one.subscriptions.size + one.tasks.size;
       return open < subscriptions ? null : excess(PAUSE_MS, `${subscriptions} subscriptions`);
     }
-    if (rate === Infinity || (op !== Op.PRODUCE && op !== Op.APPEND_STREAM)) return null;
+    if (rate === Infinity || traitsOf(op).effect !== 'append') return null;
     user.left = Math.min(rate, user.left + ((nowMs - user.atMs) * rate) / 1000);
     user.atMs = nowMs;
     if (user.left <= 0) return excess(Math.ceil((-user.left * 1000) / rate) + 1, `${rate} bytes a second`);

@@ -1,5 +1,5 @@
 // The feature bits of HELLO (docs/protocol.md §5.1). An op that belongs to a bit is unknown on a connection
-// where that bit is not active.
+// where that bit is not active. The table in ops.ts says which op belongs to which bit.
 
 export const FEATURE_ORIGIN = 1;
 export const FEATURE_GROUPS = 2;
@@ -10,17 +10,7 @@ export const FEATURES_KNOWN = FEATURE_ORIGIN | FEATURE_GROUPS;
 /** The minor version that brought these bits. For a client of minor 0 they have no meaning. */
 export const FEATURES_MINOR = 1;
 
-const APPEND_ORIGIN = 0x23;
-const GROUP_OP_FIRST = 0x40;
-const GROUP_OP_LAST = 0x4f;
-
 /** The bits that become active for a HELLO. `&` keeps the low 32 bits of any safe integer. */
 export function activeFeatures(minor: number, offered: number): number {
   return minor >= FEATURES_MINOR ? offered & FEATURES_KNOWN : 0;
-}
-
-/** The bit that an op belongs to; 0 = none. */
-export function featureOf(op: number): number {
-  if (op === APPEND_ORIGIN) return FEATURE_ORIGIN;
-  return op >= GROUP_OP_FIRST && op <= GROUP_OP_LAST ? FEATURE_GROUPS : 0;
 }

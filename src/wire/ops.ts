@@ -1,5 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
+import { FEATURE_GROUPS, FEATURE_ORIGIN } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -16,70 +17,98 @@ export const OpKind = {
 } as const;
 export type OpKind = (typeof OpKind)[keyof typeof OpKind];
 
-/** Every op: its number and its kind. Request and answer are in messages.ts. */
+/** All that the general parts of server and client need to know about an op. No field has a default. */
+export interface OpTraits {
+  readonly code: number;
+  readonly kind: OpKind;
+  /** The bit of HELLO without which a connection does not know it (features.ts); 0 = none. */
+  readonly feature: number;
+  /**
+   * Who answers it.
+   * - `here`: the node that is asked. It is about no log's replica.
+   * - `replica`: any usable replica of the log.
+   * - `in-sync`: a replica that has all that was acked, because the answer says where the log ends.
+   * - `leader`: the log's leader. The node that passed it on answers once its own replica shows the change.
+   * - `leader-state`: the log's leader, about state that is read only there, so no replica is waited for.
+   */
+  readonly route: 'here' | 'replica' | 'in-sync' | 'leader' | 'leader-state';
+  /**
+   * What it leaves behind.
+   * - `none`: nothing. It may be repeated or canceled at any time.
+   * - `lease`: something of use only while its client lives, so a client that closes does not wait for it.
+   * - `change`: a lasting change.
+   * - `append`: records. Its bytes count against the client's rate.
+   */
+  readonly effect: 'none' | 'lease' | 'change' | 'append';
+}
+
+const { UNKNOWN, REQUEST, SESSION, ABOUT, FORBIDDEN } = OpKind;
+
+/** Every op. `Op` is made from this table, so there is no op without its traits. */
 const OPS = {
-  HELLO: [0x01, OpKind.SESSION],
-  AUTH: [0x02, OpKind.SESSION],
-  PING: [0x03, OpKind.SESSION],
-  GOAWAY: [0x04, OpKind.SESSION],
-  CANCEL: [0x05, OpKind.ABOUT],
-  DESCRIBE_CLUSTER: [0x10, OpKind.REQUEST],
-  CREATE_LOG: [0x11, OpKind.REQUEST],
-  DELETE_LOG: [0x12, OpKind.REQUEST],
-  DESCRIBE_LOG: [0x13, OpKind.REQUEST],
-  LIST_LOGS: [0x14, OpKind.REQUEST],
-  TRIM: [0x15, OpKind.REQUEST],
-  ALTER_LOG: [0x16, OpKind.REQUEST],
-  TRANSFER_LEADER: [0x17, OpKind.REQUEST],
-  REMOVE_NODE: [0x18, OpKind.REQUEST],
-  PRODUCE: [0x20, OpKind.REQUEST],
-  INIT_PRODUCER: [0x21, OpKind.REQUEST],
-  FENCE: [0x22, OpKind.REQUEST],
-  APPEND_ORIGIN: [0x23, OpKind.REQUEST],
-  FETCH: [0x30, OpKind.REQUEST],
-  SUBSCRIBE: [0x31, OpKind.REQUEST],
-  CREDIT: [0x32, OpKind.ABOUT],
-  DELIVER: [0x33, OpKind.FORBIDDEN],
-  FIND_OFFSET: [0x34, OpKind.REQUEST],
-  PUT_POSITION: [0x35, OpKind.REQUEST],
-  GET_POSITION: [0x36, OpKind.REQUEST],
-  LIST_POSITIONS: [0x37, OpKind.REQUEST],
-  CREATE_GROUP: [0x40, OpKind.REQUEST],
-  DELETE_GROUP: [0x41, OpKind.REQUEST],
-  DESCRIBE_GROUPS: [0x42, OpKind.REQUEST],
-  CLAIM: [0x43, OpKind.REQUEST],
-  SETTLE: [0x44, OpKind.REQUEST],
-  EXTEND: [0x45, OpKind.REQUEST],
-  RETRY_DEAD: [0x46, OpKind.REQUEST],
+  HELLO: { code: 0x01, kind: SESSION, feature: 0, route: 'here', effect: 'none' },
+  AUTH: { code: 0x02, kind: SESSION, feature: 0, route: 'here', effect: 'none' },
+  PING: { code: 0x03, kind: SESSION, feature: 0, route: 'here', effect: 'none' },
+  GOAWAY: { code: 0x04, kind: SESSION, feature: 0, route: 'here', effect: 'none' },
+  CANCEL: { code: 0x05, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },
+  DESCRIBE_CLUSTER: { code: 0x10, kind: REQUEST, feature: 0, route: 'here', effect: 'none' },
+  CREATE_LOG: { code: 0x11, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  DELETE_LOG: { code: 0x12, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  DESCRIBE_LOG: { code: 0x13, kind: REQUEST, feature: 0, route: 'in-sync', effect: 'none' },
+  LIST_LOGS: { code: 0x14, kind: REQUEST, feature: 0, route: 'here', effect: 'none' },
+  TRIM: { code: 0x15, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
+  ALTER_LOG: { code: 0x16, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  TRANSFER_LEADER: { code: 0x17, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
+  REMOVE_NODE: { code: 0x18, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  PRODUCE: { code: 0x20, kind: REQUEST, feature: 0, route: 'leader', effect: 'append' },
+  INIT_PRODUCER: { code: 0x21, kind: REQUEST, feature: 0, route: 'leader', effect: 'lease' },
+  FENCE: { code: 0x22, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
+  APPEND_ORIGIN: { code: 0x23, kind: REQUEST, feature: FEATURE_ORIGIN, route: 'leader', effect: 'append' },
+  FETCH: { code: 0x30, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
+  SUBSCRIBE: { code: 0x31, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
+  CREDIT: { code: 0x32, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },
+  DELIVER: { code: 0x33, kind: FORBIDDEN, feature: 0, route: 'here', effect: 'none' },
+  FIND_OFFSET: { code: 0x34, kind: REQUEST, feature: 0, route: 'in-sync', effect: 'none' },
+  PUT_POSITION: { code: 0x35, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
+  GET_POSITION: { code: 0x36, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
+  LIST_POSITIONS: { code: 0x37, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
+  CREATE_GROUP: { code: 0x40, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
+  DELETE_GROUP: { code: 0x41, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
+  DESCRIBE_GROUPS: { code: 0x42, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'none' },
+  CLAIM: { code: 0x43, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'lease' },
+  SETTLE: { code: 0x44, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
+  EXTEND: { code: 0x45, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'lease' },
+  RETRY_DEAD: { code: 0x46, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
   /** Private: a node tells a log's leader that the connection of a worker has ended. */
-  WORKER_GONE: [0x4f, OpKind.UNKNOWN],
+  WORKER_GONE: { code: 0x4f, kind: UNKNOWN, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
   /** Private ones of this node's HTTP side (stream.ts); on a connection they are unknown. */
-  APPEND_STREAM: [0x70, OpKind.UNKNOWN],
-  DESCRIBE_STREAM: [0x71, OpKind.UNKNOWN],
-  FETCH_STREAM: [0x72, OpKind.UNKNOWN],
-  ALTER_BUFFER: [0x73, OpKind.UNKNOWN],
+  APPEND_STREAM: { code: 0x70, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
+  DESCRIBE_STREAM: { code: 0x71, kind: UNKNOWN, feature: 0, route: 'in-sync', effect: 'none' },
+  FETCH_STREAM: { code: 0x72, kind: UNKNOWN, feature: 0, route: 'replica', effect: 'none' },
+  ALTER_BUFFER: { code: 0x73, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'change' },
   /** Private: `sidelog cluster upgrade`. */
-  UPGRADE_CLUSTER: [0x74, OpKind.REQUEST],
-  ABANDON_LOG: [0x75, OpKind.REQUEST],
+  UPGRADE_CLUSTER: { code: 0x74, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Private: a node asks a log's leader about its forwards (forward/messages.ts). */
-  DESCRIBE_FORWARDS: [0x76, OpKind.UNKNOWN],
-  CHANGE_FORWARD: [0x77, OpKind.UNKNOWN],
+  DESCRIBE_FORWARDS: { code: 0x76, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'none' },
+  CHANGE_FORWARD: { code: 0x77, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'change' },
   /** Private: the `sidelog forward` commands. */
-  FORWARD_CONTROL: [0x7d, OpKind.REQUEST],
+  FORWARD_CONTROL: { code: 0x7d, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */
-  GREASE: [0x7f, OpKind.UNKNOWN],
-} as const;
+  GREASE: { code: 0x7f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'none' },
+} as const satisfies Record<string, OpTraits>;
 type Ops = typeof OPS;
 
-export const Op = Object.fromEntries(Object.entries(OPS).map(([name, [op]]) => [name, op])) as { readonly [Name in keyof Ops]: Ops[Name][0] };
-export type Op = Ops[keyof Ops][0];
+export const Op = Object.fromEntries(Object.entries(OPS).map(([name, { code }]) => [name, code])) as {
+  readonly [Name in keyof Ops]: Ops[Name]['code'];
+};
+export type Op = Ops[keyof Ops]['code'];
+
+/** By any u8. What is not assigned is unknown, except for the ops of the peer planes. */
+const TRAITS = new Array<OpTraits>(256).fill(OPS.GREASE).fill({ ...OPS.GREASE, kind: FORBIDDEN }, 0x60, 0x70);
+for (const traits of Object.values(OPS)) TRAITS[traits.code] = traits;
 
 const NAMES: ReadonlyMap<number, string> = new Map(Object.entries(Op).map(([name, op]) => [op, name]));
-
-const KINDS = new Uint8Array(256);
-for (const [op, kind] of Object.values(OPS)) KINDS[op] = kind;
-/** Those of the peer planes. */
-KINDS.fill(OpKind.FORBIDDEN, 0x60, 0x70);
 
 /** Name of an op for messages and metrics; `OP_7e` for an unknown one. */
 export function opName(op: number): string {
@@ -88,7 +117,18 @@ export function opName(op: number): string {
 
 /** `op` is a u8. */
 export function opKind(op: number): OpKind {
-  return KINDS[op] as OpKind;
+  return TRAITS[op]!.kind;
+}
+
+/** `op` is a u8. */
+export function traitsOf(op: number): OpTraits {
+  return TRAITS[op]!;
+}
+
+/** Whether only the log's leader answers it. */
+export function needsLeader(op: Op): boolean {
+  const { route } = traitsOf(op);
+  return route === 'leader' || route === 'leader-state';
 }
 
 export const FLAG_RESPONSE = 0x01;

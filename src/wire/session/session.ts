@@ -12,9 +12,8 @@ import { Reader } from '../bytes.ts';
 import { goAway } from '../error-body.ts';
 import { ErrorCode, ProtocolError } from '../errors.ts';
 import { FrameReader } from '../frame.ts';
-import { featureOf } from '../features.ts';
 import { cancelRequest, creditRequest, encodePrefaceResponse } from '../messages.ts';
-import { FLAG_RESPONSE, MAJOR_VERSION, Op, opKind, OpKind, PLANE_CLIENT } from '../ops.ts';
+import { FLAG_RESPONSE, MAJOR_VERSION, Op, opKind, OpKind, PLANE_CLIENT, traitsOf } from '../ops.ts';
 import { writeError } from './answers.ts';
 import { answerAuth, answerHello, answerPing, AuthVerdict, judgePreface, PrefaceReader } from './handshake.ts';
 import { AUTH_DEADLINE_MS, FloodCounter, HELLO_DEADLINE_MS, NOT_ENDED, SessionLife } from './life.ts';
@@ -118,7 +117,8 @@ export class Session extends SessionLife implements ConnectedSession {
   }
 
   #kindOf(op: number): OpKind {
-    return (featureOf(op) & ~this.#features) === 0 ? opKind(op) : OpKind.UNKNOWN;
+    const { feature, kind } = traitsOf(op);
+    return (feature & ~this.#features) === 0 ? kind : OpKind.UNKNOWN;
   }
 
   #dispatch(frame: FrameReader): void {
