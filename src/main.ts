@@ -6,7 +6,7 @@ import {
   BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
   SidelogError, Subscription,
 } from './client/client.ts';
-import { serve } from './start/embedded.ts';
+import { serve } from './embedded.ts';
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export {

@@ -13,9 +13,11 @@ import type { TlsFiles } from './access/certificate.ts';
 import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
 import type { Settings } from './start/config.ts';
-import { httpPorts, nodeConfig, POOL_RESERVED, quotasOf, sessionConfig, transportOf } from './start/from-settings.ts';
+import { httpPorts, nodeConfig, POOL_RESERVED, quotasOf, sessionConfig, transportOf } from './wiring/from-settings.ts';
 import type { Forwards } from './forward/forwards.ts';
 import type { Forward } from './forward/upstream.ts';
+import { attachFeatures } from './start/features.ts';
+import type { Features } from './start/features.ts';
 import { attachForwards } from './start/forwarding.ts';
 import { forwardsOf } from './start/forwards/build.ts';
 import { Api } from './http/api.ts';
@@ -31,14 +33,14 @@ import type { SidecarFacts, Status } from './http/status.ts';
 import { createHttpServer } from './http/server.ts';
 import { checkAddresses } from './start/addresses.ts';
 import { Gossiping } from './start/gossiping.ts';
-import { joinCluster } from './start/joining.ts';
+import { joinCluster } from './wiring/joining.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
 import { isMember } from './node/cluster/joining.ts';
 import { openIdentity, settleIdentity } from './node/identity.ts';
 import type { NodeIdentity } from './node/identity.ts';
 import { factsOf, Node } from './node/node.ts';
-import { channelOf, dialer, needsCertificate } from './start/peering.ts';
-import type { PeerTrust } from './start/peering.ts';
+import { channelOf, dialer, needsCertificate } from './wiring/peering.ts';
+import type { PeerTrust } from './wiring/peering.ts';
 import { checkPlatform } from './start/platform.ts';
 import type { Channel } from './peers/link.ts';
 import { Peers } from './peers/peers.ts';
@@ -191,10 +193,11 @@ async function bringUp(
     config,
   );
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
+  const features = attachFeatures(node, service);
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
-    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, forwards,
+    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards,
   });
   await running.listen();
   await node.settleIn(config);
@@ -263,6 +266,7 @@ interface Parts {
   readonly room: DescriptorShares;
   readonly node: Node;
   readonly service: NodeService;
+  readonly features: Features;
   readonly forwards: Forwards;
 }
 
@@ -487,7 +491,7 @@ class RunningSidecar implements Sidecar {
     return {
       settings, node, threadPool, listener: this.listener, peers: this.peers, gossip: this.#parts.gossip, indexBackend: disk.mapBackend, version: __SIDELOG_VERSION__,
       certificateExpiresMs: this.tls?.expiresMs ?? null,
-      work: { forwards: this.forwards, groups: this.#parts.service.groups, identity: SERVER_IDENTITY },
+      work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,
     };
   }

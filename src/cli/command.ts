@@ -1,7 +1,7 @@
 // What every command has in common: its description, its options, and how it fails. A command prints no
 // stack trace for an error that the user can correct: it throws CliError.
 import { parseArgs } from 'node:util';
-import { nearest } from './nearest.ts';
+import { nearest } from '../text/nearest.ts';
 import { isServerAddress } from './server-flag.ts';
 
 /** Exit codes of every command; documented in `sidelog --help` and docs/guides/command-line.md. */

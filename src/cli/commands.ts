@@ -12,7 +12,7 @@ import { workCommand } from './groups/work.ts';
 import { forwardCommands } from './forwards/commands.ts';
 import { levelCommand } from './level.ts';
 import { logCommands } from './log.ts';
-import { nearest } from './nearest.ts';
+import { nearest } from '../text/nearest.ts';
 import { playgroundCommand } from './playground.ts';
 import { positionCommands } from './position.ts';
 import { policyCommand } from './policy.ts';

@@ -3,7 +3,7 @@ import type { PositionEntry } from '../client/types.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
-import { didYouMean } from './nearest.ts';
+import { didYouMean } from '../text/nearest.ts';
 import { offsetWithin, placeOperand } from './operands.ts';
 import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output.ts';
 

@@ -20,7 +20,7 @@ import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
-import { didYouMean } from './nearest.ts';
+import { didYouMean } from '../text/nearest.ts';
 import { printJson, waitForReadersAtMost } from './stdout.ts';
 
 /** Signals so close together count as one: the terminal sends Ctrl-C to npm and its child, and npm passes it on. */

@@ -6,7 +6,7 @@ import { FieldError } from '../wire/errors.ts';
 import { streamNote } from '../wire/stream.ts';
 import { NOTE_HEADER } from '../http/new-batch.ts';
 import { CliError, Exit } from './command.ts';
-import { didYouMean } from './nearest.ts';
+import { didYouMean } from '../text/nearest.ts';
 
 type Field = (record: LogRecord) => Buffer;
 

@@ -4,8 +4,6 @@
 //
 // Invariant: a request is judged in the order payload, permission, name, existence, log_uid, all else. The PRODUCEs of
 // a connection to a log reach it in the order in which they came.
-import { GROUP_HANDLERS } from '../groups/handlers.ts';
-import { GroupService } from '../groups/service.ts';
 import type { Standing } from '../node/cluster/standing.ts';
 import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
@@ -44,7 +42,7 @@ import { WRITES } from './writes.ts';
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...GROUP_HANDLERS };
+const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS };
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;
@@ -78,8 +76,8 @@ export class NodeService implements Service, LogService {
   /** Requests for other nodes, and from them. */
   readonly forwarder = new Forwarder(this);
   readonly guests = new Guests(this);
-  readonly groups: GroupService;
   readonly #handlers = { ...HANDLERS };
+  readonly #closeListeners: ((client: Client) => void)[] = [];
   readonly #view = new ProduceView();
   readonly #standing: Standing | null;
   /** The request being handled. */
@@ -93,7 +91,6 @@ export class NodeService implements Service, LogService {
       context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax,
     };
     this.#standing = node.cluster?.standing ?? null;
-    this.groups = new GroupService(this, node);
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
@@ -102,9 +99,10 @@ export class NodeService implements Service, LogService {
     };
   }
 
-  /** For the ops of a room that lies above this one. */
-  addHandlers(handlers: Handlers): void {
+  /** Plugs in a feature that lies above this folder: its ops, and what it does when a connection has ended. */
+  addHandlers(handlers: Handlers, onClosed?: (client: Client) => void): void {
     Object.assign(this.#handlers, handlers);
+    if (onClosed !== undefined) this.#closeListeners.push(onClosed);
   }
 
   /** The typed service for one identity. */
@@ -416,7 +414,7 @@ export class NodeService implements Service, LogService {
     if (client === undefined) return;
     this.parts.quotas?.left(client);
     client.drop(session.dead);
-    this.groups.closed(client);
+    for (const onClosed of this.#closeListeners) onClosed(client);
   }
 
   #attach(session: Session): Client {

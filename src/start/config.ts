@@ -5,7 +5,7 @@ import { existsSync, statSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as z from 'zod/mini';
-import { didYouMean } from '../cli/nearest.ts';
+import { didYouMean } from '../text/nearest.ts';
 import { serverAddress } from '../client/server-address.ts';
 import { decodeText, excerpt } from '../text/lines.ts';
 import {

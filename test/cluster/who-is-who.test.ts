@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { JoinQuestion } from '../../src/node/cluster/ports.ts';
-import { channelOf, dialer } from '../../src/start/peering.ts';
+import { channelOf, dialer } from '../../src/wiring/peering.ts';
 import { askStranger } from '../../src/peers/stranger.ts';
 import { Trust } from '../../src/tls/trust.ts';
 import { Turn } from '../../src/tls/turn.ts';

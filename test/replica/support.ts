@@ -7,6 +7,8 @@ import type { NodeConfig } from '../../src/node/node.ts';
 import type { Policy } from '../../src/serve/policy.ts';
 import type { Quotas } from '../../src/serve/quotas.ts';
 import { NodeService } from '../../src/serve/service.ts';
+import { attachFeatures } from '../../src/start/features.ts';
+import type { Features } from '../../src/start/features.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import type { BatchOptions } from '../../src/wire/batch.ts';
 import * as batch from '../../src/wire/batch.ts';
@@ -15,6 +17,7 @@ import type { Codec } from '../../src/wire/bytes.ts';
 import { readErrorBody } from '../../src/wire/error-body.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { errorName } from '../../src/wire/errors.ts';
+import { FEATURES_KNOWN } from '../../src/wire/features.ts';
 import { FrameReader } from '../../src/wire/frame.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { FLAG_MORE, Op } from '../../src/wire/ops.ts';
@@ -58,6 +61,7 @@ export interface WorldOptions extends Partial<NodeConfig> {
 export class World {
   node!: Node;
   service!: NodeService;
+  features!: Features;
   disk: SimDisk;
   readonly clock: TestClock;
   readonly events: { level: string; event: string; fields: Record<string, unknown> }[] = [];
@@ -115,6 +119,7 @@ export class World {
     this.node = node;
     const policy = this.#policy;
     this.service = new NodeService(node, { cluster: this.config, quotas: this.#quotas ?? null, ...(policy === undefined ? {} : { policy }) });
+    this.features = attachFeatures(node, this.service);
   }
 
   /** A clean stop and start on the same disk. */
@@ -266,7 +271,7 @@ export class TestClient implements SessionHost {
   async hello(maxFrame = 4 * 1024 * 1024): Promise<void> {
     this.session.receive(Buffer.from('fa534c4743010100', 'hex'), this.world.clock.monotonicMs());
     const value = {
-      minor: 1, maxFrame, idleMs: 0xffff_ffff, features: 3, clusterId: Buffer.alloc(16), client: 'test/1',
+      minor: 1, maxFrame, idleMs: 0xffff_ffff, features: FEATURES_KNOWN, clusterId: Buffer.alloc(16), client: 'test/1',
     };
     this.send(Op.HELLO, encode(helloRequest, value));
     await this.world.settle();

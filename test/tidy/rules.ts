@@ -1,6 +1,13 @@
 // The rules of the house as data: who may import whom, which names are banned where, and with what
 // to replace them. `tidy.test.ts` applies them to the tree.
 
+/** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
+export const LAYERS: readonly string[] = [
+  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'http/', 'page/', 'start/', 'upstream/',
+  'tls/', 'client/', 'forward/', 'groups/', 'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
+  'raft/', 'segment/', 'index/', 'text/', 'wire/',
+];
+
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'wire/': ['wire/'],
@@ -16,15 +23,15 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'groups/': ['groups/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
-  'serve/': ['serve/', 'groups/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
   'http/': ['http/', 'forward/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/'],
   'text/': ['text/'],
 };
 
-/** The composition root and the commands may import anything. */
-export const ROOTS: readonly string[] = ['main.ts', 'sidecar.ts', 'start/', 'access/', 'cli/'];
+/** The composition root and the commands may import anything below them. */
+export const ROOTS: readonly string[] = ['main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'start/'];
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [

@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { globSync } from '../support/glob.mjs';
-import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, OUTSIDE, PACKAGES, ROOTS } from './rules.ts';
+import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, LAYERS, OUTSIDE, PACKAGES, ROOTS } from './rules.ts';
 
 const test = suite('tidy');
 
@@ -53,6 +53,20 @@ function startsWithAny(path: string, prefixes: readonly string[]): boolean {
 
 test('finds the sources it is to check', () => {
   assert.ok(product.length > 20);
+});
+
+test('imports go down the layers and never up', () => {
+  const layerOf = (path: string): number => LAYERS.findIndex((layer) => path.startsWith(`src/${layer}`));
+  const findings: string[] = [];
+  for (const source of product) {
+    const layer = layerOf(source.path);
+    if (layer < 0) findings.push(`${source.path}:1: is in none of the LAYERS (test/tidy/rules.ts)`);
+    for (const name of imports(source).filter((target) => target.startsWith('.'))) {
+      const target = normalize(join(dirname(source.path), name));
+      if (layerOf(target) < layer) findings.push(`${source.path}: imports ${target}, which lies above it`);
+    }
+  }
+  none(findings);
 });
 
 test('each folder imports only what the import table allows', () => {

@@ -1,5 +1,5 @@
 // How a node that is in no cluster gets into one: it asks the addresses of `--join` who is there, and founds or joins as
-// catalog/founding.ts decides. The port that it listens on, and the way to the others, are in src/start/joining.ts.
+// catalog/founding.ts decides. The port that it listens on, and the way to the others, are in src/wiring/joining.ts.
 //
 // Invariant: what it promises, founds or joins is on disk before anybody hears of it.
 import { Founding, NO_RECORD } from '../../catalog/founding.ts';

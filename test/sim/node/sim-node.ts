@@ -19,6 +19,7 @@ import { Connection } from '../../../src/tls/connection.ts';
 import { Turn } from '../../../src/tls/turn.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NodeService } from '../../../src/serve/service.ts';
+import { attachFeatures } from '../../../src/start/features.ts';
 import { Session } from '../../../src/wire/session/session.ts';
 import type { SessionConfig } from '../../../src/wire/session/ports.ts';
 import { isOn } from '../mutants.ts';
@@ -294,6 +295,7 @@ export class SimNode {
     if (process !== this.process) return;
     this.node = node;
     this.#service = new NodeService(node, { cluster: this.#nodeConfig(this.#identity), waitsMax: 16 });
+    attachFeatures(node, this.#service);
     this.#trace.say(TraceKind.NODE, `${this.name} is up`);
     this.#tick(process);
     this.#events.up(this);

@@ -1,8 +1,8 @@
 // A sidecar inside an app's process. What a process of its own would need (signals, a ready line) stays with the app.
-import type { EmbeddedSidecar, ServeOptions } from '../client/serve.ts';
-import { settingsOf } from './config.ts';
-import { createLogger } from '../text/logger.ts';
-import { startSidecar } from '../sidecar.ts';
+import type { EmbeddedSidecar, ServeOptions } from './client/serve.ts';
+import { settingsOf } from './start/config.ts';
+import { createLogger } from './text/logger.ts';
+import { startSidecar } from './sidecar.ts';
 
 /** client/serve.ts tells what it does. */
 export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar> {

@@ -7,7 +7,7 @@ import type { Connection } from '../tls/connection.ts';
 import { dial } from '../tls/dial.ts';
 import type { Turn } from '../tls/turn.ts';
 import { parseAddress } from '../text/units.ts';
-import type { Watched } from './watched.ts';
+import type { Watched } from '../start/watched.ts';
 
 /** What tells nodes of the cluster from others. */
 export interface PeerTrust {

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { HostNames } from '../access/host-names.ts';
 import type { OwnCertificate } from '../access/host-names.ts';
-import type { Settings } from './config.ts';
+import type { Settings } from '../start/config.ts';
 import type { HttpPorts } from '../http/handler.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import { Quotas } from '../serve/quotas.ts';
