@@ -6,7 +6,7 @@ import type { Command, CommandInput, ExitCode } from './command.ts';
 import { COMMANDS, HEADINGS, intendedCommand } from './commands.ts';
 import { withClient } from './connection.ts';
 import { interrupted } from './interrupt.ts';
-import { nearest } from './nearest.ts';
+import { nearest } from '../text/nearest.ts';
 import { checkNames } from './operands.ts';
 import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
 

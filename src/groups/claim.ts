@@ -22,6 +22,7 @@ import {
 import { NONE, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import type { Claimant, Dispatcher } from './dispatcher.ts';
+import type { GroupService } from './service.ts';
 
 /**
  * How long a claim waits at another node before it is renewed. That node hears of neither a CANCEL nor a
@@ -41,6 +42,7 @@ abstract class Claim implements Fetching, Waiting {
   waiting = false;
   readonly worker: number;
   readonly maxBytes: number;
+  protected readonly groups: GroupService;
   protected readonly service: NodeService;
   protected readonly client: Client;
   protected readonly id: number;
@@ -49,13 +51,15 @@ abstract class Claim implements Fetching, Waiting {
   /** It was answered or dropped. */
   protected isOver = false;
 
-  constructor(service: NodeService, client: Client, id: number, request: ClaimRequest) {
+  constructor(groups: GroupService, client: Client, id: number, request: ClaimRequest) {
+    const { service } = groups;
     const { session } = client;
+    this.groups = groups;
     this.service = service;
     this.client = client;
     this.id = id;
     this.request = request;
-    this.worker = service.groups.workerOf(client, request.log, request.worker);
+    this.worker = groups.workerOf(client, request.log, request.worker);
     const frameBytes = session.peerMaxFrame - READ_OVERHEAD_SIZE;
     this.maxBytes = Math.min(request.maxBytes || CLAIM_BYTES_MAX, CLAIM_BYTES_MAX, frameBytes);
     this.waitsUntilMs = service.clockMs + (session.draining ? 0 : Math.min(request.waitMs, TIMEOUT_MS_MAX));
@@ -220,7 +224,7 @@ export class ForwardedClaim extends Claim {
   }
 
   async #askOnce(errand: Errand): Promise<void> {
-    const { groups } = this.service;
+    const { groups } = this;
     while (!this.isOver && !this.client.session.wantsData) await this.#pause(0);
     if (this.isOver) return;
     const mayWait = groups.waitsElsewhere < WAITS_ELSEWHERE_MAX;

@@ -52,7 +52,7 @@ export async function createGroup(
       settings,
     });
     // Its leader watches it from now on, also if no request ever names it.
-    service.groups.of(replica)?.get(fields.group);
+    request.groups.of(replica)?.get(fields.group);
     await replica.modules.committed(service.deadline());
     return true;
   } finally {

@@ -18,31 +18,35 @@ import type { Leader } from './leader.ts';
 import type { LedGroup } from './log-groups.ts';
 import type { Reply } from './requests.ts';
 import { GroupRequest } from './requests.ts';
+import type { GroupService } from './service.ts';
 
 type RequestOf<Layout> = GroupRequest<Values<Layout> & { log: string }>;
 
-export const GROUP_HANDLERS: Handlers = {
-  ...handler(Op.CREATE_GROUP, wire.createGroupRequest, 'manage', create),
-  ...handler(Op.DELETE_GROUP, wire.deleteGroupRequest, 'manage', remove),
-  ...handler(Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, 'describe', describe),
-  ...handler(Op.CLAIM, wire.claimRequest, 'consume', claim),
-  ...handler(Op.SETTLE, wire.settleRequest, 'consume', settle),
-  ...handler(Op.EXTEND, wire.extendRequest, 'consume', extend),
-  ...handler(Op.RETRY_DEAD, wire.retryDeadRequest, 'manage', retryDead),
-  ...handler(Op.WORKER_GONE, wire.workerGoneRequest, 'consume', workerGone),
-};
+export function groupHandlers(groups: GroupService): Handlers {
+  return {
+    ...handler(groups, Op.CREATE_GROUP, wire.createGroupRequest, 'manage', create),
+    ...handler(groups, Op.DELETE_GROUP, wire.deleteGroupRequest, 'manage', remove),
+    ...handler(groups, Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, 'describe', describe),
+    ...handler(groups, Op.CLAIM, wire.claimRequest, 'consume', claim),
+    ...handler(groups, Op.SETTLE, wire.settleRequest, 'consume', settle),
+    ...handler(groups, Op.EXTEND, wire.extendRequest, 'consume', extend),
+    ...handler(groups, Op.RETRY_DEAD, wire.retryDeadRequest, 'manage', retryDead),
+    ...handler(groups, Op.WORKER_GONE, wire.workerGoneRequest, 'consume', workerGone),
+  };
+}
 
 function handler<Fields extends { log: string }>(
+  groups: GroupService,
   op: Op,
   codec: Codec<Fields>,
   action: Action,
   handle: (request: GroupRequest<Fields>) => void,
 ): Handlers {
   const kind = { op, codec, action };
-  const handleOp: Handlers[Op] = (service, client, id, payload) => {
+  const handleOp: Handlers[Op] = (_service, client, id, payload) => {
     // Tokens and the log_uid are views, and the payload is valid only during this call.
     const fields = codec.read(new Reader(Buffer.from(payload.rest())));
-    const request = new GroupRequest(service, client, id, kind, fields);
+    const request = new GroupRequest(groups, client, id, kind, fields);
     if (request.hasVersion()) handle(request);
   };
   return { [op]: handleOp };
@@ -91,17 +95,17 @@ function describe(request: RequestOf<typeof wire.describeGroupsRequest>): void {
   };
   if (fields.group !== '')
     request.atGroup(fields.group, null, (group, log) => answer(log.leader.replica, [group]));
-  else request.atLeader(null, (replica) => answer(replica, service.groups.of(replica)?.all() ?? []));
+  else request.atLeader(null, (replica) => answer(replica, request.groups.of(replica)?.all() ?? []));
 }
 
 function claim(request: RequestOf<typeof wire.claimRequest>): void {
-  const { service, client, id, fields } = request;
+  const { client, id, fields } = request;
   if (request.placeElsewhere() !== null) {
-    void new ForwardedClaim(service, client, id, fields).run();
+    void new ForwardedClaim(request.groups, client, id, fields).run();
     return;
   }
   request.atGroup(fields.group, RoomFor.MAINTENANCE, ({ dispatcher }) => {
-    new LocalClaim(service, client, id, fields).begin(dispatcher);
+    new LocalClaim(request.groups, client, id, fields).begin(dispatcher);
     return undefined;
   });
 }
@@ -125,7 +129,7 @@ function settle(request: RequestOf<typeof wire.settleRequest>): void {
 
 function extend(request: RequestOf<typeof wire.extendRequest>): void {
   const { service, client, op, id, fields } = request;
-  const workerOf = (): number => service.groups.workerOf(client, fields.log, fields.worker);
+  const workerOf = (): number => request.groups.workerOf(client, fields.log, fields.worker);
   const place = request.placeElsewhere();
   if (place !== null) {
     const w = new Writer();
@@ -159,7 +163,7 @@ function retryDead(request: RequestOf<typeof wire.retryDeadRequest>): void {
 function workerGone(request: RequestOf<typeof wire.workerGoneRequest>): void {
   const { service, fields } = request;
   request.atLeader(null, (replica) => {
-    for (const { dispatcher } of service.groups.of(replica)?.all() ?? []) {
+    for (const { dispatcher } of request.groups.of(replica)?.all() ?? []) {
       dispatcher.schedule.workerGone(fields.worker, service.clockMs);
     }
     return Promise.resolve(null);

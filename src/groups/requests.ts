@@ -13,6 +13,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { refusalOf } from './leader.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
+import type { GroupService } from './service.ts';
 
 /** Writes an answer; null = one without fields. */
 export type Reply = ((w: Writer) => void) | null;
@@ -26,6 +27,7 @@ interface Named {
 const NAMES_SHOWN_MAX = 10;
 
 export class GroupRequest<Fields extends Named> {
+  readonly groups: GroupService;
   readonly service: NodeService;
   readonly client: Client;
   readonly op: Op;
@@ -35,13 +37,14 @@ export class GroupRequest<Fields extends Named> {
   readonly #action: Action;
 
   constructor(
-    service: NodeService,
+    groups: GroupService,
     client: Client,
     id: number,
     { op, codec, action }: { op: Op; codec: Codec<Fields>; action: Action },
     fields: Fields,
   ) {
-    this.service = service;
+    this.groups = groups;
+    this.service = groups.service;
     this.client = client;
     this.op = op;
     this.id = id;
@@ -116,7 +119,7 @@ export class GroupRequest<Fields extends Named> {
     work: (group: LedGroup, log: LogGroups) => Promise<Reply> | undefined,
   ): void {
     this.atLeader(room, (replica) => {
-      const log = this.service.groups.of(replica);
+      const log = this.groups.of(replica);
       const group = log?.get(name) ?? null;
       if (log === null || group === null) return this.refuseByState(replica, notFound(replica, name));
       log.keepOpen();

@@ -14,6 +14,7 @@ import type { GroupInfo } from '../wire/groups.ts';
 import { workerGoneRequest } from '../wire/groups.ts';
 import { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
+import { groupHandlers } from './handlers.ts';
 import { Leader } from './leader.ts';
 import { LogGroups } from './log-groups.ts';
 import { UNKNOWN_WORKER } from './schedule.ts';
@@ -35,7 +36,7 @@ interface Worker {
 export class GroupService implements LeaderService<LogGroups> {
   /** Claims of this node's clients that wait at other nodes. */
   waitsElsewhere = 0;
-  readonly #service: NodeService;
+  readonly service: NodeService;
   readonly #node: Node;
   readonly #workers = new WeakMap<Client, Worker>();
   readonly #wereOpen = new WeakSet<LogSlot>();
@@ -43,9 +44,10 @@ export class GroupService implements LeaderService<LogGroups> {
   readonly #closed = new WeakMap<LogSlot, { groups: GroupInfo[]; atMs: number }>();
 
   constructor(service: NodeService, node: Node) {
-    this.#service = service;
+    this.service = service;
     this.#node = node;
     node.leaderWork.add(this);
+    service.addHandlers(groupHandlers(this), (client) => this.closed(client));
   }
 
   // As a leader service
@@ -56,7 +58,7 @@ export class GroupService implements LeaderService<LogGroups> {
     // The note outlives a restart, and tells `needsOpen` of the log before anybody asks for it.
     if (ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
     const before = this.#closed.get(slot)?.groups ?? [];
-    return new LogGroups(new Leader(this.#service, replica), before, (groups) => {
+    return new LogGroups(new Leader(this.service, replica), before, (groups) => {
       if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
       else this.#closed.delete(slot);
     });
@@ -74,7 +76,7 @@ export class GroupService implements LeaderService<LogGroups> {
 
   /** Null if the log has never had a group, or this node does not lead it. */
   of(replica: LogReplica): LogGroups | null {
-    const slot = this.#service.find(replica.name, replica.descriptor.uid)?.here;
+    const slot = this.service.find(replica.name, replica.descriptor.uid)?.here;
     return slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
   }
 
@@ -99,7 +101,7 @@ export class GroupService implements LeaderService<LogGroups> {
   #statsOfClosed(slot: LogSlot): GroupInfo[] {
     const closed = this.#closed.get(slot);
     if (closed === undefined || slot.sleep !== null) return [];
-    const passedMs = Math.floor(this.#service.clockMs - closed.atMs);
+    const passedMs = Math.floor(this.service.clockMs - closed.atMs);
     return closed.groups.map((info) => ({
       ...info,
       oldestAgeMs: info.oldestAgeMs && info.oldestAgeMs + passedMs,
@@ -127,7 +129,7 @@ export class GroupService implements LeaderService<LogGroups> {
     const worker = this.#workers.get(client);
     if (worker === undefined) return;
     for (const log of worker.logs) {
-      const errand = new Errand(this.#service, SERVER_IDENTITY);
+      const errand = new Errand(this.service, SERVER_IDENTITY);
       errand
         .ask(Op.WORKER_GONE, (w) => workerGoneRequest.write(w, { log, worker: worker.id }))
         .catch((error: unknown) => {

@@ -239,7 +239,7 @@ test('after a start the figures are known though nobody has asked for the log', 
   await world.advance(2_000);
   const after = await world.restart();
   await after.advance(3_000);
-  const [{ log, groups }] = after.service.groups.stats();
+  const [{ log, groups }] = after.features.groups.stats();
   assert.equal([log, groups[0].backlog, groups[0].held, groups[0].oldestAgeMs], ['jobs', 2, 1, 5_000]);
 });
 
@@ -275,7 +275,7 @@ test('a log with open records stays open, and one without keeps its figures when
   await worker.settle(held);
   await world.advance(30_000);
   assert.not(replicaOf(world));
-  const [{ backlog, oldestAgeMs }] = world.service.groups.stats()[0].groups;
+  const [{ backlog, oldestAgeMs }] = world.features.groups.stats()[0].groups;
   assert.equal([backlog, oldestAgeMs], [1, 60_000]);
   assert.equal((await worker.claim()).map(textOf), ['b']);
 });

@@ -6,7 +6,7 @@ import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups.ts';
 import { CliError, Exit } from '../command.ts';
 import type { CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { parsedOption, withClient } from '../connection.ts';
-import { nearest } from '../nearest.ts';
+import { nearest } from '../../text/nearest.ts';
 import { checkName } from '../operands.ts';
 
 /** Runs `use` on the group that the first two operands name. Rejects with CliError. */

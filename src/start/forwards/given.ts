@@ -2,7 +2,7 @@
 // file can hold the rest of a forward whose URL is a flag. options.ts checks the values.
 //
 // Invariant: no message repeats a value, since a URL may hold a password or a key.
-import { didYouMean } from '../../cli/nearest.ts';
+import { didYouMean } from '../../text/nearest.ts';
 import { Mapping } from '../../text/mapping.ts';
 
 export const FORWARD_KEYS = [
