@@ -18,13 +18,31 @@ export interface ForwardSettings {
   readonly joinBytes: number;
   /** HTTP only: requests under way at once. More than 1 gives up the order. */
   readonly parallel: number;
+  /** HTTP only: the statuses, from 400 to 599, that make a dead letter. All other failures are retried. */
+  readonly deadStatuses?: readonly number[] | undefined;
+  /** HTTP only: what happens to a refused record once REFUSALS_IN_A_ROW have been refused. */
+  readonly onRefusals?: RefusalPolicy | undefined;
+  /** HTTP only: requests a second, at most; 0 = no limit. It may be a fraction. */
+  readonly rate?: number | undefined;
+  /** Set if a leader of an older build would send something else. Nothing is sent below that version. */
+  readonly needs?: { readonly version: number; readonly what: string } | undefined;
 }
+
+export const REFUSAL_POLICIES = ['dead-letter', 'hold'] as const;
+export type RefusalPolicy = (typeof REFUSAL_POLICIES)[number];
+
+/** So many refusals in a row point at the settings and not at the records. */
+export const REFUSALS_IN_A_ROW = 10;
 
 export const FORWARD_DEFAULTS = {
   budgetBytes: 2 ** 30,
   joinRecords: 1,
   joinBytes: 2 ** 20,
   parallel: 1,
+  /** Only these say something about the record. A wrong password or path must not destroy data. */
+  deadStatuses: [400, 413, 422],
+  onRefusals: 'dead-letter',
+  rate: 0,
 } as const;
 
 export const FORWARD_PARALLEL_MAX = 64;

@@ -144,6 +144,9 @@ export class LogSetup {
     if (conflict !== '') throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message: conflict });
     const what = `the forward ${this.#forwards[0]!.name}`;
     await directory.activeVersion.require({ version: FORWARDS.activeVersion, what, mayRaise: true });
+    for (const { needs } of this.#forwards) {
+      if (needs !== undefined) await directory.activeVersion.require({ ...needs, mayRaise: true });
+    }
     const reports = await Promise.all(
       this.#forwards.map(({ name: forward }) =>
         changeAtLeader(this.#service, SERVER_IDENTITY, { log, forward, change: Change.CREATE, offset: NONE }),

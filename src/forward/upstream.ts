@@ -1,5 +1,5 @@
-// The ports through which a forward reaches its target. Types only: src/upstream/ has the real ones, and the
-// simulator its own.
+// The ports through which a forward reaches its target. src/upstream/ has the real ones, and the simulator its
+// own.
 //
 // Every call settles by itself, within the upstream's timeout. A rejection means "no answer", and is retried
 // for ever. Its message is shown in status and in the server's log, so it must hold no secret.
@@ -24,6 +24,10 @@ export interface Delivery {
   readonly logUid: string;
   /** At least one, with consecutive offsets. */
   readonly records: readonly SourceRecord[];
+  /** Takes the place of `logUid` in the idempotency key: the log_uid from before a restore or undelete. */
+  readonly keySeed?: string | undefined;
+  /** The idempotency key that a dead letter has stored. A key in the record's own headers wins over it. */
+  readonly key?: string | undefined;
 }
 
 export interface HttpAnswer {
@@ -33,6 +37,13 @@ export interface HttpAnswer {
   readonly retryAfterMs: number;
   /** The start of the body (at most 1 KiB) without secrets. For UNSENDABLE, the reason. */
   readonly text: string;
+  /** A 2xx whose body says that a part of the request was rejected. `text` then says what the body does. */
+  readonly isPartial?: boolean | undefined;
+}
+
+/** A request on an open connection has made no progress for the timeout. It may have arrived. */
+export class UpstreamTimeout extends Error {
+  override name = 'UpstreamTimeout';
 }
 
 /**
@@ -47,6 +58,8 @@ export interface HttpUpstream {
   canJoin(first: SourceRecord, next: SourceRecord): boolean;
   /** Builds, signs and sends one request. The same delivery gives the same idempotency key. */
   send(delivery: Delivery): Promise<HttpAnswer>;
+  /** The idempotency key that `send` gives this delivery. */
+  keyOf?(delivery: Delivery): string;
   /** Rejects the `send` of this very object, if that is still under way. */
   abort?(delivery: Delivery): void;
   /** Rejects what is under way. Called once, when the node stops. */
