@@ -4,11 +4,14 @@ import type { PeerWatch } from '../peers/watch.ts';
 import type { RaftContext, ReplicaContext } from '../replica/context.ts';
 import type { Ages } from './ages.ts';
 import type { TrustedClock } from './clock.ts';
+import type { DueClock } from './due-clock.ts';
 import type { Space } from './space.ts';
 
 export interface NodeContext extends ReplicaContext {
   readonly raft: RaftContext & { readonly watch: PeerWatch };
   readonly clock: TrustedClock;
+  readonly dueClock: DueClock;
+  readonly logsMax: number;
   readonly ages: Ages;
   readonly space: Space;
 }

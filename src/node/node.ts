@@ -28,6 +28,7 @@ import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';
 import { TrustedClock } from './clock.ts';
 import type { Clock } from './clock.ts';
+import { DueClock } from './due-clock.ts';
 import type { NodeContext } from './context.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { ClusterPeers } from './cluster/ports.ts';
@@ -201,6 +202,8 @@ export class Node {
       disk,
       journal: await RaftStateJournal.open(disk),
       clock,
+      dueClock: new DueClock(ports.clock, ports.defer, () => clock.serverClocks()),
+      logsMax: config.logsMax,
       ages: new Ages(kept?.ages),
       space: new Space({
         disk,
@@ -294,8 +297,9 @@ export class Node {
 
   /** Checks deadlines, retention and disk space. Called about every 50 ms, after waiting input was read. */
   tick(): void {
-    const { clock, space, ages } = this.context;
+    const { clock, dueClock, space, ages } = this.context;
     clock.observe();
+    dueClock.observe();
     const nowMs = clock.monotonicMs();
     // Also while it stops: its last commits may need entries that wait for the pace.
     this.context.catchUpPace.tick(nowMs);
