@@ -11,6 +11,7 @@ import type { CatchUpPace } from './catch-up/pace.ts';
 import type { CommandMachine } from './commands.ts';
 import type { Counters } from './counters.ts';
 import type { IdleWatch } from './group/ports.ts';
+import type { RecordBudget } from './records/cache.ts';
 import type { LogReplica } from './replica.ts';
 import type { LogDescriptor } from './settings.ts';
 
@@ -88,6 +89,8 @@ export interface ReplicaContext {
   readonly catchUpPace: CatchUpPace;
   readonly counters: Counters;
   readonly slabs: SlabPool;
+  /** For the unpacked records that groups, forwards and schedules keep. */
+  readonly recordBudget: RecordBudget;
   /** Open files of sealed segments. */
   readonly handles: HandleCache;
   /** At most pool − 2 syncs at once. */

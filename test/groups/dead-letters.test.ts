@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { chunkOf } from '../../src/groups/records.ts';
+import { chunkOf } from '../../src/replica/records/chunk.ts';
 import { readerLags } from '../../src/replica/read.ts';
 import { BatchBuilder, buildBatch, stampBatch } from '../../src/wire/batch.ts';
 import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../src/wire/groups.ts';

@@ -86,7 +86,7 @@ const CONSTANTS = [
   ['Rest of a lease', 'wire/groups.ts', 'LEASE_MS_AFTER_DISCONNECT'],
   ['Error text of a settlement', 'wire/groups.ts', 'ERROR_SIZE_MAX'],
   ['Claims of a node', 'groups/claim.ts', 'WAITS_ELSEWHERE_MAX'],
-  ['Decompressed records', 'groups/records.ts', 'CACHE_BYTES_MAX'],
+  ['Decompressed records', 'replica/records/cache.ts', 'CACHE_BYTES_MAX'],
   ['Parallel commands', 'cli/groups/work.ts', 'PARALLEL_MAX'],
   ["Headers in a command's", 'cli/groups/environment.ts', 'HEADERS_SIZE_MAX'],
   ['Time from SIGTERM', 'cli/groups/program.ts', 'KILL_AFTER_MS'],

@@ -131,7 +131,7 @@ function readError(error: unknown, start: ReadStart): unknown {
 
 function jsonOfRecord(record: ScannedRecord): string {
   const { offset, appendTime, clientTime } = record;
-  const headers = record.ownHeaders();
+  const headers = record.headers();
   return formatJsonRecord({
     offset,
     appendTime,

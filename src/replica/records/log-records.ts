@@ -1,0 +1,137 @@
+// The records of a log, by offset, for the server's own work on its leader. It asks the replica and not the
+// service, so that work is no client: it has no quota, and does not keep an idle sidecar alive.
+import { DamageError } from '../../segment/damage.ts';
+import { ColdError } from '../../segment/lookup.ts';
+import { baseOffset, batchCount } from '../../wire/batch.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { indexToRead, lostBelow, readCachedData, readStoredData } from '../read.ts';
+import type { LogReplica } from '../replica.ts';
+import { ChunkCache } from './cache.ts';
+import type { Chunk, StoredRecord } from './chunk.ts';
+import { chunkOf, unreadable, unreadableChunk } from './chunk.ts';
+import { UnreadableError } from './unpack.ts';
+
+/** Bytes of one read: where the records after it are wanted next, and where they may not be. */
+export const READ_AHEAD_SIZE = 256 * 1024;
+export const READ_ONE_SIZE = 16 * 1024;
+
+export const TRIMMED = 'retention or a trim deleted the records';
+const DAMAGED = 'the records are damaged on disk';
+
+/** Entries of one read of a chunk. The last records of a log can be followed by millions of claims. */
+const ENTRIES_MAX = 2_048;
+
+export interface LogRecordsOptions {
+  /**
+   * A claim's entry comes after its records, so it cannot be committed without them, and both can share one
+   * sync. Such a reader must be used within one term of leadership, in which no entry is replaced.
+   */
+  readonly seesUncommitted: boolean;
+  readonly chunksMax?: number;
+}
+
+export class LogRecords {
+  readonly #replica: LogReplica;
+  readonly #cache: ChunkCache;
+  readonly #seesUncommitted: boolean;
+
+  constructor(replica: LogReplica, { seesUncommitted, chunksMax }: LogRecordsOptions) {
+    this.#replica = replica;
+    this.#cache = new ChunkCache(replica.context.recordBudget, chunksMax);
+    this.#seesUncommitted = seesUncommitted;
+  }
+
+  /** Null unless it is in memory. The offset is below the end that this reader sees. */
+  peek(offset: number, readSize: number): StoredRecord | null {
+    if (offset < this.#replica.logStart) return unreadable(TRIMMED);
+    return this.#peekChunk(offset, readSize)?.at(offset) ?? null;
+  }
+
+  /** Rejects with ProtocolError where a later try may succeed. */
+  async load(offset: number, readSize: number): Promise<StoredRecord> {
+    return (await this.loadChunk(offset, readSize)).at(offset);
+  }
+
+  /** As `load`, with the neighbours of the record. Whoever keeps them does so outside of the node's budget. */
+  async loadChunk(offset: number, readSize: number): Promise<Chunk> {
+    let chunk = this.#peekChunk(offset, readSize);
+    if (chunk !== null) return chunk;
+    try {
+      chunk = chunkOf(await readBatches(this.#replica, offset, readSize, ENTRIES_MAX));
+    } catch (error) {
+      if (!(error instanceof UnreadableError)) throw error;
+      chunk = unreadableChunk(offset, error.next, error.message);
+    }
+    this.#cache.add(chunk);
+    return chunk;
+  }
+
+  #peekChunk(offset: number, readSize: number): Chunk | null {
+    const replica = this.#replica;
+    if (offset < replica.logStart) return null;
+    const known = this.#cache.chunkAt(offset);
+    if (known !== null || offset < lostBelow(replica)) return known;
+    const { log } = replica;
+    try {
+      const index = indexToRead(log, offset);
+      const lastIndex = this.#seesUncommitted ? log.lastIndex : replica.commitIndex;
+      const run = readCachedData(log, index, readSize, Math.min(index + ENTRIES_MAX, lastIndex));
+      if (run === null || run.bytes === 0) return null;
+      this.#cache.add(chunkOf(run.buffers));
+    } catch (error) {
+      // `load` waits for the files, or says what is wrong.
+      if (![ColdError, DamageError, ProtocolError].some((kind) => error instanceof kind)) throw error;
+    }
+    return this.#cache.chunkAt(offset);
+  }
+}
+
+/**
+ * Runs of whole committed batches, the first of which holds `offset`. Rejects with UnreadableError, or with
+ * ProtocolError where a later try may succeed. Damage is final only where no other replica can repair it.
+ */
+export async function readBatches(
+  replica: LogReplica,
+  offset: number,
+  sizeMax: number,
+  entriesMax = Infinity,
+): Promise<Buffer[]> {
+  checkReadable(replica, offset);
+  const { log, context } = replica;
+  replica.pin();
+  await context.readGate.enter();
+  try {
+    const index = await log.ask(() => indexToRead(log, offset));
+    // The search passes over lost batches, and may end after the commit index.
+    const first = offset < replica.committedEnd ? Math.min(index, replica.commitIndex) : index;
+    const run = await readStoredData(log, first, sizeMax, Math.min(first + entriesMax, replica.commitIndex));
+    if (run.bytes > 0 && holds(run.buffers[0]!, offset)) return run.buffers;
+  } catch (error) {
+    checkReadable(replica, offset);
+    const { code, options } = replica.readFailure(error);
+    const damagedTo = code === ErrorCode.DATA_LOSS ? options.range!.committedEnd : 0;
+    if (damagedTo > offset) throw new UnreadableError(damagedTo, DAMAGED);
+    throw new ProtocolError(code, options);
+  } finally {
+    context.readGate.leave();
+    replica.unpin();
+  }
+  checkReadable(replica, offset);
+  throw new ProtocolError(ErrorCode.OVERLOADED, { message: `offset ${offset} cannot be read from disk now` });
+}
+
+function holds(run: Buffer, offset: number): boolean {
+  return baseOffset(run, 0) <= offset && offset < baseOffset(run, 0) + batchCount(run, 0);
+}
+
+function checkReadable(replica: LogReplica, offset: number): void {
+  const { condition, logStart, group } = replica;
+  if (condition.reads !== 0) throw new ProtocolError(condition.reads);
+  if (offset < logStart) throw new UnreadableError(logStart, TRIMMED);
+  const readable = lostBelow(replica);
+  if (offset >= readable) return;
+  const message = `the segment files of offsets ${logStart} to ${readable - 1} are missing`;
+  if (group.core.isSoleVoter) throw new UnreadableError(readable, message);
+  // Another replica has them.
+  throw new ProtocolError(ErrorCode.BEHIND, { message: `${message} on the leader, until it is repaired` });
+}

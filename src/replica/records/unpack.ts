@@ -1,0 +1,131 @@
+// From a stored batch to the records that its producer gave. HTTP, groups, forwards and schedules all ask
+// here, so they agree on what a record is and on which ones cannot be read.
+//
+// The server stores compressed bodies unseen, and checks only the lengths of other records. So a batch whose
+// checksums hold can still be broken. If its lengths do not add up, all of it is unreadable; otherwise a
+// malformed record spoils only itself.
+import * as zlib from 'node:zlib';
+import * as batch from '../../wire/batch.ts';
+import { readU16, readU32, writeU16, writeU32 } from '../../wire/bytes.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
+import { Compression } from '../../wire/ops.ts';
+import { RECORD_HEADERS, RecordReader } from '../../wire/record.ts';
+import { isNoted } from '../../wire/stream.ts';
+
+export const MALFORMED = 'the record is malformed';
+
+type Decompress = (packed: Buffer, options: ZlibOptions, done: zlib.CompressCallback) => void;
+
+interface ZlibOptions {
+  readonly maxOutputLength: number;
+  readonly chunkSize: number;
+}
+
+const reader = new RecordReader();
+
+/** The records from the wanted offset up to `next` will never be readable. */
+export class UnreadableError extends Error {
+  override name = 'UnreadableError';
+  readonly next: number;
+
+  constructor(next: number, message: string) {
+    super(message);
+    this.next = next;
+  }
+}
+
+/** Bytes of the records of a batch, by what it says of itself. */
+export function unpackedSize(buffer: Buffer, at: number): number {
+  const size = batch.bodyLen(buffer, at);
+  if (batch.batchCompression(buffer, at) === Compression.NONE) return size;
+  return size < 4 ? 0 : Math.min(readU32(buffer, at + BATCH_HEADER_SIZE), BATCH_SIZE_MAX);
+}
+
+/**
+ * The records of a verified data batch, whose lengths hold. They may be a view of `buffer`.
+ * @throws UnreadableError, or ProtocolError if this Node.js lacks the compression
+ */
+export function unpack(buffer: Buffer, at: number): Buffer {
+  const body = bodyOf(buffer, at);
+  if (batch.batchCompression(buffer, at) === Compression.NONE) return checked(buffer, at, body);
+  const decompress = isGzip(buffer, at) ? zlib.gunzipSync : zlib.zstdDecompressSync;
+  let records: Buffer;
+  try {
+    records = decompress(body.subarray(4), zlibOptions(buffer, at));
+  } catch (error) {
+    throw broken(buffer, at, (error as Error).message);
+  }
+  return checked(buffer, at, records);
+}
+
+/** As `unpack`, with the decompression on another thread. */
+export async function unpackInBackground(buffer: Buffer, at: number): Promise<Buffer> {
+  if (batch.batchCompression(buffer, at) === Compression.NONE) return unpack(buffer, at);
+  const decompress: Decompress = isGzip(buffer, at) ? zlib.gunzip : zlib.zstdDecompress;
+  const records = await new Promise<Buffer>((resolve, reject) => {
+    decompress(bodyOf(buffer, at).subarray(4), zlibOptions(buffer, at), (error, result) => {
+      if (error === null) resolve(result);
+      else reject(broken(buffer, at, error.message));
+    });
+  });
+  return checked(buffer, at, records);
+}
+
+/** Where the record at `start` of unpacked records ends. */
+export function recordEnd(records: Buffer, start: number): number {
+  return start + 4 + readU32(records, start);
+}
+
+export function isWellFormed(records: Buffer, start: number): boolean {
+  return reader.reset(records, start, recordEnd(records, start)).next();
+}
+
+function bodyOf(buffer: Buffer, at: number): Buffer {
+  return buffer.subarray(at + BATCH_HEADER_SIZE, at + batch.batchSize(buffer, at));
+}
+
+/** Else it is zstd. @throws ProtocolError */
+function isGzip(buffer: Buffer, at: number): boolean {
+  if (batch.batchCompression(buffer, at) === Compression.GZIP) return true;
+  if (zlib.zstdDecompressSync !== undefined) return false;
+  const offset = batch.baseOffset(buffer, at);
+  const message = `offset ${offset} is compressed with zstd: run sidelog on Node.js 22.15 or newer`;
+  throw new ProtocolError(ErrorCode.UNSUPPORTED_COMPRESSION, { message });
+}
+
+function zlibOptions(buffer: Buffer, at: number): ZlibOptions {
+  const size = unpackedSize(buffer, at);
+  // The result keeps zlib's buffer alive, which would have 16 KiB for the smallest batch.
+  const chunkSize = Math.min(256 * 1024, Math.max(zlib.constants.Z_MIN_CHUNK, size + 1));
+  return { maxOutputLength: Math.max(1, size), chunkSize };
+}
+
+function checked(buffer: Buffer, at: number, records: Buffer): Buffer {
+  const size = unpackedSize(buffer, at);
+  if (records.length !== size)
+    throw broken(buffer, at, `${records.length} bytes came out instead of ${size}`);
+  if (batch.checkRecords(records, 0, size, batch.batchCount(buffer, at)) !== 0) {
+    throw broken(buffer, at, 'its records are malformed');
+  }
+  return isNoted(buffer, at) ? withoutNote(records) : records;
+}
+
+function broken(buffer: Buffer, at: number, reason: string): UnreadableError {
+  const next = batch.baseOffset(buffer, at) + batch.batchCount(buffer, at);
+  return new UnreadableError(next, `the producer's batch cannot be decompressed: ${reason}`);
+}
+
+/** The first header of the first record of a noted batch is the server's own (wire/stream.ts). */
+function withoutNote(records: Buffer): Buffer {
+  if (!isWellFormed(records, 0) || reader.headersCount === 0) return records;
+  const { headersStart, headersCount, flags } = reader;
+  const nameEnd = headersStart + 2 + readU16(records, headersStart);
+  const noteEnd = nameEnd + 2 + readU16(records, nameEnd);
+  const cutStart = headersCount === 1 ? headersStart - 2 : headersStart;
+  const own = Buffer.concat([records.subarray(0, cutStart), records.subarray(noteEnd)]);
+  writeU32(own, 0, readU32(records, 0) - (noteEnd - cutStart));
+  if (headersCount === 1) own[4] = flags & ~RECORD_HEADERS;
+  else writeU16(own, headersStart - 2, headersCount - 1);
+  return own;
+}
