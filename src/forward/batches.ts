@@ -1,27 +1,17 @@
-// The batches of a forwarded log: taken apart into records for HTTP, or joined into one for another sidelog.
-import * as zlib from 'node:zlib';
+// The batches of a forwarded log, joined into one for another sidelog.
+import { isWellFormed, MALFORMED, recordEnd, UnreadableError, unpack } from '../replica/records/unpack.ts';
 import * as batch from '../wire/batch.ts';
 import { readU32, Writer, writeU16, writeU32 } from '../wire/bytes.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { Compression } from '../wire/ops.ts';
-import { RecordReader } from '../wire/record.ts';
-import type { SourceRecord } from './upstream.ts';
 
 /** A compressed batch of this raw size travels as it is. Smaller ones are joined, which saves round trips. */
 const KEEP_COMPRESSED_SIZE = 32 * 1024;
-/** Decoded records take far more memory than their bytes. */
-const DECODED_RECORDS_MAX = 4096;
 
-/** The records from the wanted offset up to `next` will never be readable. */
-export class UnreadableError extends Error {
-  override name = 'UnreadableError';
-  readonly next: number;
-
-  constructor(next: number, message: string) {
-    super(message);
-    this.next = next;
-  }
+interface SourceRecords {
+  readonly bytes: Buffer;
+  readonly count: number;
 }
 
 /** One committed batch, whose checksums hold. */
@@ -59,76 +49,34 @@ export class SourceBatch {
     return w.copy();
   }
 
-  /** The bytes of its records from `from` on. @throws UnreadableError, ProtocolError */
-  recordBytes(from: number): Buffer {
-    const bytes = this.compression === Compression.NONE ? this.body : this.#decompressed();
-    let at = 0;
-    for (let offset = this.baseOffset; offset < from; offset++) at += 4 + readU32(bytes, at);
-    return at === 0 ? bytes : bytes.subarray(at);
-  }
-
-  /** The server stores compressed bodies unseen, so a producer may have sent a broken one. */
-  #decompressed(): Buffer {
-    const { body } = this;
-    const decompress = this.compression === Compression.GZIP ? zlib.gunzipSync : zlib.zstdDecompressSync;
-    if (decompress === undefined) {
-      const message = `offset ${this.baseOffset} is compressed with zstd: run sidelog on Node 22.15 or newer`;
-      throw new ProtocolError(ErrorCode.UNSUPPORTED_COMPRESSION, { message });
-    }
-    const broken = (why: string): Error =>
-      new UnreadableError(this.nextOffset, `the producer's batch cannot be decompressed: ${why}`);
-    let bytes: Buffer;
-    try {
-      bytes = decompress(body.subarray(4), { maxOutputLength: Math.max(1, readU32(body, 0)) });
-    } catch (error) {
-      throw broken((error as Error).message);
-    }
-    const count = this.nextOffset - this.baseOffset;
-    if (batch.checkRecords(bytes, 0, bytes.length, count) !== 0) throw broken('its records are malformed');
-    return bytes;
+  /** Its records from `from` on, up to the first malformed one. @throws UnreadableError, ProtocolError */
+  records(from: number): SourceRecords {
+    const all = unpack(this.#buffer, this.#at);
+    let start = 0;
+    for (let offset = this.baseOffset; offset < from; offset++) start = recordEnd(all, start);
+    let end = start;
+    let count = 0;
+    for (; end < all.length && isWellFormed(all, end); end = recordEnd(all, end)) count++;
+    if (count === 0) throw new UnreadableError(from + 1, MALFORMED);
+    return { bytes: all.subarray(start, end), count };
   }
 }
 
 /** The batches in runs of whole data batches. */
-export function* batchesOf(runs: readonly Buffer[]): Generator<SourceBatch> {
+function* batchesOf(runs: readonly Buffer[]): Generator<SourceBatch> {
   for (const run of runs) {
     for (let at = 0; at < run.length; at += batch.batchSize(run, at)) yield new SourceBatch(run, at);
   }
 }
 
 /** Null if they cannot be read, and the caller has other records to send first. */
-function recordBytesUnless(hasOthers: boolean, source: SourceBatch, from: number): Buffer | null {
+function recordsUnless(hasOthers: boolean, source: SourceBatch, from: number): SourceRecords | null {
   try {
-    return source.recordBytes(from);
+    return source.records(from);
   } catch (error) {
     if (hasOthers && (error instanceof UnreadableError || error instanceof ProtocolError)) return null;
     throw error;
   }
-}
-
-/** At least one record from `from` on, and no more after `sizeMax` bytes. Throws as `recordBytes` does. */
-export function decodeRecords(runs: readonly Buffer[], from: number, sizeMax: number): SourceRecord[] {
-  const records: SourceRecord[] = [];
-  const reader = new RecordReader();
-  let size = 0;
-  for (const source of batchesOf(runs)) {
-    const bytes = recordBytesUnless(records.length > 0, source, from);
-    if (bytes === null) break;
-    const { appendTime } = source;
-    reader.reset(bytes, 0, bytes.length);
-    while (reader.next()) {
-      const { clientTime } = reader;
-      const offset = from + records.length;
-      const headers = reader.headers();
-      records.push({ offset, appendTime, clientTime, key: reader.key(), value: reader.value(), headers });
-      if (records.length === DECODED_RECORDS_MAX) return records;
-    }
-    if (reader.corrupt && records.length === 0)
-      throw new UnreadableError(from + 1, 'the record is malformed');
-    size += bytes.length;
-    if (reader.corrupt || size >= sizeMax) break;
-  }
-  return records;
 }
 
 /** Records from one offset up to `next`, as a batch for the upstream. */
@@ -148,7 +96,7 @@ export interface JoinLimits {
   readonly keepsCompressed: boolean;
 }
 
-/** Copies records byte for byte, so keys, headers and client times stay. Throws as `recordBytes` does. */
+/** Copies records byte for byte, so keys, headers and client times stay. Throws as `records` does. */
 export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinLimits): Joined {
   const w = new Writer(BATCH_HEADER_SIZE + runs.reduce((size, run) => size + run.length, 0));
   w.raw(Buffer.alloc(BATCH_HEADER_SIZE));
@@ -161,9 +109,9 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
       w.raw(source.body);
       return finish(w, from, source.nextOffset, source, source.compression);
     }
-    const bytes = recordBytesUnless(last !== undefined, source, next);
-    if (bytes === null) break;
-    const available = source.nextOffset - next;
+    const records = recordsUnless(last !== undefined, source, next);
+    if (records === null) break;
+    const { bytes, count: available } = records;
     const countMax = BATCH_RECORDS_MAX - (next - from);
     const room = Math.max(limits.sizeMax - w.length, last === undefined ? 4 + readU32(bytes, 0) : 0);
     const fitsWhole = bytes.length <= room && available <= countMax;
@@ -172,7 +120,7 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
     w.raw(fitsWhole ? bytes : bytes.subarray(0, sizeOfRecords(bytes, count)));
     next += count;
     last = source;
-    if (!fitsWhole) break;
+    if (next < source.nextOffset) break;
   }
   return finish(w, from, next, last!, Compression.NONE);
 }
@@ -180,7 +128,15 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
 function travelsCompressed(source: SourceBatch, { sizeMax, keepsCompressed }: JoinLimits): boolean {
   if (!keepsCompressed || source.compression === Compression.NONE) return false;
   const { body } = source;
-  return readU32(body, 0) >= KEEP_COMPRESSED_SIZE && BATCH_HEADER_SIZE + body.length <= sizeMax;
+  if (readU32(body, 0) < KEEP_COMPRESSED_SIZE || BATCH_HEADER_SIZE + body.length > sizeMax) return false;
+  try {
+    return source.records(source.baseOffset).count === source.nextOffset - source.baseOffset;
+  } catch (error) {
+    // This Node.js lacks the compression, and the upstream may have it.
+    if (error instanceof ProtocolError) return true;
+    if (error instanceof UnreadableError) return false;
+    throw error;
+  }
 }
 
 function countThatFits(bytes: Buffer, room: number, countMax: number): number {

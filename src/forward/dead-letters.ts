@@ -5,12 +5,12 @@ import { DeadLetterWriter } from '../serve/dead-letters.ts';
 import type { DeadLetter } from '../wire/dead-letter.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import type { Logs } from '../wire/session/logs.ts';
-import { decodeRecords, UnreadableError } from './batches.ts';
+import { UnreadableError } from '../replica/records/unpack.ts';
 import { LOST } from './position.ts';
 import type { ForwardPosition } from './position.ts';
 import { ForwardError } from './retries.ts';
 import type { ForwardSettings } from './settings.ts';
-import { readRuns } from './source.ts';
+import { ForwardSource } from './source.ts';
 
 const LOG_LINE_EVERY_MS = 1_000;
 
@@ -88,8 +88,7 @@ export class DeadLetters {
     }
     if (answer !== '') details['answer'] = answer;
     try {
-      const [record] = decodeRecords(await readRuns(this.#replica, offset, 1), offset, 1);
-      const { key, value, headers, clientTime } = record!;
+      const { key, value, headers, clientTime } = await new ForwardSource(this.#replica).load(offset, 1);
       return {
         offset,
         record: { key, value, headers: headers.length > 0 ? headers : undefined, clientTime },

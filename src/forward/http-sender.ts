@@ -5,16 +5,15 @@
 // again has the same records, and therefore the same idempotency key.
 import type { ForwardRow } from '../replica/modules/forwards.ts';
 import { ProtocolError } from '../wire/errors.ts';
-import { decodeRecords, UnreadableError } from './batches.ts';
+import { UnreadableError } from '../replica/records/unpack.ts';
 import type { Failure } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
-import { readRuns, TRIMMED } from './source.ts';
+import { ForwardSource, TRIMMED } from './source.ts';
 import { UNSENDABLE } from './upstream.ts';
 import type { Delivery, HttpAnswer, HttpUpstream, SourceRecord } from './upstream.ts';
 
 /** Only these say something about the record. A wrong password or path must not destroy data. */
 const REFUSALS: ReadonlySet<number> = new Set([UNSENDABLE, 400, 413, 422]);
-const READ_SIZE = 256 * 1024;
 
 class Request {
   readonly records: readonly SourceRecord[];
@@ -40,9 +39,7 @@ export class HttpSender implements Sender {
   readonly #parts: SenderParts;
   readonly #upstream: HttpUpstream;
   #requests: Request[] = [];
-  /** Read ahead; those before `#taken` are in requests. */
-  #records: readonly SourceRecord[] = [];
-  #taken = 0;
+  readonly #source: ForwardSource;
   /** Counts dropped requests, too. */
   #underWay = 0;
   /** Reading ahead has failed. It is tried again when the position gets there. */
@@ -51,6 +48,7 @@ export class HttpSender implements Sender {
   constructor(parts: SenderParts, upstream: HttpUpstream) {
     this.#parts = parts;
     this.#upstream = upstream;
+    this.#source = new ForwardSource(parts.replica);
   }
 
   get isBusy(): boolean {
@@ -132,25 +130,18 @@ export class HttpSender implements Sender {
     const taken: SourceRecord[] = [];
     let size = 0;
     for (let offset = from; taken.length < settings.joinRecords && offset < replica.committedEnd; offset++) {
+      let record: SourceRecord;
       try {
-        if (this.#records[this.#taken]?.offset !== offset) await this.#read(offset);
+        record = this.#source.peek(offset) ?? (await this.#source.load(offset));
       } catch (error) {
         if (offset === from || !isReadFailure(error)) throw error;
         break;
       }
-      const record = this.#records[this.#taken]!;
       size += record.value?.length ?? 0;
       if (offset > from && (size > settings.joinBytes || !this.#upstream.canJoin(taken[0]!, record))) break;
       taken.push(record);
-      this.#taken++;
     }
-    if (this.#taken === this.#records.length) this.#records = [];
     return taken;
-  }
-
-  async #read(from: number): Promise<void> {
-    this.#records = decodeRecords(await readRuns(this.#parts.replica, from, READ_SIZE), from, READ_SIZE);
-    this.#taken = 0;
   }
 
   #launch(): void {

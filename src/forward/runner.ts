@@ -10,7 +10,7 @@ import { ProtocolError } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import type { Logs } from '../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
-import { UnreadableError } from './batches.ts';
+import { UnreadableError } from '../replica/records/unpack.ts';
 import { HttpSender } from './http-sender.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { ForwardPosition } from './position.ts';

@@ -4,15 +4,17 @@
 // Invariant: records that are given up are passed here first, and upstream after that. So a cursor that is
 // ahead of the position stands for records that really arrived.
 import type { ForwardRow } from '../replica/modules/forwards.ts';
+import { readBatches } from '../replica/records/log-records.ts';
+import { UnreadableError } from '../replica/records/unpack.ts';
 import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
-import { joinBatches, UnreadableError } from './batches.ts';
+import { joinBatches } from './batches.ts';
 import type { Joined } from './batches.ts';
 import { LoopGuard } from './loops.ts';
 import { needsFit, originAt, resume } from './resume.ts';
 import type { Fit, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
-import { batchAt, readRuns, TRIMMED } from './source.ts';
+import { batchAt, TRIMMED } from './source.ts';
 import type { SidelogUpstream, UpstreamCursor } from './upstream.ts';
 
 /** An idle forward asks this often whether the upstream still has everything. */
@@ -170,7 +172,7 @@ export class SidelogSender implements Sender {
   async #join(row: ForwardRow, from: number): Promise<Joined> {
     const { end } = originAt(row, from);
     const limits = { end, sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed };
-    return joinBatches(await readRuns(this.#parts.replica, from, limits.sizeMax), from, limits);
+    return joinBatches(await readBatches(this.#parts.replica, from, limits.sizeMax), from, limits);
   }
 
   #refused(row: ForwardRow, { batch, next, isCompressed }: Joined, answer: string): void {

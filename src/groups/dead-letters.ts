@@ -15,9 +15,11 @@ import { From } from '../wire/ops.ts';
 import type { LogRef, Logs, LogState } from '../wire/session/logs.ts';
 import type { Leader } from './leader.ts';
 import { letterOf, readLetter } from './letters.ts';
-import { READ_AHEAD_SIZE, READ_ONE_SIZE } from './log-records.ts';
-import type { Chunk, StoredRecord } from './records.ts';
-import { ChunkCache, chunkOf, keyHashOf, unreadableChunk } from './records.ts';
+import { READ_AHEAD_SIZE, READ_ONE_SIZE } from '../replica/records/log-records.ts';
+import type { Chunk, StoredRecord } from '../replica/records/chunk.ts';
+import { ChunkCache } from '../replica/records/cache.ts';
+import { chunkOf, unreadableChunk } from '../replica/records/chunk.ts';
+import { keyHashOf } from './records.ts';
 import type { Schedule } from './schedule.ts';
 
 const WRITE_AGAIN_MS = 1_000;
@@ -38,7 +40,7 @@ interface Scan {
 }
 
 export class DeadLetters {
-  readonly cache = new ChunkCache();
+  readonly cache: ChunkCache;
   /** Why the last letters could not be written; '' = they could. */
   failure = '';
   readonly #leader: Leader;
@@ -56,6 +58,7 @@ export class DeadLetters {
     const { service, replica, context } = leader;
     const { group } = schedule;
     this.#leader = leader;
+    this.cache = new ChunkCache(leader.context.recordBudget);
     this.#schedule = schedule;
     this.#group = group;
     this.#changed = changed;

@@ -18,9 +18,10 @@ import {
 import { NONE } from '../wire/limits.ts';
 import { DeadLetters } from './dead-letters.ts';
 import type { Leader } from './leader.ts';
-import { READ_AHEAD_SIZE } from './log-records.ts';
-import type { StoredRecord } from './records.ts';
-import { bytesOf, keyHashOf } from './records.ts';
+import { READ_AHEAD_SIZE } from '../replica/records/log-records.ts';
+import type { StoredRecord } from '../replica/records/chunk.ts';
+import { bytesOf } from '../replica/records/chunk.ts';
+import { keyHashOf } from './records.ts';
 import { Schedule } from './schedule.ts';
 
 /** A read that has failed is tried again after this time. */

@@ -10,7 +10,7 @@ import type { NodeService } from '../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { OPEN_PER_GROUP_MAX, OPEN_PER_GROUP_MIN, OPEN_PER_LOG_MAX } from '../wire/groups.ts';
 import { Op } from '../wire/ops.ts';
-import { LogRecords } from './log-records.ts';
+import { LogRecords } from '../replica/records/log-records.ts';
 
 /** Room on disk that is asked for before changes are staged. */
 const ENTRY_SIZE = 4_096;
@@ -36,7 +36,7 @@ export class Leader {
     this.context = service.parts.context;
     this.replica = replica;
     this.table = replica.modules.view(GROUPS);
-    this.records = new LogRecords(replica);
+    this.records = new LogRecords(replica, { seesUncommitted: true });
   }
 
   get nowMs(): number {

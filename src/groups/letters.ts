@@ -4,8 +4,9 @@ import type { GroupRows, Row } from '../replica/modules/group-rows.ts';
 import type { DeadLetter } from '../wire/dead-letter.ts';
 import { splitDeadHeaders } from '../wire/dead-letter.ts';
 import { contentOf } from '../wire/groups.ts';
-import type { StoredRecord } from './records.ts';
-import { bytesOf, withContent } from './records.ts';
+import type { StoredRecord } from '../replica/records/chunk.ts';
+import { bytesOf } from '../replica/records/chunk.ts';
+import { withContent } from './records.ts';
 
 /** A letter of this very group, as it was read back. */
 export interface OwnLetter {

@@ -9,7 +9,6 @@ import type { Leader } from './leader.ts';
 
 const STATS_EVERY_MS = 1_000;
 /** Records that nobody has asked for in this time leave the memory. */
-const SWEEP_EVERY_MS = 5_000;
 
 export interface LedGroup {
   readonly dispatcher: Dispatcher;
@@ -25,7 +24,6 @@ export class LogGroups implements LeaderTask {
   #isPinned = false;
   #isDeferred = false;
   #statsAtMs = 0;
-  #sweepAtMs = 0;
 
   /** `before` is what the log's last task gave to `stopped`: a trim may have opened the log ahead of this one. */
   constructor(leader: Leader, before: readonly GroupInfo[], stopped: (last: GroupInfo[]) => void) {
@@ -89,11 +87,6 @@ export class LogGroups implements LeaderTask {
       this.#statsAtMs = nowMs + STATS_EVERY_MS;
       for (const { stats } of this.#groups.values()) void stats.refresh();
       this.#warnOfLosses();
-    }
-    if (nowMs >= this.#sweepAtMs) {
-      this.#sweepAtMs = nowMs + SWEEP_EVERY_MS;
-      this.leader.records.cache.sweep();
-      for (const { dispatcher } of this.#groups.values()) dispatcher.letters.cache.sweep();
     }
   }
 

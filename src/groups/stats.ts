@@ -13,8 +13,8 @@ import {
 import { NONE } from '../wire/limits.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
-import { READ_ONE_SIZE } from './log-records.ts';
-import type { StoredRecord } from './records.ts';
+import { READ_ONE_SIZE } from '../replica/records/log-records.ts';
+import type { StoredRecord } from '../replica/records/chunk.ts';
 
 /** Each read that finds damage is logged, so one that has failed is not repeated at once. */
 const READ_AGAIN_MS = 30_000;

@@ -118,7 +118,7 @@ function offsetAfterDamage({ status, detail }: ProtocolError): number | undefine
 function viewOf(record: ScannedRecord): RecordView {
   const key = record.key();
   const value = record.value();
-  const headers = record.ownHeaders();
+  const headers = record.headers();
   const headersSize = headers.reduce((sum, [name, bytes]) => sum + name.length + bytes.length, 0);
   return {
     offset: record.offset,

@@ -18,6 +18,7 @@ import { CatchUpPace } from '../replica/catch-up/pace.ts';
 import { MemoryGate } from '../replica/context.ts';
 import type { LogEvent } from '../replica/context.ts';
 import { Counters } from '../replica/counters.ts';
+import { RecordBudget } from '../replica/records/cache.ts';
 import { isFault, settingsFromWish } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
@@ -215,6 +216,7 @@ export class Node {
       memory,
       counters,
       slabs: new SlabPool(),
+      recordBudget: new RecordBudget(config.maxBatchBytes),
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit) }),
       syncGate: new SyncGate(config.syncsMax),
       readGate: new SyncGate(READS_AT_ONCE),
@@ -321,6 +323,7 @@ export class Node {
     else if (clock.vagueSinceMs >= 0) ages.renew(clock.vagueSinceMs, clock.passedMsMax());
     this.#timeFile.tick(nowMs);
     this.context.handles.shrink();
+    this.context.recordBudget.tick(nowMs);
     this.replicas.opener.tick(nowMs);
     this.replicas.trash.tick();
     this.#scrub.tick(this.replicas.slots());

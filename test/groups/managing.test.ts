@@ -296,7 +296,7 @@ test('a backlog on disk is handed out in order, around damage', async () => {
   assert.equal(offsets, [0, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
   assert.equal(
     (await back.letters()).map(({ facts }) => facts.lost),
-    ['it is damaged on disk'],
+    ['the records are damaged on disk'],
   );
 });
 
