@@ -57,8 +57,19 @@ export interface AccessFiles {
 export async function openAccessFiles({ tokens, policy }: Settings, logger: Logger): Promise<AccessFiles> {
   return {
     tokens: tokens === null ? null : await watch('tokens', tokens, (text) => new Tokens(parseTokens(text)), logger),
-    rules: policy === null ? null : await watch('policy', policy, parseRules, logger),
+    rules: policy === null ? null : await watch('policy', policy, (text) => rulesOf(text, logger), logger),
   };
+}
+
+function rulesOf(text: string, logger: Logger): Rules {
+  const rules = parseRules(text);
+  if (rules.warning === '') return rules;
+  logger.log('warn', 'policy has a doubtful line', {
+    reason: rules.warning,
+    effect: 'clients that the line was meant for may be refused',
+    remedy: 'none if that is the name of a client; else correct the file, which is reloaded without a restart',
+  });
+  return rules;
 }
 
 function watch<T extends { readonly size: number }>(

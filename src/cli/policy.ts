@@ -32,6 +32,7 @@ async function check({ values, operands }: CommandInput): Promise<ExitCode> {
   if (action === undefined) throw new CliError(`"${word}" is no action; expected ${ACTIONS.join(', ').replace(/, ([^,]*)$/, ' or $1')}`, Exit.usage);
   const file = setting(values, 'policy') ?? USUAL;
   const { text, rules } = readRules(file);
+  if (rules.warning !== '') process.stderr.write(`sidelog: warning: ${file}: ${rules.warning}\n`);
   const line = rules.find(subject, action, log)?.line ?? null;
   const rule = line === null ? null : lineOf(text, line);
   if (!process.stdout.isTTY) printJson({ allowed: rule !== null, file, line, rule });

@@ -9,7 +9,7 @@ import { durationOption } from './amounts.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import {
-  choiceOption, CONNECTION_OPTIONS, connectOptions, explain, numberOption, withClient,
+  abandon, choiceOption, CONNECTION_OPTIONS, connectOptions, explain, numberOption, withClient,
 } from './connection.ts';
 import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
@@ -19,13 +19,16 @@ import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
 import { checkStdout, outputTaken } from './stdout.ts';
 import { Progress } from './terminal.ts';
-import { whyUndelivered } from './undelivered.ts';
+import { isServerSilent, NO_ANSWER, whyUndelivered } from './undelivered.ts';
 
 /** Large batches make long inputs fast, because each waits for the one before it. */
 const BATCH_RECORDS_DEFAULT = 10_000;
 const BATCH_BYTES = 1024 * 1024;
 /** Enough for a restart of the server. */
 const TIMEOUT_MS_DEFAULT = 30_000;
+/** Between these, --timeout also bounds the wait for a connection. */
+const CONNECT_MS_MIN = 2_000;
+const CONNECT_MS_MAX = 10_000;
 const INPUT_FORMATS = ['lines', 'text', 'json'] as const;
 const COMPRESSIONS = ['none', 'gzip', 'zstd'] as const;
 const INPUT_HELP = [
@@ -77,7 +80,8 @@ input from its first line; the server knows how many lines it has under NAME. A 
 without a newline is skipped until it is complete. Each line is a batch of its own.`,
   run(input) {
     const plan = planOf(input);
-    return withClient(input.values, (client) => produce(client, plan, input.values));
+    const connectTimeoutMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, plan.timeoutMs));
+    return withClient(input.values, (client) => produce(client, plan, input.values), { connectTimeoutMs });
   },
 };
 
@@ -201,7 +205,9 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
   printResult(values, { ...tally, seconds }, summaryOf(plan.log, tally));
   const stored = tally.records === 0 ? '' : `; records stored before that: ${tally.records}`;
   if (failure !== null) {
-    const why = await whyUndelivered(connectOptions(values), plan.log, failure);
+    const isSilent = await isServerSilent(client, failure);
+    if (isSilent) abandon(client);
+    const why = isSilent ? NO_ANSWER : await whyUndelivered(connectOptions(values), plan.log, failure);
     throw withMore(explain(failure), why + stored);
   }
   if (fault instanceof CliError) throw fault;

@@ -1,8 +1,20 @@
 // Why records were not delivered in time, and what helps. A request that waits for a leader ends without
 // a word from the server, so the cluster is asked.
-import { ErrorCode, SidelogError } from '../client/client.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Client, ErrorCode, SidelogError } from '../client/client.ts';
 import { fetchCluster } from './cluster/page.ts';
 import type { ServerOptions } from './connection.ts';
+
+export const NO_ANSWER = '; the server did not answer; see: sidelog cluster status';
+const PING_MS = 1500;
+
+/** Whether the records timed out at a server that answers nothing. Asking it more would take long. */
+export async function isServerSilent(client: Client, error: unknown): Promise<boolean> {
+  if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) return false;
+  if (error.cause !== undefined) return false;
+  const answered = client.ping().catch(() => undefined);
+  return (await Promise.race([answered, sleep(PING_MS, 'silent')])) === 'silent';
+}
 
 /** Words to put after the error's own; '' if there is nothing to add. */
 export async function whyUndelivered(server: ServerOptions, log: string, error: unknown): Promise<string> {
@@ -13,5 +25,5 @@ export async function whyUndelivered(server: ServerOptions, log: string, error: 
   const status = await fetchCluster(server).catch(() => null);
   const found = status?.logs.find(({ name, isDeleted }) => name === log && !isDeleted);
   if (found !== undefined && !found.isServed) return `; ${found.problem}; ${found.remedy}`;
-  return refusal === null ? '; the server did not answer; see: sidelog cluster status' : '';
+  return refusal === null ? NO_ANSWER : '';
 }

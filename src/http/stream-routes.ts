@@ -28,6 +28,7 @@ export const STREAM: Methods = {
     answer(call.response, status, headers);
   },
   async POST(call) {
+    await call.logs.permitAppend(call.log);
     refuseForeignConditions(call);
     const { status, headers } = await appendTo(call, await call.body());
     answer(call.response, status, headers);

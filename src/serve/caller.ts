@@ -122,6 +122,12 @@ export class Caller extends Exchange implements Logs {
     await this.#send(Op.DELETE_LOG, messages.deleteLogRequest, ref);
   }
 
+  async permitAppend(log: string): Promise<void> {
+    if (this.#service.parts.policy.allows(this.identity, 'produce', log)) return;
+    // The service words, counts and audits the refusal.
+    await this.append({ log }, { batch: Buffer.alloc(0), note: stream.NO_NOTE, expectedOffset: NONE });
+  }
+
   append(ref: LogRef, { batch, note, expectedOffset }: Append): Promise<AppendStreamResponse> {
     const request = { log: ref.log, logUid: ref.logUid, batch, note, expectedOffset };
     // Making and closing a stream are audited, so they take the long way.

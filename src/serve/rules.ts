@@ -29,6 +29,8 @@ const KNOWN_MAX = 10_000;
 const KNOWN_RULES_MAX = 100_000;
 
 export class Rules {
+  /** About the first line that is valid and probably not what was meant; '' = none. */
+  readonly warning: string;
   /** Subject → its rules, as `packRule` writes them. */
   readonly #rules: StringTable;
   /** User or group → the groups that it is in. */
@@ -36,7 +38,8 @@ export class Rules {
   readonly #known = new Map<string, readonly Rule[]>();
   #knownRules = 0;
 
-  constructor(rules: StringTable, groups: StringTable) {
+  constructor(rules: StringTable, groups: StringTable, warning = '') {
+    this.warning = warning;
     this.#rules = rules;
     this.#groups = groups;
   }
@@ -99,6 +102,7 @@ export function parseRules(text: string): Rules {
   const rules = new StringTable();
   const groups = new StringTable();
   let hasDoubtfulGroup = false;
+  let warning = '';
   for (const row of rowsOf(text)) {
     const [kind, ...fields] = row.cells;
     try {
@@ -112,9 +116,17 @@ export function parseRules(text: string): Rules {
       throw rowError(row, (error as Error).message);
     }
     hasDoubtfulGroup ||= mayEndInComment(row);
+    warning ||= warningOfStar(row);
   }
   if (hasDoubtfulGroup) checkDoubtfulGroups(text, (name) => rules.has(name) || groups.has(name));
-  return new Rules(rules, groups);
+  return new Rules(rules, groups, warning);
+}
+
+/** It is not refused, since a wildcard certificate has such a name. */
+function warningOfStar({ line, cells: [, client = ''] }: Row): string {
+  if (!client.includes('*')) return '';
+  const problem = `"${excerpt(client)}" is no pattern, and matches only a client of exactly that name`;
+  return `line ${line}: ${problem}; for several, make a group with g, USER, GROUP`;
 }
 
 function rowsOf(text: string): Iterable<Row> {

@@ -177,4 +177,29 @@ test('files with secrets are read as editors save them', () => {
   assert.throws(() => parseHeaders('a=b%0D%0Ac'), /line 1: .*invisible/);
 });
 
+test('the other variables of an app never become headers', () => {
+  const otel = 'OTEL_EXPORTER_OTLP_HEADERS';
+  const mistakes = [
+    `${otel}=api-key=a\nDATABASE_PASSWORD=${SECRET}`,
+    `${otel}=api-key=a\ndb_password=${SECRET}`,
+    `${otel}: api-key=a\nDATABASE_PASSWORD: ${SECRET}`,
+    `# ${otel}=api-key=a\nPGPASSWORD=${SECRET}\nPORT=80`,
+  ];
+  for (const content of mistakes) {
+    const forward = { a: { url: HTTPS, headersFile: fileWith(content) } };
+    assertRefused(() => settingsOf({ forward }), /line 2: .*environment variable/);
+  }
+  assert.equal(parseHeaders('API_KEY=a'), { api_key: 'a' });
+  assert.equal(parseHeaders(`${otel}: a=1\nX-B: 2`), { a: '1', 'x-b': '2' });
+});
+
+test('a signing key that was wrapped is not taken for two', () => {
+  const long = Buffer.alloc(96, 'key').toString('base64');
+  for (const wrapped of [`whsec_${long.replace(/.{64}/, '$&\n')}`, long.replace(/.{76}/, '$&\n')]) {
+    assert.throws(() => parseSigningKeys(wrapped), /line 2: .*rest of the key above/);
+  }
+  assert.is(parseSigningKeys(`whsec_${long}\nwhsec_${long}`).length, 2);
+  assert.is(parseSigningKeys(`${KEY.toString('base64')}\n${KEY.toString('base64')}`).length, 2);
+});
+
 test.run();

@@ -22,6 +22,7 @@ export const SPOOL: Methods = { POST: spool };
 
 async function spool(call: Call): Promise<void> {
   const { request, response, ports, log, rest } = call;
+  await call.logs.permitAppend(log);
   const fault = rest === '' ? null : pathFault(rest);
   if (fault !== null) throw new HttpError(400, `the path after the log's name is not accepted: ${fault}`);
   const value = await call.bodyAsSent();

@@ -13,6 +13,9 @@ const LOOK_EVERY_MS = 1000;
 const HEADERS_SIZE_MAX = 16 * 1024;
 const SIGNING_KEYS_MAX = 8;
 const SIGNING_KEY_SIZE_MIN = 16;
+/** Encoders break base64 after 60 to 76 characters, and pad only its last line. */
+const MAY_BE_WRAPPED = /^[^=]{60,}$/;
+const OTEL_HEADERS = /^(export\s+)?OTEL_\w*HEADERS\s*[=:]\s*/;
 
 /** They frame the request, or are made for each one. */
 const OWN_HEADERS = [
@@ -78,8 +81,10 @@ function plainValue(number: number, written: string): string {
 /** The names come back in lower case. */
 export function parseHeaders(text: string): Record<string, string> {
   const headers = new Map<string, string>();
+  const lines = [...contentLines(text)];
+  refuseOtherVariables(lines);
   let size = 0;
-  for (const { number, text: line } of contentLines(text)) {
+  for (const { number, text: line } of lines) {
     size += line.length;
     if (size > HEADERS_SIZE_MAX) throw new RangeError(`the headers have more than ${HEADERS_SIZE_MAX} bytes`);
     for (const [written, value] of headersOnLine(number, line)) {
@@ -94,11 +99,22 @@ export function parseHeaders(text: string): Record<string, string> {
   return Object.fromEntries(headers);
 }
 
+/** An app's whole environment has its other passwords too, which must not go to the target. */
+function refuseOtherVariables(lines: readonly Line[]): void {
+  const others = lines.filter(({ text }) => !OTEL_HEADERS.test(text));
+  const isEnvironment = others.length < lines.length;
+  const variable = isEnvironment ? /^(export\s|[\w.]+\s*=|[A-Z\d_]+\s*:)/ : /^(export\s|[A-Z\d_]+\s*=)/;
+  const found = lines.length > 1 ? others.find(({ text }) => variable.test(text)) : undefined;
+  if (found === undefined) return;
+  const advice = 'give the headers a file of their own, with lines such as "X-Api-Key: KEY"';
+  throw new RangeError(`line ${found.number}: this looks like an environment variable; ${advice}`);
+}
+
 /** `Name: value`, or `a=1,b=2` with percent-encoded values, as vendors give it for OpenTelemetry. */
 function headersOnLine(number: number, line: string): [string, string][] {
   const header = /^([\w.-]+)\s*:\s*(.+)$/s.exec(line);
-  if (header !== null) return [[header[1]!, header[2]!]];
-  const list = plainValue(number, line.replace(/^(export\s+)?OTEL_\w*HEADERS=/, ''));
+  if (header !== null && !OTEL_HEADERS.test(line)) return [[header[1]!, header[2]!]];
+  const list = plainValue(number, line.replace(OTEL_HEADERS, ''));
   return list.split(',').map((item) => {
     // The padding of a bare secret in base64 is no value.
     const pair = /^([\w.-]+)\s*=\s*([^=].*)$/.exec(item.trim());
@@ -120,8 +136,15 @@ export function parseToken(text: string): string {
 export function parseSigningKeys(text: string): Buffer[] {
   const keys: Buffer[] = [];
   const advice = 'make one with: echo "whsec_$(openssl rand -base64 32)"';
+  let above = '';
   for (const { number, text: line } of contentLines(text)) {
-    const base64 = plainValue(number, line).replace(/^whsec_/, '');
+    const written = plainValue(number, line);
+    const base64 = written.replace(/^whsec_/, '');
+    if (base64 === written && MAY_BE_WRAPPED.test(above)) {
+      const rule = 'write each key on one line that begins with whsec_';
+      throw new RangeError(`line ${number}: this looks like the rest of the key above; ${rule}`);
+    }
+    above = written;
     const key = Buffer.from(base64, 'base64');
     if (!/^[A-Za-z0-9+/]+={0,2}$/.test(base64) || key.length < SIGNING_KEY_SIZE_MIN) {
       const expected = `whsec_ and at least ${SIGNING_KEY_SIZE_MIN} bytes in base64`;

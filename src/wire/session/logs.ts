@@ -156,6 +156,8 @@ export interface Logs {
   alter(ref: LogRef, change: SettingsChange): Promise<void>;
   delete(ref: LogRef): Promise<void>;
 
+  /** Rejects as `append` would without the permission. For callers that work before they append. */
+  permitAppend(log: string): Promise<void>;
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
   append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
   /** Appends and moves an origin's cursor in one step (wire/origin.ts). */
