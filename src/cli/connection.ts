@@ -104,16 +104,26 @@ function readPem(path: string, flag: string): Buffer {
   }
 }
 
+const abandoned = new WeakSet<Client>();
+
+/** Its server answers nothing, so `withClient` does not wait for an orderly end after a failure. */
+export function abandon(client: Client): void {
+  abandoned.add(client);
+}
+
 /** Runs `use` with a connected client and closes it; every failure of the client becomes a CliError. */
-export async function withClient<T>(values: OptionValues, use: (client: Client) => Promise<T>): Promise<T> {
-  const client = await connected(connectOptions(values));
+export async function withClient<T>(
+  values: OptionValues, use: (client: Client) => Promise<T>, more: Pick<ConnectOptions, 'connectTimeoutMs'> = {},
+): Promise<T> {
+  const client = await connected({ ...connectOptions(values), ...more });
   try {
     const result = await use(client);
     await client.close();
     return result;
   } catch (error) {
     // The first error matters, not what closing fails with after it.
-    await client.close().catch(() => undefined);
+    const closed = client.close().catch(() => undefined);
+    if (!abandoned.has(client)) await closed;
     throw explain(error);
   }
 }

@@ -149,6 +149,7 @@ function addText(body: Writer, text: string): void {
 
 async function append(call: Call): Promise<void> {
   const { request, response, logs, log, ports } = call;
+  await logs.permitAppend(log);
   const { headers } = request;
   const {
     format = formatOf(headers['content-type']),
