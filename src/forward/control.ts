@@ -2,8 +2,8 @@
 //
 // The asynchronous calls work through any node of a cluster: the log's leader answers. They reject with
 // ProtocolError, whose message says what to do:
-//   POSITION_NOT_FOUND   there is no such forward
-//   FORBIDDEN            looking takes any permission on the log, changing takes admin
+//   POSITION_NOT_FOUND   there is no such forward, or the identity has no permission on its log
+//   FORBIDDEN            changing takes admin on the log
 //   POSITION_MISMATCH    the forward is not where the call needs it (nothing to skip, another offset)
 //   INVALID_ARGUMENT     the call does not apply to this forward
 //   and those of any request: NO_LEADER, TIMEOUT, OFFSET_OUT_OF_RANGE, …
@@ -52,7 +52,10 @@ export interface ForwardStatus {
   readonly discarded: number;
   /** Failed tries since this leader took over. */
   readonly failures: number;
-  /** Why it retries or holds, or else a warning of a gap upstream; '' = all is well. One printable line. */
+  /**
+   * Why it retries or holds, or else a warning; '' = all is well. One printable line. It ends with the
+   * upstream's own words only for those who may consume the log.
+   */
   readonly lastError: string;
   /** Unix ms; 0 = never. */
   readonly lastErrorAt: number;
@@ -95,7 +98,7 @@ export interface ForwardControl {
    * spool calls it before each append, and it costs next to nothing after the first time.
    */
   ensurePositions(log: string): Promise<void>;
-  /** For metrics: the forwards whose logs this node leads, and those that it cannot set up. */
+  /** The forwards whose logs this node leads, and those that it cannot set up. It quotes no record. */
   local(): ForwardStatus[];
 
   /** By name: all that the identity may see, with positions whose forward has left the settings. */

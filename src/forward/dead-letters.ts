@@ -61,7 +61,7 @@ export class DeadLetters {
         },
         confirm: () => position.confirm(),
       });
-      position.buried(row, lost > 0);
+      position.markDead(row, lost > 0);
       if (lost > 0 && isReadable) this.#logTooLarge(row, dying);
       else this.#log(row, dying, lost > 0);
     } catch (error) {

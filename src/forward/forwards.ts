@@ -4,9 +4,9 @@ import { FORWARDS } from '../replica/modules/forwards.ts';
 import type { Node } from '../node/node.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { leftOverOf } from '../wire/forward-control.ts';
+import { orphanOf } from '../wire/forward-control.ts';
 import { NONE } from '../wire/limits.ts';
+import { Op } from '../wire/ops.ts';
 import type { Logs } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
@@ -23,10 +23,10 @@ import { ForwardService } from './leader-service.ts';
 import { forwardHandlers } from './handlers.ts';
 import { changeAtLeader } from './leaders.ts';
 import { Change } from './messages.ts';
-import type { Report } from './messages.ts';
+import { type ForwardOp, ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
 import { LogSetup } from './setup.ts';
-import { Survey } from './survey.ts';
+import { StatusCollector } from './status-collector.ts';
 import type { Forward } from './upstream.ts';
 import { waitFor } from './wait.ts';
 
@@ -46,7 +46,8 @@ export class Forwards implements ForwardControl {
   readonly #options: ForwardsOptions;
   readonly #logs: Logs;
   readonly #leaderService: ForwardService;
-  readonly #survey: Survey;
+  readonly #statuses: StatusCollector;
+  readonly #permissions: ForwardPermissions;
   readonly #setups = new Map<string, LogSetup>();
   /** Of the waits in progress. */
   readonly #alarms = new Set<Alarm>();
@@ -64,12 +65,13 @@ export class Forwards implements ForwardControl {
     this.configured = forwards.map(({ settings }) => settings);
     this.#options = options;
     this.#logs = logs;
+    this.#permissions = new ForwardPermissions(service.parts);
     this.#leaderService = leaderService;
     for (const log of leaderService.logs) {
       const ofLog = this.configured.filter((settings) => settings.log === log);
       this.#setups.set(log, new LogSetup(service, logs, ofLog));
     }
-    this.#survey = new Survey(service, logs, leaderService, this.#setups);
+    this.#statuses = new StatusCollector(service, logs, leaderService, this.#setups);
     node.context.awaitsPosition = (replica) => leaderService.awaitsPosition(replica);
     node.leaderWork.add(leaderService);
     service.addHandlers(forwardHandlers(leaderService));
@@ -111,20 +113,22 @@ export class Forwards implements ForwardControl {
   }
 
   local(): ForwardStatus[] {
-    return this.#survey.local(this.#options.node.replicas.slots());
+    const statuses = this.#statuses.local(this.#options.node.replicas.slots());
+    return statuses.map((status) => this.#permissions.shown(SERVER_IDENTITY, status));
   }
 
-  list(identity: Identity): Promise<ForwardStatus[]> {
-    return this.#survey.list(identity);
+  async list(identity: Identity): Promise<ForwardStatus[]> {
+    return (await this.#statuses.list(identity)).map((status) => this.#permissions.shown(identity, status));
   }
 
   async status(identity: Identity, name: string): Promise<ForwardStatus> {
-    return named(await this.#survey.ofLogOrUnknown(await this.#logOf(identity, name)), name);
+    const log = await this.#logOf(identity, name, Op.DESCRIBE_FORWARDS);
+    return this.#permissions.shown(identity, named(await this.#statuses.ofLogOrUnknown(log), name));
   }
 
   async wait(identity: Identity, name: string, options: ForwardWait): Promise<ForwardWaitResult> {
     const { service } = this.#options;
-    const log = await this.#logOf(identity, name);
+    const log = await this.#logOf(identity, name, Op.DESCRIBE_FORWARDS);
     const alarm = new Alarm(service.parts.deadlines);
     this.#alarms.add(alarm);
     try {
@@ -133,8 +137,10 @@ export class Forwards implements ForwardControl {
         sleep: (untilMs) => alarm.sleep(untilMs),
         isOver: () => this.#isStopped,
         look: async (patienceMs) => {
-          const { logUid, forwards } = await this.#survey.ofLog(log, patienceMs, name);
-          return { logUid, status: named(forwards, name) };
+          // The policy may have changed during the wait.
+          if (!this.#permissions.maySee(identity, Op.DESCRIBE_FORWARDS, log)) throw noSuchForward(name);
+          const { logUid, forwards } = await this.#statuses.ofLog(log, patienceMs, name);
+          return { logUid, status: this.#permissions.shown(identity, named(forwards, name)) };
         },
       });
     } finally {
@@ -142,71 +148,67 @@ export class Forwards implements ForwardControl {
     }
   }
 
-  async skip(identity: Identity, name: string, options: ForwardSkip): Promise<ForwardSkipResult> {
-    const { discard, offset = NONE } = options;
-    const log = await this.#logOf(identity, name);
-    const report = await this.#change(identity, log, name, discard ? Change.DISCARD : Change.SKIP, offset);
-    return { offset: report.before!, status: named(report.forwards, name) };
+  skip(identity: Identity, name: string, options: ForwardSkip): Promise<ForwardSkipResult> {
+    return this.#change(identity, name, options.discard ? Change.DISCARD : Change.SKIP, options.offset);
   }
 
   async newOrigin(identity: Identity, name: string): Promise<ForwardStatus> {
-    const log = await this.#logOf(identity, name);
-    return named((await this.#change(identity, log, name, Change.NEW_ORIGIN, NONE)).forwards, name);
+    return (await this.#change(identity, name, Change.NEW_ORIGIN)).status;
   }
 
   async move(identity: Identity, name: string, to: number | 'earliest' | 'next'): Promise<ForwardStatus> {
-    const log = await this.#logOf(identity, name);
-    const report =
-      typeof to === 'number'
-        ? await this.#change(identity, log, name, Change.MOVE, to)
-        : await this.#change(
-            identity,
-            log,
-            name,
-            to === 'next' ? Change.MOVE_TO_END : Change.MOVE_TO_START,
-            NONE,
-          );
-    return named(report.forwards, name);
+    if (typeof to === 'number') return (await this.#change(identity, name, Change.MOVE, to)).status;
+    const change = to === 'next' ? Change.MOVE_TO_END : Change.MOVE_TO_START;
+    return (await this.#change(identity, name, change)).status;
   }
 
   async forget(identity: Identity, name: string): Promise<void> {
+    const { node, service } = this.#options;
     const listed = await this.list(identity);
-    const leftOver = leftOverOf(listed, name);
-    if (leftOver === undefined) {
-      await this.#logOf(identity, name);
+    const orphan = orphanOf(listed, name);
+    const log = await this.#logToChange(identity, name, orphan?.log);
+    if (orphan === undefined) {
       const isOwn = this.configured.some((settings) => settings.name === name);
-      const { nodeName } = this.#options.node.context;
+      const { nodeName } = node.context;
       throw stillConfigured(isOwn ? nodeName : named(listed, name).leader || nodeName, name);
     }
-    await this.#change(identity, leftOver.log, name, Change.FORGET, NONE);
+    await changeAtLeader(service, identity, { log, forward: name, change: Change.FORGET, offset: NONE });
   }
 
   /** The log of a forward that the identity may see. */
-  async #logOf(identity: Identity, name: string): Promise<string> {
-    const { log } =
-      this.configured.find((settings) => settings.name === name) ?? named(await this.list(identity), name);
-    if (this.#options.service.parts.policy.allows(identity, 'describe', log)) return log;
-    const message = `"${identity.name}" has no permission on the log of the forward ${name}`;
-    throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
+  async #logOf(identity: Identity, name: string, op: ForwardOp): Promise<string> {
+    const log = this.configured.find((settings) => settings.name === name)?.log;
+    if (log !== undefined && this.#permissions.maySee(identity, op, log)) return log;
+    return named(await this.#statuses.list(identity), name).log;
   }
 
+  /** The log of a forward that the identity may change, once the cluster knows forwards. */
+  async #logToChange(identity: Identity, name: string, known?: string): Promise<string> {
+    const log = known ?? (await this.#logOf(identity, name, Op.CHANGE_FORWARD));
+    this.#permissions.checkChange(identity, log, name);
+    const need = { version: FORWARDS.activeVersion, what: `the forward ${name}`, mayRaise: false };
+    await this.#options.node.directory.activeVersion.require(need);
+    return log;
+  }
+
+  /** The result's offset is the position before the change. */
   async #change(
     identity: Identity,
-    log: string,
     forward: string,
     change: Change,
-    offset: number,
-  ): Promise<Report> {
-    const { node, service } = this.#options;
-    const need = { version: FORWARDS.activeVersion, what: `the forward ${forward}`, mayRaise: false };
-    await node.directory.activeVersion.require(need);
-    return changeAtLeader(service, identity, { log, forward, change, offset });
+    offset = NONE,
+  ): Promise<ForwardSkipResult> {
+    const log = await this.#logToChange(identity, forward);
+    const report = await changeAtLeader(this.#options.service, identity, { log, forward, change, offset });
+    return {
+      offset: report.before!,
+      status: this.#permissions.shown(identity, named(report.forwards, forward)),
+    };
   }
 }
 
-function named(statuses: readonly ForwardStatus[], name: string): ForwardStatus {
+function named<Status extends ForwardStatus>(statuses: readonly Status[], name: string): Status {
   const status = statuses.find((each) => each.name === name);
-  if (status !== undefined) return status;
-  const message = `there is no forward ${name}: "sidelog forward list" shows those that there are`;
-  throw new ProtocolError(ErrorCode.POSITION_NOT_FOUND, { message });
+  if (status === undefined) throw noSuchForward(name);
+  return status;
 }

@@ -7,7 +7,7 @@ import { Op } from '../wire/ops.ts';
 import { PositionChange } from './changes.ts';
 import type { ForwardService } from './leader-service.ts';
 import { Change, changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
-import type { ChangeRequest, Report } from './messages.ts';
+import type { ChangeRequest, LeaderReport } from './messages.ts';
 
 /** For the audit log and the server's own. */
 const EFFECTS: Record<Change, string> = {
@@ -46,7 +46,7 @@ async function describe(
   leaderService: ForwardService,
   replica: LogReplica,
   deadlineMs: number,
-): Promise<Report> {
+): Promise<LeaderReport> {
   // A sole voter on a full or broken disk does not lead, and still knows the truth.
   const { writes } = replica.condition;
   const isStuck = writes === ErrorCode.STORAGE_FULL || writes === ErrorCode.LOG_STOPPED;
@@ -59,7 +59,7 @@ async function change(
   replica: LogReplica,
   request: ChangeRequest,
   by: string,
-): Promise<Report> {
+): Promise<LeaderReport> {
   const before = await new PositionChange(leaderService, replica, request).carryOut();
   if (request.change !== Change.CREATE) {
     const fields = {
@@ -74,12 +74,12 @@ async function change(
   return { ...(await reportOf(leaderService, replica)), before };
 }
 
-async function reportOf(leaderService: ForwardService, replica: LogReplica): Promise<Report> {
+async function reportOf(leaderService: ForwardService, replica: LogReplica): Promise<LeaderReport> {
   await leaderService.renewAges(replica);
   return { logUid: replica.descriptor.uid, forwards: leaderService.statusesOf(replica) };
 }
 
-function reply(client: Client, op: Op, id: number, work: Promise<Report>): void {
+function reply(client: Client, op: Op, id: number, work: Promise<LeaderReport>): void {
   work.then(
     (report) => client.session.reply(id, op, (w) => reportResponse.write(w, { report })),
     (error: unknown) => {

@@ -183,8 +183,8 @@ export class HttpSender implements Sender {
 /** Null if the answer is final. */
 function failureOf({ status, text, retryAfterMs }: HttpAnswer): Failure | null {
   if ((status >= 200 && status < 300) || REFUSALS.has(status)) return null;
-  const message = `the upstream answered ${status}${noteOn(status)}${text === '' ? '' : `: ${text}`}`;
-  return { kind: 'retrying', message, pauseMsMin: retryAfterMs };
+  const message = `the upstream answered ${status}${noteOn(status)}`;
+  return { kind: 'retrying', message, quote: text, pauseMsMin: retryAfterMs };
 }
 
 function noteOn(status: number): string {

@@ -6,11 +6,10 @@ import { FORWARDS } from '../replica/modules/forwards.ts';
 import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { BacklogAges } from './ages.ts';
-import type { ForwardStatus } from './control.ts';
-import { LeftOvers, warnOfRename } from './leftovers.ts';
+import { OrphanWarnings, warnOfRename } from './orphans.ts';
 import { Runner } from './runner.ts';
 import type { RunnerPorts } from './runner.ts';
-import { leaderStatus } from './status.ts';
+import { leaderStatus, type QuotingStatus } from './status.ts';
 import type { Forward } from './upstream.ts';
 
 /** The forwards of one log, for one term. */
@@ -39,7 +38,7 @@ export class ForwardService implements LeaderService<LogTask> {
   readonly #byLog = new Map<string, Forward[]>();
   readonly #tasks = new Map<LogReplica, LogTask>();
   readonly #ages = new BacklogAges();
-  readonly #leftOvers = new LeftOvers();
+  readonly #orphanWarnings = new OrphanWarnings();
   #isFinishing = false;
 
   constructor(node: Node, forwards: readonly Forward[], ports: RunnerPorts) {
@@ -69,7 +68,7 @@ export class ForwardService implements LeaderService<LogTask> {
     if (this.#node.directory.activeVersion.current < FORWARDS.activeVersion) return null;
     for (const { settings } of forwards) {
       const isNew = !rowsOf(replica).some(({ name }) => name === settings.name);
-      if (isNew) warnOfRename(replica, settings.name, this.#leftOversIn(replica));
+      if (isNew) warnOfRename(replica, settings.name, this.#orphansIn(replica));
     }
     replica.pin();
     const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));
@@ -88,11 +87,11 @@ export class ForwardService implements LeaderService<LogTask> {
 
   watch(replica: LogReplica): void {
     if (replica.group.office !== 'leading' || !replica.state.modules.has(FORWARDS)) return;
-    this.#leftOvers.report(replica, this.#leftOversIn(replica));
+    this.#orphanWarnings.report(replica, this.#orphansIn(replica));
     void this.renewAges(replica);
   }
 
-  #leftOversIn(replica: LogReplica): ForwardRow[] {
+  #orphansIn(replica: LogReplica): ForwardRow[] {
     const forwards = this.forwardsOf(replica.name);
     return rowsOf(replica).filter(({ name }) => !forwards.some(({ settings }) => settings.name === name));
   }
@@ -115,7 +114,7 @@ export class ForwardService implements LeaderService<LogTask> {
   }
 
   /** Of all positions in the log. */
-  statusesOf(replica: LogReplica): ForwardStatus[] {
+  statusesOf(replica: LogReplica): QuotingStatus[] {
     return rowsOf(replica).map((row) => {
       const forward = this.forwardsOf(replica.name).find(({ settings }) => settings.name === row.name);
       const runner = this.#tasks.get(replica)?.runners.find((running) => running.forward === forward);

@@ -7,7 +7,7 @@ import { Exchange } from '../wire/session/exchange.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
 import { changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
-import type { ChangeRequest, DescribeRequest, Report } from './messages.ts';
+import type { ChangeRequest, DescribeRequest, LeaderReport } from './messages.ts';
 
 /** Rejects with ProtocolError; with NO_LEADER if there is no answer within `patienceMs`. */
 export async function describeAtLeader(
@@ -15,7 +15,7 @@ export async function describeAtLeader(
   identity: Identity,
   request: DescribeRequest,
   patienceMs: number,
-): Promise<Report> {
+): Promise<LeaderReport> {
   const alarm = new Alarm(service.parts.deadlines);
   const asking = ask(service, identity, Op.DESCRIBE_FORWARDS, (w) =>
     describeForwardsRequest.write(w, request),
@@ -34,7 +34,7 @@ export function changeAtLeader(
   service: NodeService,
   identity: Identity,
   request: ChangeRequest,
-): Promise<Report> {
+): Promise<LeaderReport> {
   return ask(service, identity, Op.CHANGE_FORWARD, (w) => changeForwardRequest.write(w, request));
 }
 
@@ -43,7 +43,7 @@ async function ask(
   identity: Identity,
   op: Op,
   write: (w: Writer) => void,
-): Promise<Report> {
+): Promise<LeaderReport> {
   const session = new Exchange(service, identity);
   try {
     const { payload } = await session.ask(op, write);

@@ -1,8 +1,9 @@
 // What a node asks a log's leader about its forwards. Both ops are private and never come over a client's
-// connection; they need active version 2. Both are answered with a Report.
+// connection; they need active version 2. Both are answered with a LeaderReport.
 import { answer, bytes, layout, name, oneOf, str, u64OrNone } from '../wire/layout.ts';
 import type { Field, Values } from '../wire/layout.ts';
 import type { ForwardStatus } from './control.ts';
+import type { QuotingStatus } from './status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
 export const describeForwardsRequest = layout({ log: name, awaited: str });
@@ -30,19 +31,43 @@ export const changeForwardRequest = layout({
 });
 export type ChangeRequest = Values<typeof changeForwardRequest>;
 
-export interface Report {
+export interface LeaderReport {
   /** In hex. */
   readonly logUid: string;
   /** All forwards of the log, as committed. */
-  readonly forwards: readonly ForwardStatus[];
+  readonly forwards: readonly QuotingStatus[];
   /** The position before a change. */
   readonly before?: number;
 }
 
+/** An older node hands its clients all fields of a status, so the quotes travel beside them. */
+interface SentReport extends Omit<LeaderReport, 'forwards'> {
+  readonly forwards: readonly ForwardStatus[];
+  /** Missing from a leader of release 0.3. */
+  readonly quotes?: readonly string[];
+}
+
+/** Release 0.3 has the upstream's words in `lastError`, after the status and a hint in parentheses. */
+const OLD_QUOTE = /^(the upstream answered \d+(?: \([^)]*\))?): (.*)$/s;
+
+function sent({ forwards, ...rest }: LeaderReport): SentReport {
+  const statuses = forwards.map(({ quote: _, ...status }) => status);
+  return { ...rest, forwards: statuses, quotes: forwards.map(({ quote }) => quote) };
+}
+
+function received({ forwards, quotes, ...rest }: SentReport): LeaderReport {
+  const statuses = forwards.map((status, at): QuotingStatus => {
+    if (quotes !== undefined) return { ...status, quote: quotes[at]! };
+    const [, lastError = status.lastError, quote = ''] = OLD_QUOTE.exec(status.lastError) ?? [];
+    return { ...status, lastError, quote };
+  });
+  return { ...rest, forwards: statuses };
+}
+
 /** As JSON, so that a later build can add fields. */
-const report: Field<Report> = {
-  write: (w, value) => bytes.write(w, Buffer.from(JSON.stringify(value))),
-  read: (r, field, sofar) => JSON.parse(bytes.read(r, field, sofar).toString()) as Report,
+const report: Field<LeaderReport> = {
+  write: (w, value) => bytes.write(w, Buffer.from(JSON.stringify(sent(value)))),
+  read: (r, field, sofar) => received(JSON.parse(bytes.read(r, field, sofar).toString()) as SentReport),
 };
 
 export const reportResponse = answer({ report });

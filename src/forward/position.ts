@@ -88,7 +88,7 @@ export class ForwardPosition {
     if (this.isAt(seen)) this.#stage({ kind: ForwardChangeKind.ADVANCE, name: this.#name, position });
   }
 
-  /** Numbers a dead letter. The position stays until `buried`. */
+  /** Numbers a dead letter. The position stays until `markDead`. */
   giveUp(seen: ForwardRow, dying: DyingRange): void {
     this.#change(seen, { dying });
   }
@@ -99,7 +99,7 @@ export class ForwardPosition {
   }
 
   /** The dead letter is written. `isStub`: it lacks the record. */
-  buried(seen: ForwardRow, isStub: boolean): void {
+  markDead(seen: ForwardRow, isStub: boolean): void {
     const { next } = seen.dying!;
     const count = next - seen.position;
     const counted = isStub ? { lost: seen.lost + count } : { dead: seen.dead + count };

@@ -18,7 +18,7 @@ export interface FoundCursor {
 }
 
 /** Whether the cursor's check is that of this log's batch before it. `gone`: that batch cannot be read. */
-export type Fit = 'fits' | 'differs' | 'gone';
+export type CheckResult = 'fits' | 'differs' | 'gone';
 
 export type Resumption =
   /** At the position. */
@@ -34,18 +34,18 @@ export type Resumption =
 
 type Row = Pick<ForwardRow, 'position' | 'confirmed'>;
 
-/** Whether `resume` looks at the fit, which costs a read. */
-export function needsFit(row: Row, { next, end }: FoundCursor): boolean {
+/** Whether `resume` needs the check compared, which costs a read. */
+export function needsCheck(row: Row, { next, end }: FoundCursor): boolean {
   return next !== row.confirmed && next > 0 && next <= end;
 }
 
-export function resume(row: Row, cursor: FoundCursor, fit: Fit): Resumption {
+export function resume(row: Row, cursor: FoundCursor, check: CheckResult): Resumption {
   // The log that a backup was taken of went on. Our own origin cannot be ahead of our own log.
   if (cursor.next > cursor.end && !cursor.isFormer) return { kind: 'cloned' };
-  const isChecked = needsFit(row, cursor);
-  if (isChecked && fit === 'differs') return { kind: 'cloned' };
+  const isChecked = needsCheck(row, cursor);
+  if (isChecked && check === 'differs') return { kind: 'cloned' };
   const offset = Math.min(cursor.next, cursor.end);
-  if (offset > row.position) return { kind: isChecked && fit === 'gone' ? 'lose' : 'advance', offset };
+  if (offset > row.position) return { kind: isChecked && check === 'gone' ? 'lose' : 'advance', offset };
   // What lies between `confirmed` and the position was given up, and is not sent again.
   return offset < row.confirmed ? { kind: 'rewind', offset } : { kind: 'stay' };
 }

@@ -20,6 +20,8 @@ export type FailureKind = 'retrying' | 'held' | 'cloned';
 export interface Failure {
   readonly kind: FailureKind;
   readonly message: string;
+  /** What the upstream said. It may quote a record, so it is kept apart from the message. */
+  readonly quote?: string;
   /** From `Retry-After`. */
   readonly pauseMsMin?: number;
 }
@@ -44,6 +46,11 @@ export function oneLine(text: string): string {
   return printable(text.replace(/\s+/g, ' ').trim().slice(0, MESSAGE_LENGTH_MAX));
 }
 
+/** For the server's log, for dead letters, and for those who may read the records. */
+export function withQuote(message: string, quote: string): string {
+  return quote === '' ? message : `${message}: ${quote}`;
+}
+
 /** The failures of one forward under one leader. */
 export class FailureLog {
   count = 0;
@@ -62,10 +69,10 @@ export class FailureLog {
     this.#forward = forward;
   }
 
-  note({ kind, message }: Failure): void {
+  note({ kind, message, quote = '' }: Failure): void {
     const { clock, logEvent } = this.#replica.context;
     this.count++;
-    this.lastMessage = oneLine(message);
+    this.lastMessage = withQuote(oneLine(message), oneLine(quote));
     this.lastAtMs = clock.nowMs();
     const atMs = clock.monotonicMs();
     const quietMs = this.lastMessage === this.#logged.message ? SAME_LINE_EVERY_MS : ANY_LINE_EVERY_MS;

@@ -10,8 +10,8 @@ import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
 import { joinBatches } from './batches.ts';
 import type { Joined } from './batches.ts';
 import { LoopGuard } from './loops.ts';
-import { needsFit, originAt, resume } from './resume.ts';
-import type { Fit, FoundCursor } from './resume.ts';
+import { needsCheck, originAt, resume } from './resume.ts';
+import type { CheckResult, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
 import { batchAt, TRIMMED } from './source.ts';
@@ -24,13 +24,13 @@ const SLOW_LINK_SIZE = 16 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 
 /** The upstream's cursor, as of the last answer. */
-interface Known {
+interface CachedCursor {
   readonly origin: string;
   readonly next: number | null;
   readonly atMs: number;
 }
 
-interface Found extends FoundCursor, UpstreamCursor {
+interface OriginCursor extends FoundCursor, UpstreamCursor {
   readonly origin: string;
 }
 
@@ -40,7 +40,7 @@ export class SidelogSender implements Sender {
   readonly #parts: SenderParts;
   readonly #upstream: SidelogUpstream;
   readonly #loops: LoopGuard;
-  #known: Known | null = null;
+  #known: CachedCursor | null = null;
   /** The upstream's limit, as far as its refusals have shown it. */
   #sizeLimit = BATCH_SIZE_DEFAULT;
   #sizeMax = BATCH_SIZE_DEFAULT;
@@ -112,7 +112,7 @@ export class SidelogSender implements Sender {
     this.#parts.failures.warn('forward has no cursor at its upstream', reason, remedy);
   }
 
-  async #newestCursor(row: ForwardRow): Promise<Found | null> {
+  async #newestCursor(row: ForwardRow): Promise<OriginCursor | null> {
     for (const { origin, end } of [{ origin: row.origin, end: Infinity }, ...row.formerOrigins]) {
       const cursor = await this.#call(() => this.#upstream.cursor(origin));
       if (cursor === null) continue;
@@ -122,9 +122,9 @@ export class SidelogSender implements Sender {
     return null;
   }
 
-  async #resumeAt(row: ForwardRow, cursor: Found): Promise<void> {
+  async #resumeAt(row: ForwardRow, cursor: OriginCursor): Promise<void> {
     const { position, replica, settings } = this.#parts;
-    const decision = resume(row, cursor, needsFit(row, cursor) ? await this.#fitOf(cursor) : 'fits');
+    const decision = resume(row, cursor, needsCheck(row, cursor) ? await this.#compareCheck(cursor) : 'fits');
     if (decision.kind === 'advance') {
       position.advance(row, decision.offset);
     } else if (decision.kind === 'lose') {
@@ -145,7 +145,7 @@ export class SidelogSender implements Sender {
     }
   }
 
-  async #fitOf({ next, check }: UpstreamCursor): Promise<Fit> {
+  async #compareCheck({ next, check }: UpstreamCursor): Promise<CheckResult> {
     const batch = await batchAt(this.#parts.replica, next - 1);
     if (batch === null) return 'gone';
     return batch.check.equals(check) ? 'fits' : 'differs';

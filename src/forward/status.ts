@@ -9,6 +9,12 @@ import type { ForwardSettings } from './settings.ts';
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
 
+/** A status inside the server. `lastError` holds nothing of a record; permissions.ts decides who gets `quote`. */
+export interface QuotingStatus extends ForwardStatus {
+  /** What the upstream said, as one printable line; '' = nothing. */
+  readonly quote: string;
+}
+
 export interface Progress {
   readonly position: number;
   readonly end: number;
@@ -20,7 +26,7 @@ export function bareStatus(
   state: ForwardState,
   why: string,
   progress?: Progress,
-): ForwardStatus {
+): QuotingStatus {
   const { name, log, target = '', deadLetterLog = '' } = names;
   const { position = 0, end = 0 } = progress ?? {};
   return {
@@ -41,6 +47,7 @@ export function bareStatus(
     failures: 0,
     lastError: oneLine(why),
     lastErrorAt: 0,
+    quote: '',
   };
 }
 
@@ -54,10 +61,10 @@ export interface LeaderFacts {
   readonly oldestAgeMs: number;
 }
 
-export function leaderStatus(facts: LeaderFacts): ForwardStatus {
+export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const { replica, row, settings, runner, oldestAgeMs } = facts;
   const { name, position, sent, dead, lost, discarded } = row;
-  const [state, why] = stateOf(facts);
+  const [state, why, quote = ''] = stateOf(facts);
   const names = settings ?? { name, log: replica.name };
   return {
     ...bareStatus(names, state, why, { position, end: replica.committedEnd }),
@@ -69,10 +76,11 @@ export function leaderStatus(facts: LeaderFacts): ForwardStatus {
     discarded,
     failures: runner?.failures.count ?? 0,
     lastErrorAt: runner?.failures.lastAtMs ?? 0,
+    quote: oneLine(quote),
   };
 }
 
-function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState, string] {
+function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState, string, string?] {
   const { condition, context, committedEnd } = replica;
   if (settings === undefined) {
     const names = { name: row.name, log: replica.name };
@@ -80,17 +88,18 @@ function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState
   }
   if (runner === undefined) return condition.writes === 0 ? ['starting', ''] : ['held', condition.message];
   const { failure, failures } = runner;
-  if (failure !== null) return [failure.kind === 'retrying' ? 'retrying' : 'held', failure.message];
+  if (failure !== null)
+    return [failure.kind === 'retrying' ? 'retrying' : 'held', failure.message, failure.quote ?? ''];
   return [row.position < committedEnd ? 'sending' : 'idle', failures.warning];
 }
 
 export function notInSettings(node: string, names: Names, isReplicated: boolean): string {
   const problem = `${node} leads the log and has no forward ${names.name} in its settings`;
-  return `${problem}, so nothing is sent: ${remedyForLeftOver(names, isReplicated)}`;
+  return `${problem}, so nothing is sent: ${remedyForOrphan(names, isReplicated)}`;
 }
 
 /** A leader does not know the settings of the other nodes. */
-export function remedyForLeftOver({ name, log }: Names, isReplicated: boolean): string {
+export function remedyForOrphan({ name, log }: Names, isReplicated: boolean): string {
   const forget = `give up its backlog with "sidelog forward forget ${name}"`;
   if (!isReplicated) return `add it to the settings, or ${forget}`;
   const transfer = `let a node that has it lead with "sidelog cluster transfer ${log} NODE"`;

@@ -2,7 +2,7 @@
 // outlasts an election.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ForwardStatus, ForwardWait, ForwardWaitResult } from './control.ts';
-import { LEADER_PATIENCE_MS } from './survey.ts';
+import { LEADER_PATIENCE_MS } from './status-collector.ts';
 
 const LOOK_EVERY_MS_MAX = 250;
 /** A look that began just before the timeout may still take this long. */

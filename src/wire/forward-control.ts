@@ -34,7 +34,7 @@ export const forwardControlResponse = answerWithTail({}, {}, 'json');
  * another log since. The server and the command line's question must mean the same one. Only a forward
  * that is in the settings of neither the asked node nor the leader has no target.
  */
-export function leftOverOf<T extends { readonly name: string; readonly target: string }>(
+export function orphanOf<T extends { readonly name: string; readonly target: string }>(
   listed: readonly T[],
   forward: string,
 ): T | undefined {

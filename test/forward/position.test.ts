@@ -146,7 +146,7 @@ test('looking takes a permission on the log, and changing takes admin', async ()
   const errors = await edge.run(Promise.allSettled(refused));
   assert.equal(
     errors.map(({ reason }) => reason?.code),
-    Array(4).fill('FORBIDDEN'),
+    ['POSITION_NOT_FOUND', ...Array(3).fill('FORBIDDEN')],
   );
   assert.is((await edge.refusal(forwards.move(ADMIN, 'out', 2))).code, 'OFFSET_OUT_OF_RANGE');
   assert.is((await edge.run(forwards.move(ADMIN, 'out', 'next'))).discarded, 1);

@@ -3,7 +3,7 @@ import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { ForwardStatus } from '../../client/forwards/forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
-import { leftOverOf } from '../../wire/forward-control.ts';
+import { orphanOf } from '../../wire/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
@@ -203,10 +203,10 @@ function move(input: CommandInput): Promise<ExitCode> {
 
 function forget(input: CommandInput): Promise<ExitCode> {
   return withForward(input, async (client, name) => {
-    const leftOver = leftOverOf(await client.forwards.list(), name);
+    const orphan = orphanOf(await client.forwards.list(), name);
     // The server refuses to forget any other, and says why.
-    const { state, behind, log } = leftOver ?? (await client.forwards.status(name));
-    if (state === 'unknown' || (leftOver !== undefined && behind > 0)) {
+    const { state, behind, log } = orphan ?? (await client.forwards.status(name));
+    if (state === 'unknown' || (orphan !== undefined && behind > 0)) {
       const unsent = state === 'unknown' ? 'records' : counted(behind, 'record');
       const effect = `${unsent} of log "${log}" that forward ${name} has not sent may be deleted`;
       await confirm(input.values, `${effect}, even if another node still has the forward`);

@@ -7,13 +7,12 @@ import type { NodeService } from '../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Logs } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
-import type { ForwardStatus } from './control.ts';
 import type { ForwardService } from './leader-service.ts';
 import { describeAtLeader } from './leaders.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
 import { bareStatus, notInSettings } from './status.ts';
-import type { Progress } from './status.ts';
+import type { Progress, QuotingStatus } from './status.ts';
 
 /** Longer than an election takes. */
 export const LEADER_PATIENCE_MS = 5_000;
@@ -22,10 +21,10 @@ const LOGS_AT_ONCE = 16;
 export interface LogForwards {
   /** In hex. */
   readonly logUid: string;
-  readonly forwards: readonly ForwardStatus[];
+  readonly forwards: readonly QuotingStatus[];
 }
 
-export class Survey {
+export class StatusCollector {
   readonly #service: NodeService;
   readonly #logs: Logs;
   readonly #leaderService: ForwardService;
@@ -48,7 +47,7 @@ export class Survey {
   }
 
   /** Without asking anybody. */
-  local(slots: readonly LogSlot[]): ForwardStatus[] {
+  local(slots: readonly LogSlot[]): QuotingStatus[] {
     const found = slots.flatMap((slot) => this.#statusesIn(slot));
     for (const [log, setup] of this.#setups) {
       const place = this.#service.parts.directory.find(log);
@@ -77,7 +76,7 @@ export class Survey {
   }
 
   /** The same, but a log that is out of reach has a status that says so. */
-  async ofLogOrUnknown(log: string): Promise<readonly ForwardStatus[]> {
+  async ofLogOrUnknown(log: string): Promise<readonly QuotingStatus[]> {
     try {
       return (await this.ofLog(log)).forwards;
     } catch (error) {
@@ -87,15 +86,21 @@ export class Survey {
       const replica = place?.here?.replica;
       const known = replica == null ? [] : this.#leaderService.statusesOf(replica);
       const all = [...known, ...this.#missingIn(log, known, progressOf(place))];
-      return all.map((status) => ({ ...status, state: 'unknown', leader: '', lastError: error.message }));
+      return all.map((status) => ({
+        ...status,
+        state: 'unknown',
+        leader: '',
+        lastError: error.message,
+        quote: '',
+      }));
     }
   }
 
-  async list(identity: Identity): Promise<ForwardStatus[]> {
+  async list(identity: Identity): Promise<QuotingStatus[]> {
     const { policy } = this.#service.parts;
     const all = new Set([...this.#setups.keys(), ...(await this.#logsThatMayHavePositions())]);
     const logs = [...all].filter((log) => policy.allows(identity, 'describe', log));
-    const found: ForwardStatus[] = [];
+    const found: QuotingStatus[] = [];
     const lane = async (): Promise<void> => {
       for (let log = logs.pop(); log !== undefined; log = logs.pop()) {
         found.push(...(await this.ofLogOrUnknown(log)));
@@ -116,7 +121,7 @@ export class Survey {
     return places.filter(mayHave).map(({ log }) => log.name);
   }
 
-  #statusesIn(slot: LogSlot): ForwardStatus[] {
+  #statusesIn(slot: LogSlot): QuotingStatus[] {
     const { replica, name: log, sleep } = slot;
     if (replica !== null) {
       const { office, core } = replica.group;
@@ -132,14 +137,14 @@ export class Survey {
     });
   }
 
-  async #withMissing(log: string, found: readonly ForwardStatus[]): Promise<LogForwards> {
+  async #withMissing(log: string, found: readonly QuotingStatus[]): Promise<LogForwards> {
     const { logUid, logStart: position, nextOffset: end } = await this.#logs.confirmedState({ log });
     const forwards = [...found, ...this.#missingIn(log, found, { position, end })];
     return { logUid: logUid.toString('hex'), forwards };
   }
 
   /** The forwards of the settings that have no position. `progress` is missing if the log is. */
-  #missingIn(log: string, found: readonly ForwardStatus[], progress: Progress | undefined): ForwardStatus[] {
+  #missingIn(log: string, found: readonly QuotingStatus[], progress: Progress | undefined): QuotingStatus[] {
     const setup = this.#setups.get(log);
     if (setup === undefined) return [];
     const isDeleted = progress === undefined && setup.wasDone;
@@ -150,7 +155,7 @@ export class Survey {
   }
 
   /** A leader that lacks the forward does not know them. */
-  #withTarget(status: ForwardStatus): ForwardStatus {
+  #withTarget(status: QuotingStatus): QuotingStatus {
     const settings = this.#settingsOf(status.log).find(({ name }) => name === status.name);
     if (settings === undefined || status.state !== 'unconfigured') return status;
     return { ...status, target: settings.target, deadLetterLog: settings.deadLetterLog };
@@ -186,6 +191,6 @@ function closedPositions({ lags }: LogSlot): (Progress & { name: string })[] {
     }));
 }
 
-function sorted(statuses: ForwardStatus[]): ForwardStatus[] {
+function sorted(statuses: QuotingStatus[]): QuotingStatus[] {
   return statuses.sort((a, b) => (`${a.name} ${a.log}` < `${b.name} ${b.log}` ? -1 : 1));
 }
