@@ -28,7 +28,7 @@ CODES = """
 210 0 LOG_CHANGED  300 0 OFFSET_MISMATCH  301 0 FENCED  302 2 PRODUCER_FENCED  303 1 SEQ_GAP  304 2 UNKNOWN_PRODUCER
 305 1 STORAGE_FULL  306 0 SEQ_REUSED  307 0 POSITION_MISMATCH  308 0 LOG_STOPPED  400 9 NOT_LEADER  401 1 NO_LEADER
 402 3 TIMEOUT  403 3 LEADERSHIP_LOST  404 1 OVERLOADED  405 1 BEHIND  500 2 INTERNAL
-211 0 GROUP_NOT_FOUND  212 0 GROUP_EXISTS  309 0 CURSOR_MISMATCH
+211 0 GROUP_NOT_FOUND  212 0 GROUP_EXISTS  213 0 WRONG_STATE  309 0 CURSOR_MISMATCH
 """.split()
 NAME_OF = {int(code): name for code, name in zip(CODES[::3], CODES[2::3])}
 CLASS_OF = {int(code): int(bits) for code, bits in zip(CODES[::3], CODES[1::3])}
@@ -97,7 +97,7 @@ LAYOUTS = {
     "CLAIM": (67, OF_GROUP + "max_records:u16~1-1000 max_bytes:u32 wait_ms:u32 " + LEASE + UID,
               "lease_ms:u32 max_attempts:u16 backlog:u64 records:[token:token,offset:u64,append_time:u64,term:u64,"
               "attempt:u16,flags:u8,record:bytes] ext:ext()"),
-    "SETTLE": (68, OF_GROUP + "settlements:+{token:token;action:u8=1,2,3,4;delay_ms:delay;error:str} " + UID,
+    "SETTLE": (68, OF_GROUP + "settlements:+{token:token;action:u8=1,2,3,4,5;delay_ms:delay;error:str} " + UID,
                "outcomes:u8s ext:ext()"),
     "EXTEND": (69, OF_GROUP + "tokens:+tokens " + UID, "outcomes:u8s ext:ext()"),
     "RETRY_DEAD": (70, OF_GROUP + "max_records:u32 " + UID, "retried:u32 skipped:u32 left:u64 ext:ext()"),

@@ -43,6 +43,7 @@ export const ERRORS = [
   row(308, 'LOG_STOPPED', 0), row(400, 'NOT_LEADER', 9), row(401, 'NO_LEADER', 1), row(402, 'TIMEOUT', 3), row(403, 'LEADERSHIP_LOST', 3),
   row(404, 'OVERLOADED', 1), row(405, 'BEHIND', 1, 'range'), row(500, 'INTERNAL', 2),
   row(211, 'GROUP_NOT_FOUND', 0), row(212, 'GROUP_EXISTS', 0), row(309, 'CURSOR_MISMATCH', 0),
+  row(213, 'WRONG_STATE', 0),
 ] as const;
 
 const BY_CODE = new Map<number, ErrorRow>(ERRORS.map((entry) => [entry.code, entry]));

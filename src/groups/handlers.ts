@@ -7,7 +7,7 @@ import type { Handlers } from '../serve/service.ts';
 import { lacksVersion } from '../serve/version.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
-import { ErrorCode, FieldError } from '../wire/errors.ts';
+import { asDefineGroup, newConfig } from '../wire/group-settings.ts';
 import * as wire from '../wire/groups.ts';
 import { Outcome, readToken } from '../wire/groups.ts';
 import type { Values } from '../wire/layout.ts';
@@ -53,13 +53,7 @@ function handler<Fields extends { log: string }>(
 }
 
 function create(request: RequestOf<typeof wire.createGroupRequest>): void {
-  const settings = wire.settingsOf(request.fields);
-  if ('field' in settings) {
-    const { client, id, op } = request;
-    const { field, message } = settings;
-    client.refuse(id, op, new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message }));
-    return;
-  }
+  const { settings } = newConfig(asDefineGroup(request.fields));
   request.atLeader(null, async (replica) => {
     if (lacksVersion(request.service, GROUPS.activeVersion)) {
       await checkBeforeUpgrade(request, replica, settings);

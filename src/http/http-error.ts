@@ -75,6 +75,7 @@ const STATUS: ReadonlyMap<number, number> = new Map<number, number>([
   [ErrorCode.POSITION_NOT_FOUND, 404],
   [ErrorCode.GROUP_NOT_FOUND, 404],
   [ErrorCode.GROUP_EXISTS, 409],
+  [ErrorCode.WRONG_STATE, 409],
   [ErrorCode.INVALID_ARGUMENT, 400],
   [ErrorCode.LOG_EXISTS, 409],
   [ErrorCode.FENCED, 409],

@@ -31,6 +31,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   LOG_CHANGED: 'the log was deleted or restored, and another has its name; start again with that one',
   GROUP_NOT_FOUND: 'the log has no group of this name',
   GROUP_EXISTS: 'the log has a group of this name already',
+  WRONG_STATE: 'the state of the job or its group does not allow this',
   OFFSET_MISMATCH: 'the log does not end at the expected offset, so nothing was appended',
   FENCED: "the fence token is not the log's current one, so nothing was appended",
   PRODUCER_FENCED: 'a newer producer has taken over this name',

@@ -26,7 +26,7 @@ import {
   unusedU64,
   usedIf,
 } from './layout.ts';
-import { ID_SIZE, NAME_SIZE_MAX } from './limits.ts';
+import { ID_SIZE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
 import { From } from './ops.ts';
 import { RecordReader } from './record.ts';
@@ -143,7 +143,7 @@ function zeroOr(field: Field<number>, what: string, min: number, max: number, un
 const leaseMs = zeroOr(u32, 'a lease', LEASE_MS_MIN, LEASE_MS_MAX, ' ms');
 const delayMs = zeroOr(u32, 'a delay', 1, DELAY_MS_MAX, ' ms');
 
-const nameOrEmpty: Field<string> = {
+export const nameOrEmpty: Field<string> = {
   write: name.write,
   read(r, field, sofar) {
     if (r.u16(field) === 0) return '';
@@ -159,6 +159,20 @@ function boundedList<T>(field: Field<T[]>): Field<T[]> {
   });
 }
 
+/** Bytes of the name that a worker gives itself. */
+export const WORKER_NAME_SIZE_MAX = 200;
+
+/** For people. It also tells workers apart that have no connection of their own. */
+const workerNameTlv = tlv(
+  0x10,
+  false,
+  checked(str, (text) => {
+    if (Buffer.byteLength(text) <= WORKER_NAME_SIZE_MAX) return null;
+    const message = `the name of a worker has at most ${WORKER_NAME_SIZE_MAX} bytes`;
+    return { message, limit: WORKER_NAME_SIZE_MAX };
+  }),
+);
+
 /** Private: the connection of the worker, added by the node that forwards a request. Ignored from clients. */
 const workerTlv = tlv(0x70, false, u64);
 
@@ -167,15 +181,19 @@ const workerTlv = tlv(0x70, false, u64);
 /** Of the records with one key, only the lowest open one can be claimed. */
 export const GROUP_BY_KEY = 1;
 
+export const groupStart = {
+  flags: flags(GROUP_BY_KEY),
+  from: oneOf(From.OFFSET, From.EARLIEST, From.NEXT, From.TIME),
+  /** The offset or time, where `from` takes one. */
+  value: usedIf((sofar) => sofar.from === From.OFFSET || sofar.from === From.TIME, u64, unusedU64),
+};
+
 export type CreateGroupRequest = Values<typeof createGroupRequest>;
 export const createGroupRequest = layout(
   {
     log: name,
     group: name,
-    flags: flags(GROUP_BY_KEY),
-    from: oneOf(From.OFFSET, From.EARLIEST, From.NEXT, From.TIME),
-    /** The offset or time, where `from` takes one. */
-    value: usedIf((sofar) => sofar.from === From.OFFSET || sofar.from === From.TIME, u64, unusedU64),
+    ...groupStart,
     leaseMs,
     maxAttempts: zeroOr(u16, 'the number of attempts', 1, ATTEMPTS_MAX),
     delayMs,
@@ -186,8 +204,11 @@ export const createGroupRequest = layout(
   { logUid: logUidTlv },
 );
 
-/** `created` is 0 if the group was there with the same settings. With others the answer is GROUP_EXISTS. */
-export const createGroupResponse = answer({ created: u8 });
+/**
+ * `created` is 0 if the group was there, and these are its first or its present settings. With others the
+ * answer is GROUP_EXISTS. `backlog` comes with a new group that begins with records of the past.
+ */
+export const createGroupResponse = answer({ created: u8 }, { backlog: tlv(0x10, false, u64) });
 
 export interface GroupSettings {
   readonly byKey: boolean;
@@ -196,31 +217,6 @@ export interface GroupSettings {
   readonly delayMs: number;
   readonly maxDelayMs: number;
   readonly deadLog: string;
-}
-
-/** The settings that a request asks for, with the defaults filled in; or what is wrong with them. */
-export function settingsOf(request: CreateGroupRequest): GroupSettings | { field: string; message: string } {
-  const deadLog = request.deadLog || defaultDeadLog(request.log, request.group);
-  if (deadLog.length > NAME_SIZE_MAX) {
-    const message = `LOG.GROUP.dead would have over ${NAME_SIZE_MAX} characters: name a dead-letter log`;
-    return { field: 'dead_log', message };
-  }
-  if (deadLog === request.log) {
-    return { field: 'dead_log', message: 'a log cannot take its own dead letters: name another log' };
-  }
-  const delayMs = request.delayMs || Math.min(DELAY_MS_DEFAULT, request.maxDelayMs || Infinity);
-  const maxDelayMs = request.maxDelayMs || Math.max(MAX_DELAY_MS_DEFAULT, delayMs);
-  if (maxDelayMs < delayMs) {
-    return { field: 'max_delay_ms', message: 'the longest delay cannot be shorter than the first' };
-  }
-  return {
-    byKey: (request.flags & GROUP_BY_KEY) !== 0,
-    leaseMs: request.leaseMs || LEASE_MS_DEFAULT,
-    maxAttempts: request.maxAttempts || ATTEMPTS_DEFAULT,
-    delayMs,
-    maxDelayMs,
-    deadLog,
-  };
 }
 
 /** Answered with `emptyResponse`. The dead-letter log stays. */
@@ -258,8 +254,7 @@ const openRecordInfo = struct({
   error: str,
 });
 
-export type GroupInfo = Values<typeof groupInfo>;
-const groupInfo = struct({
+export const groupInfoFields = {
   group: str,
   flags: answerFlags(GROUP_BY_KEY),
   leaseMs: u32,
@@ -298,7 +293,10 @@ const groupInfo = struct({
   blockedReason: str,
   /** The lowest open records. Empty unless the request names the group. */
   open: list(openRecordInfo),
-});
+};
+
+export type GroupInfo = Values<typeof groupInfo>;
+const groupInfo = struct(groupInfoFields);
 
 /** `group` "" = all groups of the log, by name. */
 export const describeGroupsRequest = layout({ log: name, group: nameOrEmpty }, { logUid: logUidTlv });
@@ -323,7 +321,7 @@ export const claimRequest = layout(
     /** 0 = the group's. */
     leaseMs,
   },
-  { logUid: logUidTlv, worker: workerTlv },
+  { logUid: logUidTlv, workerName: workerNameTlv, worker: workerTlv },
 );
 
 /** A lease on it has expired, so it may be what killed a worker. It is the only record of its claim. */
@@ -349,14 +347,20 @@ const claimedRecord = struct({
 export const CLAIMED_OVERHEAD_SIZE = TOKEN_SIZE + 3 * 8 + 2 + 1 + 4;
 
 export type ClaimResponse = Values<typeof claimResponse>;
-export const claimResponse = answer({
-  /** Of these records, from this answer and from each extension on. */
-  leaseMs: u32,
-  maxAttempts: u16,
-  /** As in `GroupInfo`, these records included. 0 = the group has nothing left to do. */
-  backlog: u64,
-  records: list(claimedRecord),
-});
+export const claimResponse = answer(
+  {
+    /** Of these records, from this answer and from each extension on. */
+    leaseMs: u32,
+    maxAttempts: u16,
+    /** As in `GroupInfo`, these records included. 0 = the group has nothing left to do. */
+    backlog: u64,
+    records: list(claimedRecord),
+  },
+  {
+    /** The group's, if it has one. So long after this answer the worker should give up, and settle. */
+    timeoutMs: tlv(0x10, false, u32),
+  },
+);
 
 export interface RecordContent {
   readonly value: Buffer | null;
@@ -385,6 +389,8 @@ export const Settle = {
   RELEASE: 3,
   /** It becomes a dead letter now. */
   DEAD: 4,
+  /** It comes again after a delay, and the attempt does not count. Needs active version 3. */
+  SNOOZE: 5,
 } as const;
 export type Settle = (typeof Settle)[keyof typeof Settle];
 
@@ -395,7 +401,7 @@ export const Outcome = {
   ALREADY_SETTLED: 1,
   /** Its record has been claimed again. */
   TAKEN_OVER: 2,
-  /** EXTEND only: the lease is over. A settlement still counts until the record is claimed again. */
+  /** EXTEND only: the lease or the timeout is over. A settlement still counts until the record is claimed again. */
   EXPIRED: 3,
   /** This group has not issued it: it is damaged, or of another log or group. */
   UNKNOWN_TOKEN: 4,
@@ -405,8 +411,8 @@ export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 export type Settlement = Values<typeof settlement>;
 const settlement = struct({
   token,
-  action: oneOf(Settle.DONE, Settle.AGAIN, Settle.RELEASE, Settle.DEAD),
-  /** AGAIN only. NONE = the group's, which doubles with each attempt. */
+  action: oneOf(...Object.values(Settle)),
+  /** AGAIN and SNOOZE. NONE = the group's, which for AGAIN doubles with each attempt. */
   delayMs: checked(u64OrNone, (ms) =>
     ms <= DELAY_MS_MAX ? null : { message: `a delay is at most ${DELAY_MS_MAX} ms`, limit: DELAY_MS_MAX },
   ),
@@ -421,11 +427,14 @@ export const settleRequest = layout(
   { logUid: logUidTlv },
 );
 
+/** From now on, and for later extensions. 0 ends the attempt as a failed one. Needs active version 3. */
+const leaseLengthTlv = tlv(0x11, true, zeroOr(u32, 'a lease', 1, LEASE_MS_MAX, ' ms'));
+
 export type ExtendRequest = Values<typeof extendRequest>;
 /** Starts each lease anew, as long as it was claimed for, and ties it to this connection. Safe to repeat. */
 export const extendRequest = layout(
   { log: name, group: name, tokens: boundedList(listOf(token)) },
-  { logUid: logUidTlv, worker: workerTlv },
+  { logUid: logUidTlv, workerName: workerNameTlv, leaseMs: leaseLengthTlv, worker: workerTlv },
 );
 
 /** To SETTLE and EXTEND: an `Outcome` for each token, in their order. */
@@ -433,6 +442,12 @@ export const outcomesResponse = answer({ outcomes: listOf(u8 as Field<Outcome>) 
 
 /** Private: the connection of a worker has ended at another node. Answered with `emptyResponse`. */
 export const workerGoneRequest = layout({ log: name, worker: u64 }, { logUid: logUidTlv });
+
+/** Private: the leader of `term` has sent these claims to no worker. Answered with `emptyResponse`. */
+export const releaseUnseenRequest = layout(
+  { log: name, group: name, term: u64, tokens: boundedList(listOf(token)) },
+  { logUid: logUidTlv },
+);
 
 // RETRY_DEAD
 

@@ -52,6 +52,7 @@ def rows_errors():
     yield answer("LOG_CHANGED", "FETCH", "another history", t_range(5, 43), suffix="-term")
     yield answer("GROUP_NOT_FOUND", "CLAIM", "no group mail")
     yield answer("GROUP_EXISTS", "CREATE_GROUP", "mail has other settings")
+    yield answer("WRONG_STATE", "RETRY_DEAD", "job 7 is finished")
     yield answer("OFFSET_MISMATCH", "PRODUCE", "next offset is 43", t_next(43))
     yield answer("FENCED", "PRODUCE", "the log's token is 9", t_fence(9))
     yield answer("PRODUCER_FENCED", "PRODUCE", "epoch 3 is current")

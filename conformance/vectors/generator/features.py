@@ -158,6 +158,6 @@ def bad_feature_values(n):
     bad("no-settlements", "settle", "settlements", u16(0))
     bad("no-tokens", "extend", "tokens", u16(0))
     at = n.at("settle-request", "settlements")[0] + 2 + 40
-    for name, start, raw, field in (("action-0", at, u8(0), "action"), ("action-5", at, u8(5), "action"),
+    for name, start, raw, field in (("action-0", at, u8(0), "action"), ("action-6", at, u8(6), "action"),
                                     ("delay-above-a-week", at + 1, u64(168 * HOUR + 1), "delay_ms")):
         n.add(f"settle-{name}", "settle-request", start, len(raw), raw, "INVALID_ARGUMENT", field=field, state="features")
