@@ -1,6 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
-import { FEATURE_GROUPS, FEATURE_ORIGIN } from './features.ts';
+import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -81,6 +81,16 @@ const OPS = {
   RETRY_DEAD: { code: 0x46, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
   /** Private: a node tells a log's leader that the connection of a worker has ended. */
   WORKER_GONE: { code: 0x4f, kind: UNKNOWN, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
+  DEFINE_GROUP: { code: 0x50, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  ALTER_GROUP: { code: 0x51, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  INSPECT_GROUPS: { code: 0x52, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'none' },
+  PURGE_GROUP: { code: 0x53, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  LIST_JOBS: { code: 0x54, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'none' },
+  DESCRIBE_JOB: { code: 0x55, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'none' },
+  CHANGE_JOB: { code: 0x56, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  DISCARD_DEAD: { code: 0x57, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  /** Private: a log's former leader tells the next one of claims that reached no worker. */
+  RELEASE_UNSEEN: { code: 0x58, kind: UNKNOWN, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
   /** Private ones of this node's HTTP side (stream.ts); on a connection they are unknown. */
   APPEND_STREAM: { code: 0x70, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   DESCRIBE_STREAM: { code: 0x71, kind: UNKNOWN, feature: 0, route: 'in-sync', effect: 'none' },

@@ -11,7 +11,7 @@ import type { JobErrorOptions } from './types.ts';
  */
 export class JobError extends Error {
   override name = 'JobError';
-  readonly action: 'again' | 'release' | 'dead';
+  readonly action: 'again' | 'release' | 'dead' | 'snooze';
   readonly delayMs: number | undefined;
 
   constructor(message: string, options?: JobErrorOptions) {

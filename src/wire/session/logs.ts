@@ -3,14 +3,9 @@
 //
 // Every call is made for one identity. Permissions, quotas, forwarding to the leader and read-your-writes lie
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
-import type {
-  ClaimResponse,
-  GroupInfo,
-  GroupSettings,
-  Outcome,
-  RetryDeadResponse,
-  Settlement,
-} from '../groups.ts';
+import type { GroupChanges } from '../group-settings.ts';
+import type { ClaimResponse, Outcome, RetryDeadResponse, Settlement } from '../groups.ts';
+import type * as jobs from '../jobs.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import { Durability, type From } from '../ops.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
@@ -109,7 +104,8 @@ export interface ReadResult {
 }
 
 /** What is left out gets its default. A group starts at the log's earliest record. */
-export type NewGroup = { readonly [Key in keyof GroupSettings]?: GroupSettings[Key] | undefined } & {
+export type NewGroup = GroupChanges & {
+  readonly byKey?: boolean | undefined;
   readonly from?: Exclude<From, typeof From.POSITION> | undefined;
   /** The offset or time, where `from` takes one. */
   readonly value?: number | undefined;
@@ -121,22 +117,55 @@ export interface ClaimLimits {
   readonly maxBytes?: number | undefined;
   readonly waitMs?: number | undefined;
   readonly leaseMs?: number | undefined;
+  /** Claims with one name are one worker. Without a name each claim is a worker of its own. */
+  readonly workerName?: string | undefined;
 }
 
-/** The groups of logs (wire/groups.ts). Leases that are taken here end by time alone, not with `end`. */
+export interface Extension {
+  /** Another length, from now on. 0 ends the attempt as a failed one. */
+  readonly leaseMs?: number | undefined;
+  readonly workerName?: string | undefined;
+}
+
+/** By default the first 100. */
+export interface JobQuery {
+  readonly state: Exclude<jobs.JobState, typeof jobs.JobState.NOT_REACHED | typeof jobs.JobState.FINISHED>;
+  /** The `next` of an earlier answer. */
+  readonly from?: number | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface JobRef {
+  readonly offset: number;
+  /** As the list gave it for a dead job, which spares a search. */
+  readonly letterOffset?: number | undefined;
+}
+
+/**
+ * The groups of logs (wire/groups.ts, group-settings.ts, jobs.ts). Leases that are taken here end by time alone,
+ * not with `end`. What needs active version 3 rejects with UNSUPPORTED_FEATURE before it, and changes nothing.
+ */
 export interface Groups {
-  /** False if it was there with the same settings. */
+  /** False if it was there, and these are its first or its present settings. */
   create(ref: LogRef, group: string, settings: NewGroup): Promise<boolean>;
+  alter(ref: LogRef, group: string, changes: GroupChanges): Promise<void>;
   delete(ref: LogRef, group: string): Promise<void>;
-  list(ref: LogRef): Promise<GroupInfo[]>;
-  /** With its lowest open records. */
-  describe(ref: LogRef, group: string): Promise<GroupInfo>;
+  /** Moves the group to the end of the log. Resolves with the number of jobs that this cancels. */
+  purge(ref: LogRef, group: string): Promise<number>;
+  list(ref: LogRef): Promise<jobs.GroupDetails[]>;
+  /** With its lowest open records, its workers and its labels. */
+  describe(ref: LogRef, group: string): Promise<jobs.GroupDetails>;
   /** After `goAway` it stops waiting. After `end` what it has taken is given back. */
   claim(ref: LogRef, group: string, limits: ClaimLimits): Promise<ClaimResponse>;
   settle(ref: LogRef, group: string, settlements: Settlement[]): Promise<Outcome[]>;
-  extend(ref: LogRef, group: string, tokens: Buffer[]): Promise<Outcome[]>;
+  extend(ref: LogRef, group: string, tokens: Buffer[], extension?: Extension): Promise<Outcome[]>;
   /** `maxRecords` 0 = all. */
   retryDead(ref: LogRef, group: string, maxRecords: number): Promise<RetryDeadResponse>;
+  discardDead(ref: LogRef, group: string, maxRecords: number): Promise<jobs.DiscardDeadResponse>;
+  listJobs(ref: LogRef, group: string, query: JobQuery): Promise<jobs.ListJobsResponse>;
+  describeJob(ref: LogRef, group: string, job: JobRef): Promise<jobs.JobInfo>;
+  /** Rejects with WRONG_STATE if the job's state does not allow it. */
+  changeJob(ref: LogRef, group: string, job: JobRef, action: jobs.JobAction): Promise<void>;
 }
 
 export interface Logs {
