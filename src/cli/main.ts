@@ -92,7 +92,8 @@ async function withNearLog(error: unknown, command: Command, { values, operands 
     const logs = await withClient(values, (client) => client.logs.list());
     // Dead letters outlive their log, and are not what its name means.
     const names = logs.map((one) => one.log).filter((name) => !isDeadLogOf(log, name));
-    const meant = nearest(log, names);
+    // If it is there, another log of the command is missing.
+    const meant = names.includes(log) ? null : nearest(log, names);
     return meant === null ? error : new CliError(`LOG_NOT_FOUND: there is no log "${log}"; did you mean ${meant}?`, error.exitCode, { cause: error });
   } catch {
     return error;

@@ -276,8 +276,9 @@ export class Client {
    * Runs `handler` on the records that a group hands to this worker, each at least once. It extends their leases
    * and outlasts lost connections and new leaders. Resolves when `signal` or `close` has stopped it and its jobs
    * are settled. Rejects with what waiting cannot mend, such as GROUP_NOT_FOUND or FORBIDDEN.
+   * Several logs, which each have this group, are in an order of priority: a log waits until those before it are empty.
    */
-  work(log: string, group: string, handler: JobHandler, options?: WorkOptions): Promise<void> {
+  work(log: string | readonly string[], group: string, handler: JobHandler, options?: WorkOptions): Promise<void> {
     return this.#workers.run(log, group, handler, options);
   }
 

@@ -54,6 +54,8 @@ export interface LinkListener {
   linkLost?(): void;
   /** A better connection is there, and the old one may stay open: who has a request without end there should cancel it. */
   linkMoved?(): void;
+  /** An attempt has failed, and at every address the last one was refused: no server listens there. */
+  linkRefused?(): void;
   /** Connecting cannot succeed, or the client was closed. */
   linkFailed(error: ProtocolError): void;
   /** For writers: resolves when all their records are answered, with the error of a loss that was not reported, or null. */
@@ -257,6 +259,8 @@ export class Link {
     if (error.status === Status.WRONG_CLUSTER && targets.length > 1) warnOnce(error.message);
     const isHopeless = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isLasting);
     if (isHopeless) this.#tellFailed(error);
+    const isRefused = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isRefusal);
+    if (isRefused) for (const listener of [...this.#listeners]) listener.linkRefused?.();
   }
 
   #tellState(state: ConnectionState): void {
@@ -282,6 +286,12 @@ function isLasting(error: ProtocolError): boolean {
   if (LASTING.has(error.code)) return true;
   const cause = error.cause as { code?: unknown } | undefined;
   return typeof cause?.code === 'string' && LASTING_CAUSE.test(cause.code);
+}
+
+/** ENOENT: a server that stops removes its Unix socket. */
+function isRefusal(error: ProtocolError): boolean {
+  const cause = error.cause as { code?: unknown } | undefined;
+  return cause?.code === 'ECONNREFUSED' || cause?.code === 'ENOENT';
 }
 
 function strangerAt(target: Target, cause: ProtocolError): ProtocolError {

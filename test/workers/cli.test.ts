@@ -75,9 +75,9 @@ test('failures and a chosen exit code end among the dead letters', async ({ clie
   const options = ['--parallel', '4', '--until-empty', '--timeout', '1m', '--dead-on-exit', '65'];
   const { code, stderr } = await run(['work', log, 'g', ...options, '--', 'sh', '-c', script], to(server));
   assert.is(code, 0);
-  assert.match(stderr, 'sidelog: offset 1, attempt 1 of 2: the command exited with 3: why; it comes again');
+  assert.match(stderr, 'sidelog: offset 1, attempt 1 of 2: the command exited with 3; it comes again');
   assert.equal(await deadLetters(client, log), [
-    'fail 2 the command exited with 3: why',
+    'fail 2 the command exited with 3: first\nwhy',
     'hopeless 1 the command exited with 65',
   ]);
 });
@@ -111,7 +111,7 @@ test('a command that cannot be started uses up no attempt', async ({ client, ser
   assert.is(claims.map(({ attempt }) => attempt).join(), '1,1,1');
 });
 
-for (const signal of ['SIGTERM', 'SIGHUP']) {
+for (const signal of ['SIGTERM', 'SIGHUP', 'SIGQUIT']) {
   test(`on ${signal} the running command finishes, and no other begins`, async ({ client, server, jobs }) => {
     const cwd = temporaryFolder();
     const log = await jobs(numbered(2));
@@ -137,6 +137,29 @@ test('a second signal ends the command with all that it has started', async ({ c
   assert.is(await exitOf(child), 130);
   const [again] = await client.claim(log, 'g', { maxWaitMs: 10_000 });
   assert.is(again.attempt, 2);
+});
+
+test("a platform's SIGTERM to worker and command costs no attempt", async ({ client, server, jobs }) => {
+  for (const script of ['echo $$; exec sleep 60', "trap 'exit 143' TERM; echo $$; sleep 60 & wait"]) {
+    const log = await jobs(['a'], { maxAttempts: 1 });
+    const { child, output } = await started(server, log, script);
+    process.kill(-Number(output.stdout), 'SIGTERM');
+    child.kill('SIGTERM');
+    assert.is(await exitOf(child), 0);
+    assert.is((await client.claim(log, 'g'))[0].attempt, 1);
+  }
+});
+
+test('a SIGTERM to the command alone is a failure, and ends its children', async ({
+  client,
+  server,
+  jobs,
+}) => {
+  const log = await jobs(['a'], { maxAttempts: 1 });
+  const script = 'sleep 60 > /dev/null 2>&1 & echo $!; kill $$';
+  const { stdout } = await run(['work', log, 'g', '--until-empty', '--', 'sh', '-c', script], to(server));
+  assert.not.ok(isRunning(Number(stdout)));
+  assert.equal(await deadLetters(client, log), ['a 1 the command was ended by SIGTERM']);
 });
 
 test('a command whose lease is lost is ended', async ({ client, server, jobs }) => {

@@ -23,8 +23,8 @@ test('the last line of stderr is read though the worker stalls right after the e
   };
   subscribe('child_process', ({ process: child }) => child.once('exit', () => setImmediate(stall)));
   const program = new RunningProgram(['sh', '-c', script, go, said], { input: '', env: process.env });
-  const { code, lastWords } = await program.ended;
-  assert.equal([code, lastWords], [3, 'why']);
+  const { code, stderr } = await program.ended;
+  assert.equal([code, stderr], [3, 'why']);
 });
 
 test.run();

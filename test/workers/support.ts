@@ -84,3 +84,8 @@ export async function proxyTo(port) {
     cut: () => pairs.at(-1).near.destroy(),
   };
 }
+
+/** Keeps the event loop from turning. */
+export function block(ms) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}

@@ -10,30 +10,42 @@ import { nearest } from '../../text/nearest.ts';
 import { checkName } from '../operands.ts';
 
 /** Runs `use` on the group that the first two operands name. Rejects with CliError. */
-export async function withGroup(
+export function withGroup(
   { values, operands }: CommandInput,
   use: (client: Client, log: string, group: string) => Promise<void>,
 ): Promise<ExitCode> {
   const [log, group] = operands as [string, string];
+  return withGroupOf(values, [log], group, (client) => use(client, log, group));
+}
+
+/** The same for a group that each of several logs has. */
+export async function withGroupOf(
+  values: OptionValues,
+  logs: readonly string[],
+  group: string,
+  use: (client: Client) => Promise<void>,
+): Promise<ExitCode> {
   checkName('GROUP', group);
   await withClient(values, (client) =>
-    use(client, log, group).catch(async (error: unknown) => {
+    use(client).catch(async (error: unknown) => {
       const isMissing = error instanceof SidelogError && error.code === ErrorCode.GROUP_NOT_FOUND;
-      throw isMissing ? await noSuchGroup(client, log, group) : error;
+      for (const log of isMissing ? logs : []) await demandGroup(client, log, group);
+      throw error;
     }),
   );
   return Exit.ok;
 }
 
-async function noSuchGroup(client: Client, log: string, group: string): Promise<CliError> {
+async function demandGroup(client: Client, log: string, group: string): Promise<void> {
   const others = await client.groups.list(log).catch(() => []);
+  if (others.some((other) => other.group === group)) return;
   const meant = nearest(
     group,
     others.map((other) => other.group),
   );
   const advice =
     meant === null ? `create it with: sidelog group create ${log} ${group}` : `did you mean ${meant}?`;
-  return new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"; ${advice}`);
+  throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"; ${advice}`);
 }
 
 /** Milliseconds of a time with its unit; undefined when the option is not given. Throws CliError. */

@@ -10,14 +10,15 @@ const HEADERS_SIZE_MAX = 32 * 1024;
 const VARIABLE_OVERHEAD_SIZE = 40;
 
 /** The worker's own variables, without those of a job that has started this worker. */
-export function workerEnvironment(log: string, group: string): NodeJS.ProcessEnv {
+export function workerEnvironment(group: string): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith(PREFIX));
-  return { ...Object.fromEntries(inherited), [`${PREFIX}LOG`]: log, [`${PREFIX}GROUP`]: group };
+  return { ...Object.fromEntries(inherited), [`${PREFIX}GROUP`]: group };
 }
 
 export function jobEnvironment(base: NodeJS.ProcessEnv, record: LogRecord, job: Job): NodeJS.ProcessEnv {
   const variables: NodeJS.ProcessEnv = {
     ...base,
+    [`${PREFIX}LOG`]: job.log,
     [`${PREFIX}OFFSET`]: String(record.offset),
     [`${PREFIX}APPEND_TIME`]: String(record.appendTime),
     [`${PREFIX}ATTEMPT`]: String(job.attempt),

@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { constants as system } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, Exit } from '../command.ts';
@@ -14,12 +15,12 @@ const HAS_PROCESS_GROUPS = process.platform !== 'win32';
 const KILL_AFTER_MS = 5_000;
 /** The end of stderr may come after the exit, or never, if a background process keeps it open. */
 const STDERR_WAIT_MS = 100;
-const STDERR_KEPT_SIZE = 512;
+const STDERR_KEPT_SIZE = 16 * 1024;
 /** More than a pipe holds. So much is read after the exit without waiting, to get at the last line. */
 const STDERR_REST_SIZE = 512 * 1024;
 const GROUP_POLL_MS = 20;
-/** What a shell exits with when SIGPIPE has ended its last command. */
-const SIGPIPE_EXIT_CODE = 141;
+/** A shell exits with this plus the number of the signal that has ended its last command. */
+const SIGNAL_EXIT_BASE = 128;
 
 export interface Run {
   readonly input: Buffer | string;
@@ -30,8 +31,8 @@ export interface Ending {
   /** Null when a signal has ended it. */
   readonly code: number | null;
   readonly signal: string | null;
-  /** The last line that it wrote to stderr. */
-  readonly lastWords: string;
+  /** The end of what it wrote to stderr. */
+  readonly stderr: string;
   /** It seems to have failed on a pipe without a reader. */
   readonly hasBrokenPipe: boolean;
 }
@@ -131,14 +132,20 @@ export class RunningProgram {
         setTimeout(() => setImmediate(resolve), STDERR_WAIT_MS);
       });
     }
+    // What it has started must not go on beside the next attempt.
+    if (code !== 0) this.terminate();
     if (this.#killTimer !== undefined) {
-      // What it has started must not go on with a record that another worker gets.
       while (!this.#wasKilled && this.signal(0)) await sleep(GROUP_POLL_MS);
       clearTimeout(this.#killTimer);
     }
     const said = this.#stderrEnd.toString().trim();
     const hasBrokenPipe =
-      signal === 'SIGPIPE' || code === SIGPIPE_EXIT_CODE || (code !== 0 && /broken ?pipe|EPIPE/i.test(said));
-    return { code, signal, lastWords: said.split('\n').at(-1)!, hasBrokenPipe };
+      wasEndedBy({ code, signal }, 'SIGPIPE') || (code !== 0 && /broken ?pipe|EPIPE/i.test(said));
+    return { code, signal, stderr: said, hasBrokenPipe };
   }
+}
+
+/** Also if it is a shell or a runtime that reports the signal in its exit code. */
+export function wasEndedBy({ code, signal }: Pick<Ending, 'code' | 'signal'>, name: NodeJS.Signals): boolean {
+  return signal === name || code === SIGNAL_EXIT_BASE + system.signals[name];
 }

@@ -1,5 +1,6 @@
 // The stdout and stderr that `sidelog work` shares with its commands, whose readers may be slow or gone.
 import { fstatSync, write } from 'node:fs';
+import { whenAborted } from '../../client/groups/shared-signal.ts';
 
 const STDOUT = 1;
 /** No further command starts while more than this waits for the reader of stderr. */
@@ -10,10 +11,10 @@ export function roomInStderr(signal: AbortSignal): Promise<void> | null {
   if (process.stderr.writableLength <= UNREAD_SIZE_MAX || signal.aborted) return null;
   return new Promise((resolve) => {
     const end = (): void => {
-      signal.removeEventListener('abort', end);
+      leave();
       resolve();
     };
-    signal.addEventListener('abort', end);
+    const leave = whenAborted(signal, end);
     process.stderr.write('', end);
   });
 }

@@ -2,6 +2,7 @@
 //
 // A lease counts as lost when the server says so, and when it may have run out there: the worker cannot tell
 // a server that is down from one that it is cut off from, and that has given the record to another.
+// Only while all its addresses refuse connections is it sure that they are down.
 import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import { fenceOf, LEASE_MS_AFTER_DISCONNECT, tokenText } from '../../wire/groups.ts';
@@ -22,17 +23,24 @@ export class Lease {
   readonly record: LogRecord;
   readonly job: Job;
   readonly leaseMs: number;
-  /** Both by `performance.now()`. */
+  /** These three by `performance.now()`. */
   extendAtMs = 0;
   endsAtMs = 0;
+  /** When the server may end it early, because the worker's connection is gone. */
+  cutAtMs = Number.POSITIVE_INFINITY;
   /** Why it counts as lost. */
   loss: ProtocolError | null = null;
   #controller: AbortController | null = null;
 
-  constructor({ token, record, attempt }: Claimed, { leaseMs, maxAttempts }: ClaimAnswer, nowMs: number) {
+  constructor(
+    log: string,
+    { token, record, attempt }: Claimed,
+    { leaseMs, maxAttempts }: ClaimAnswer,
+    nowMs: number,
+  ) {
     this.token = token;
     this.record = record;
-    this.job = new LeasedJob(this, attempt, maxAttempts);
+    this.job = new LeasedJob(this, log, attempt, maxAttempts);
     this.leaseMs = leaseMs;
     this.renew(nowMs);
   }
@@ -59,13 +67,15 @@ export class Lease {
 }
 
 class LeasedJob implements Job {
+  readonly log: string;
   readonly attempt: number;
   readonly maxAttempts: number;
   readonly fence: number;
   readonly #lease: Lease;
 
-  constructor(lease: Lease, attempt: number, maxAttempts: number) {
+  constructor(lease: Lease, log: string, attempt: number, maxAttempts: number) {
     this.#lease = lease;
+    this.log = log;
     this.attempt = attempt;
     this.maxAttempts = maxAttempts;
     this.fence = fenceOf(lease.token);
@@ -96,7 +106,13 @@ export class Leases {
   readonly #events: LeaseEvents;
   readonly #held = new Set<Lease>();
   #ticker: NodeJS.Timeout | null = null;
-  #isExtending = false;
+  #tickMs = 0;
+  /** A tick after this time shows that the event loop was blocked. */
+  #tickDueMs = Number.POSITIVE_INFINITY;
+  /** An answer that is read before this time may have waited in the socket while the loop was blocked. */
+  #staleUntilMs = 0;
+  #extension: Promise<void> | null = null;
+  #isConnected = true;
   /** The server ties a lease to the connection that extended it last, and this one is new. */
   #isUntied = false;
 
@@ -105,24 +121,53 @@ export class Leases {
     this.#events = events;
   }
 
-  add(lease: Lease): void {
-    this.#held.add(lease);
-    this.#ticker ??= setInterval(() => this.#tick(), extendAfterMs(lease.leaseMs) / TICKS_PER_EXTENSION);
+  /** A lease for each record. */
+  add(answer: ClaimAnswer): Lease[] {
+    const nowMs = performance.now();
+    const isStale = nowMs > this.#tickDueMs || nowMs < this.#staleUntilMs;
+    const leases = answer.claimed.map((claimed) => new Lease(this.#requests.log, claimed, answer, nowMs));
+    for (const lease of leases) {
+      if (isStale) lease.extendAtMs = nowMs;
+      if (!this.#isConnected) lease.cutAtMs = nowMs + LEASE_MS_AFTER_DISCONNECT;
+      this.#held.add(lease);
+    }
+    if (leases.length > 0) this.#startTicking(extendAfterMs(answer.leaseMs) / TICKS_PER_EXTENSION, nowMs);
+    return leases;
   }
 
   remove(lease: Lease): void {
     this.#held.delete(lease);
   }
 
+  /** Extends it if that is due, and resolves when the answer is here or the request has failed. */
+  async confirm(lease: Lease): Promise<void> {
+    await this.#extension;
+    if (performance.now() < lease.extendAtMs) return;
+    this.#check();
+    await this.#extension;
+    this.#loseIfOver(lease, performance.now());
+  }
+
   /** The server now cuts every lease short. */
   disconnected(): void {
-    const cutMs = performance.now() + LEASE_MS_AFTER_DISCONNECT;
-    for (const lease of this.#held) lease.endsAtMs = Math.min(lease.endsAtMs, cutMs);
+    this.#isConnected = false;
+    const cutAtMs = performance.now() + LEASE_MS_AFTER_DISCONNECT;
+    for (const lease of this.#held) lease.cutAtMs = Math.min(lease.cutAtMs, cutAtMs);
+  }
+
+  /** No server runs that could have cut a lease, and one that starts begins each lease anew. */
+  serversAreDown(): void {
+    const nowMs = performance.now();
+    for (const lease of this.#held) {
+      this.#loseIfOver(lease, nowMs);
+      lease.cutAtMs = nowMs + LEASE_MS_AFTER_DISCONNECT;
+    }
   }
 
   reconnected(): void {
+    this.#isConnected = true;
     this.#isUntied = true;
-    this.#tick();
+    this.#check();
   }
 
   /** None is extended any more. */
@@ -138,33 +183,58 @@ export class Leases {
   close(): void {
     if (this.#ticker !== null) clearInterval(this.#ticker);
     this.#ticker = null;
+    this.#tickDueMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** The group's lease can be altered, so a later claim may need a faster beat. */
+  #startTicking(tickMs: number, nowMs: number): void {
+    if (this.#ticker !== null && this.#tickMs <= tickMs) return;
+    this.close();
+    this.#tickMs = tickMs;
+    this.#tickDueMs = nowMs + 2 * tickMs;
+    this.#ticker = setInterval(() => this.#tick(), tickMs);
   }
 
   #tick(): void {
+    const nowMs = performance.now();
+    if (nowMs > this.#tickDueMs) this.#staleUntilMs = nowMs + this.#tickMs;
+    this.#tickDueMs = nowMs + 2 * this.#tickMs;
     if (this.#held.size === 0) this.close();
+    this.#check();
+  }
+
+  #check(): void {
     const nowMs = performance.now();
     const due: Lease[] = [];
     for (const lease of this.#held) {
       // It is still extended: if that succeeds, a handler that ignores its signal keeps the record.
-      if (nowMs >= lease.endsAtMs) this.lose(lease, 'the lease could not be extended in time');
+      this.#loseIfOver(lease, nowMs);
       if (nowMs >= lease.extendAtMs || this.#isUntied) due.push(lease);
     }
-    if (due.length > 0 && !this.#isExtending) void this.#extend(due, nowMs);
+    if (due.length > 0) this.#extension ??= this.#extend(due, nowMs);
+  }
+
+  #loseIfOver(lease: Lease, nowMs: number): void {
+    if (nowMs >= Math.min(lease.endsAtMs, lease.cutAtMs))
+      this.lose(lease, 'the lease could not be extended in time');
   }
 
   async #extend(due: readonly Lease[], sentMs: number): Promise<void> {
-    this.#isExtending = true;
     this.#isUntied = false;
     try {
       const outcomes = await this.#requests.extend(due.map(({ token }) => token));
       for (const [i, outcome] of outcomes.entries()) {
         const lease = due[i]!;
-        if (outcome === 'ok') lease.renew(sentMs);
-        else if (this.#held.delete(lease)) this.lose(lease, OUTCOME_SENTENCES[outcome]);
+        if (outcome === 'ok') {
+          lease.renew(sentMs);
+          if (this.#isConnected) lease.cutAtMs = Number.POSITIVE_INFINITY;
+        } else if (this.#held.delete(lease)) {
+          this.lose(lease, OUTCOME_SENTENCES[outcome]);
+        }
       }
     } catch (error) {
       this.#events.failed(error as ProtocolError);
     }
-    this.#isExtending = false;
+    this.#extension = null;
   }
 }

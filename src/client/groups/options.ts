@@ -61,6 +61,17 @@ const SETTLEMENT: Checks<Settlement> = {
   },
 };
 
+/** Each takes one of the waiting requests of a connection. */
+export const LOGS_PER_WORKER_MAX = 32;
+
+/** @throws TypeError */
+export function parseLogs(given: string | readonly string[]): readonly string[] {
+  if (!Array.isArray(given)) return [given as string];
+  const { length } = given;
+  if (length >= 1 && length <= LOGS_PER_WORKER_MAX && new Set(given).size === length) return given;
+  throw refused('log', given, `a name, or a list of 1 to ${LOGS_PER_WORKER_MAX} different names`);
+}
+
 /** @throws TypeError */
 export function parseToken(text: unknown): Buffer {
   const token = typeof text === 'string' ? wire.tokenOfText(text) : null;

@@ -77,6 +77,8 @@ export interface Settlement {
 }
 
 export interface Job extends Attempt {
+  /** The log of the record. */
+  readonly log: string;
   /** Aborted when the lease is lost: another worker may have the record now, so stop working on it. */
   readonly signal: AbortSignal;
 }

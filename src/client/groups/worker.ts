@@ -3,25 +3,27 @@
 // Everything is decided in `#step`, once a turn, so the settlements of a turn and the next claim leave in one
 // write and share one sync on the server.
 // Invariant: each record that arrives is settled exactly once, by its handler's result or as not begun.
-import { ACTIONS, OUTCOME_SENTENCES, shortError } from '../../wire/described-groups.ts';
+import { ACTIONS, shortError } from '../../wire/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
-import { CLAIM_RECORDS_MAX, Settle } from '../../wire/groups.ts';
-import type { Settlement } from '../../wire/groups.ts';
+import { Settle } from '../../wire/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { callBack, LocalCode, LocalError } from '../errors.ts';
 import type { Link, LinkListener } from '../link.ts';
+import type { Claimer, ClaimOrder } from './claimers.ts';
+import { claimerFor } from './claimers.ts';
+import { errorText } from './error-text.ts';
 import { JobError } from './job-error.ts';
-import { Lease, Leases } from './leases.ts';
+import type { Lease } from './leases.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
+import { whenAborted } from './shared-signal.ts';
+import type { SourceEvents } from './source.ts';
+import { pause, Source } from './source.ts';
+import { StartQueue } from './start-queue.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
 
-/** Claims under way. With one, a handler that becomes free would wait for the sync of another's claim. */
-const CLAIMS_MAX = 4;
 const WAIT_MS = 20_000;
 /** With `untilEmpty`. Only the answer to a claim tells that other workers have finished the rest. */
 const SHORT_WAIT_MS = 100;
-/** Before a request is repeated that has failed, or that a stopping server has answered without waiting. */
-const PAUSE_MS = 50;
 /** A server that is away for so long is reported. A failover or a quick restart is not. */
 const ABSENCE_MS = 2_000;
 /**
@@ -35,24 +37,27 @@ export class Worker {
   /** Resolves once the worker has stopped and all is settled; rejects with what has ended it. */
   readonly ended: Promise<void>;
   readonly #link: Link;
-  readonly #requests: GroupRequests;
   readonly #handler: JobHandler;
   readonly #options: WorkOptions;
-  readonly #leases: Leases;
+  /** In the order of their priority. */
+  readonly #sources: readonly Source[];
+  readonly #claimer: Claimer;
+  readonly #starts = new StartQueue({
+    confirm: (lease) => this.#sourceOf(lease).leases.confirm(lease),
+    start: (lease) => void this.#run(lease),
+  });
+  readonly #leaveSignal: (() => void) | undefined;
   #resolve!: () => void;
   #reject!: (error: Error) => void;
 
   #running = 0;
-  /** Claims under way, and the records that they ask for. */
+  /** Requests under way. */
   #claims = 0;
-  #asked = 0;
-  #cancelClaims = new AbortController();
-  /** Not sent yet, each beside its lease. */
-  #settlements: Settlement[] = [];
-  #settled: Lease[] = [];
   #settling = 0;
-  /** One record at a time, from a suspect until a claim for one record brings none. */
-  #isIsolating = false;
+  /** Those that had no backlog since a handler ended last: it may have appended to any of them. */
+  #finished = new Set<Source>();
+  /** The source of a suspect: one record at a time, until a claim for one record brings no suspect. */
+  #isolating: Source | null = null;
   /** It is held until nothing else is. */
   #suspect: Lease | null = null;
   #absence: NodeJS.Timeout | undefined;
@@ -61,31 +66,29 @@ export class Worker {
   #hasEnded = false;
   #failure: Error | null = null;
 
-  constructor(link: Link, requests: GroupRequests, handler: JobHandler, options: WorkOptions) {
+  constructor(link: Link, logs: readonly GroupRequests[], handler: JobHandler, options: WorkOptions) {
     this.#link = link;
-    this.#requests = requests;
     this.#handler = handler;
     this.#options = options;
-    this.#leases = new Leases(requests, {
-      lost: (lease) => this.#report(lease.loss, lease),
-      failed: (error) => {
-        if (!this.#survives(error)) this.#leases.loseAll(`the lease cannot be extended: ${error.message}`);
-      },
+    this.#sources = logs.map((requests) => new Source(requests, this.#sourceEvents));
+    this.#claimer = claimerFor(logs.length, {
+      claim: (order) => this.#claim(order),
+      changed: () => this.#stepSoon(),
     });
     this.ended = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
     link.add(this.#listener);
-    options.signal?.addEventListener('abort', this.stop);
-    if (options.signal?.aborted) this.stop();
+    this.#leaveSignal = options.signal && whenAborted(options.signal, this.stop);
     this.#stepSoon();
   }
 
   /** Claims no more, finishes what it has begun, and gives back the rest. */
   readonly stop = (): void => {
     this.#isStopping = true;
-    this.#endClaims();
+    this.#claimer.cancel();
+    for (const lease of this.#starts.takeAll()) this.#settle(lease, Settle.RELEASE);
     if (this.#suspect !== null) this.#settle(this.#suspect, Settle.RELEASE);
     this.#suspect = null;
     this.#stepSoon();
@@ -96,17 +99,30 @@ export class Worker {
     this.#failure ??= error;
     this.stop();
     this.#end();
-    this.#leases.loseAll(error.message);
+    for (const { leases } of this.#sources) leases.loseAll(error.message);
   }
+
+  readonly #sourceEvents: SourceEvents = {
+    lost: (lease) => this.#report(lease.loss, lease),
+    mayExtendAgain: (error) => this.#survives(error),
+    maySettleAgain: (error) => {
+      // A worker that stops does not wait for ever for a server that is gone.
+      if (this.#isStopping) this.#failure ??= error;
+      return !this.#isStopping && this.#survives(error);
+    },
+  };
 
   readonly #listener: LinkListener = {
     linkReady: () => {
       clearTimeout(this.#absence);
-      this.#leases.reconnected();
+      for (const { leases } of this.#sources) leases.reconnected();
     },
     linkLost: () => {
       this.#absence = setTimeout(() => this.#reportAbsence(), ABSENCE_MS);
-      this.#leases.disconnected();
+      for (const { leases } of this.#sources) leases.disconnected();
+    },
+    linkRefused: () => {
+      for (const { leases } of this.#sources) leases.serversAreDown();
     },
     // The requests that wait for a connection fail with it.
     linkFailed: () => undefined,
@@ -126,74 +142,68 @@ export class Worker {
   readonly #step = (): void => {
     this.#isStepDue = false;
     if (this.#hasEnded) return;
-    if (this.#settlements.length > 0) void this.#sendSettlements();
-    const isIdle = this.#running === 0 && this.#claims === 0 && this.#settling === 0;
+    for (const source of this.#sources) if (source.owesSettlements) void this.#sendSettlements(source);
+    const isIdle = this.#busy === 0 && this.#claims === 0 && this.#settling === 0;
     if (this.#isStopping) {
       if (isIdle) this.#end();
-    } else if (!this.#isIsolating) {
-      this.#claimForFreeHandlers();
-    } else if (isIdle) {
+    } else if (this.#isolating === null) {
+      this.#claimer.fill(this.#free);
+    } else if (isIdle && this.#suspect !== null) {
       const suspect = this.#suspect;
       this.#suspect = null;
-      void (suspect === null ? this.#claim(1) : this.#run(suspect));
+      this.#starts.add([suspect]);
+    } else if (isIdle) {
+      const rank = this.#sources.indexOf(this.#isolating);
+      void this.#claim({ rank, limit: 1, waits: false, signal: new AbortController().signal });
     }
   };
 
-  #claimForFreeHandlers(): void {
-    while (this.#claims < CLAIMS_MAX) {
-      const free = (this.#options.parallel ?? 1) - this.#running - this.#asked;
-      if (free <= 0) return;
-      void this.#claim(Math.min(free, CLAIM_RECORDS_MAX));
-    }
+  get #busy(): number {
+    return this.#running + this.#starts.size;
   }
 
-  async #claim(limit: number): Promise<void> {
+  get #free(): number {
+    return (this.#options.parallel ?? 1) - this.#busy;
+  }
+
+  async #claim({ rank, limit, waits, signal }: ClaimOrder): Promise<number | null> {
     const { leaseMs, untilEmpty } = this.#options;
-    const { signal } = this.#cancelClaims;
-    const maxWaitMs = untilEmpty ? SHORT_WAIT_MS : WAIT_MS;
-    const endsIsolation = this.#isIsolating;
+    const source = this.#sources[rank]!;
+    const maxWaitMs = !waits ? 0 : untilEmpty ? SHORT_WAIT_MS : WAIT_MS;
+    const endsIsolation = this.#isolating !== null;
+    const finished = this.#finished;
     this.#claims += 1;
-    this.#asked += limit;
-    const answer = await this.#requests
+    const answer = await source.requests
       .claim({ limit, maxWaitMs, leaseMs, signal })
       .catch((error: ProtocolError) => void this.#survives(error));
-    if (answer && endsIsolation) this.#isIsolating = false;
-    if (answer) this.#take(answer);
-    if (untilEmpty && answer?.backlog === 0) this.stop();
-    if (!answer?.claimed.length && !signal.aborted) await pause();
+    if (answer && endsIsolation) this.#isolating = null;
+    if (answer) this.#take(source, answer);
+    if (answer?.backlog === 0) finished.add(source);
+    else if (answer) this.#finished.delete(source);
+    if (untilEmpty && this.#finished.size === this.#sources.length) this.stop();
+    const mayRepeatAtOnce = answer ? answer.claimed.length > 0 || !waits : false;
+    if (!mayRepeatAtOnce && !signal.aborted) await pause();
     this.#claims -= 1;
-    this.#asked -= limit;
     this.#stepSoon();
+    return answer?.claimed.length ?? null;
   }
 
-  #endClaims(): void {
-    this.#cancelClaims.abort();
-    this.#cancelClaims = new AbortController();
-  }
-
-  #take(answer: ClaimAnswer): void {
-    const nowMs = performance.now();
-    for (const claimed of answer.claimed) {
-      const lease = new Lease(claimed, answer, nowMs);
-      if (this.#isStopping || this.#isIsolating) {
-        this.#settle(lease, Settle.RELEASE);
-        continue;
-      }
-      this.#leases.add(lease);
-      if (this.#isSuspect(claimed, answer)) this.#isolate(lease);
-      else void this.#run(lease);
+  #take(source: Source, answer: ClaimAnswer): void {
+    const begun: Lease[] = [];
+    for (const [i, lease] of source.leases.add(answer).entries()) {
+      const isWanted = !this.#isStopping && this.#isolating === null && begun.length < this.#free;
+      if (!isWanted) this.#settle(lease, Settle.RELEASE);
+      else if (isSuspect(answer.claimed[i]!, answer)) this.#isolate(lease);
+      else begun.push(lease);
     }
-  }
-
-  #isSuspect({ alone, attempt }: Claimed, { maxAttempts }: ClaimAnswer): boolean {
-    return alone && attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
+    if (begun.length > 0) this.#starts.add(begun);
   }
 
   #isolate(lease: Lease): void {
-    this.#isIsolating = true;
-    this.#endClaims();
+    this.#isolating = this.#sourceOf(lease);
+    this.#claimer.cancel();
     // While it waits, a running handler may kill the process, which must not cost the record its last attempt.
-    const isAtRisk = this.#running > 0 && lease.job.attempt >= lease.job.maxAttempts;
+    const isAtRisk = this.#busy > 0 && lease.job.attempt >= lease.job.maxAttempts;
     if (isAtRisk) this.#settle(lease, Settle.RELEASE);
     else this.#suspect = lease;
   }
@@ -207,41 +217,27 @@ export class Worker {
       this.#settle(lease, Settle.DONE);
     } catch (error) {
       const { action, delayMs } = error instanceof JobError ? error : AGAIN;
-      this.#settle(lease, ACTIONS[action], delayMs, action === 'release' ? '' : shortError(textOf(error)));
+      this.#settle(lease, ACTIONS[action], delayMs, action === 'release' ? '' : shortError(errorText(error)));
       if (lease.loss === null) this.#report(error, lease);
     }
     this.#running -= 1;
+    if (this.#sources.length > 1) this.#finished = new Set();
   }
 
   #settle(lease: Lease, action: Settle, delayMs: number = NONE, error = ''): void {
-    this.#leases.remove(lease);
-    this.#settlements.push({ token: lease.token, action, delayMs, error });
-    this.#settled.push(lease);
+    this.#sourceOf(lease).settle(lease, { action, delayMs, error });
     this.#stepSoon();
   }
 
-  async #sendSettlements(): Promise<void> {
-    const settlements = this.#settlements;
-    const leases = this.#settled;
-    this.#settlements = [];
-    this.#settled = [];
+  async #sendSettlements(source: Source): Promise<void> {
     this.#settling += 1;
-    for (;;) {
-      try {
-        const outcomes = await this.#requests.settle(settlements);
-        for (const [i, outcome] of outcomes.entries()) {
-          if (outcome === 'taken-over') this.#leases.lose(leases[i]!, OUTCOME_SENTENCES[outcome]);
-        }
-        break;
-      } catch (error) {
-        // A worker that stops does not wait for ever for a server that is gone.
-        if (this.#isStopping) this.#failure ??= error as ProtocolError;
-        if (this.#isStopping || !this.#survives(error as ProtocolError)) break;
-        await pause();
-      }
-    }
+    await source.sendSettlements();
     this.#settling -= 1;
     this.#stepSoon();
+  }
+
+  #sourceOf({ job }: Lease): Source {
+    return this.#sources.find(({ requests }) => requests.log === job.log)!;
   }
 
   /** An error that may pass is reported. Any other stops the worker. */
@@ -262,17 +258,18 @@ export class Worker {
       callBack(() => onError(error, lease?.record, lease?.job));
       return;
     }
-    const { log, group } = this.#requests;
+    const log = lease?.job.log ?? this.#sources.map(({ requests }) => requests.log).join();
+    const { group } = this.#sources[0]!.requests;
     const which = lease === undefined ? '' : `, offset ${lease.record.offset}, attempt ${lease.job.attempt}`;
-    process.emitWarning(`log ${log}, group ${group}${which}: ${textOf(error)}`, 'SidelogWarning');
+    process.emitWarning(`log ${log}, group ${group}${which}: ${errorText(error)}`, 'SidelogWarning');
   }
 
   #end(): void {
     this.#hasEnded = true;
     clearTimeout(this.#absence);
-    this.#leases.close();
+    for (const { leases } of this.#sources) leases.close();
     this.#link.remove(this.#listener);
-    this.#options.signal?.removeEventListener('abort', this.stop);
+    this.#leaveSignal?.();
     if (this.#failure === null) this.#resolve();
     else this.#reject(this.#failure);
   }
@@ -280,15 +277,6 @@ export class Worker {
 
 const AGAIN = { action: 'again', delayMs: undefined } as const;
 
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-}
-
-/** A handler may throw anything, also what cannot be made a string. */
-function textOf(error: unknown): string {
-  try {
-    return error instanceof JobError ? error.message : String(error);
-  } catch {
-    return 'the handler threw a value that has no text';
-  }
+function isSuspect({ alone, attempt }: Claimed, { maxAttempts }: ClaimAnswer): boolean {
+  return alone && attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
 }

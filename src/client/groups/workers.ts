@@ -3,7 +3,7 @@ import type { ProtocolError } from '../../wire/errors.ts';
 import type { ClientContext } from '../call.ts';
 import { forCaller, LocalCode, LocalError } from '../errors.ts';
 import { callback, checkOptions } from '../options.ts';
-import { WORK } from './options.ts';
+import { parseLogs, WORK } from './options.ts';
 import { GroupRequests } from './requests.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
 import { Worker } from './worker.ts';
@@ -21,9 +21,14 @@ export class Workers {
     return this.#running.size;
   }
 
-  async run(log: string, group: string, handler: JobHandler, given: WorkOptions | undefined): Promise<void> {
+  async run(
+    logs: string | readonly string[],
+    group: string,
+    handler: JobHandler,
+    given: WorkOptions | undefined,
+  ): Promise<void> {
     const { link } = this.#context;
-    const requests = new GroupRequests(this.#context, log, group);
+    const requests = parseLogs(logs).map((log) => new GroupRequests(this.#context, log, group));
     callback('handler', handler);
     const options = checkOptions('options', given, WORK);
     link.demandOpen();

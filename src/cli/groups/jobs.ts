@@ -1,0 +1,189 @@
+// The jobs of `sidelog work`: runs the command for each, judges how it ended, and handles the worker's signals.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Job, LogRecord } from '../../client/client.ts';
+import { JobError } from '../../client/client.ts';
+import { printable } from '../../text/printable.ts';
+import { exactDuration } from '../../text/units.ts';
+import { CliError } from '../command.ts';
+import { endAtOnce, leaveSignals } from '../interrupt.ts';
+import { counted } from '../output.ts';
+import { formatJsonRecord } from '../record-json.ts';
+import { jobEnvironment } from './environment.ts';
+import type { Ending } from './program.ts';
+import { RunningProgram, wasEndedBy } from './program.ts';
+import { isStdoutClosed, roomInStderr } from './shared-output.ts';
+import { stderrSummary } from './stderr-summary.ts';
+
+/** npm passes Ctrl-C on, so one key press comes twice. */
+const SAME_SIGNAL_MS = 500;
+/** Each would end the worker and leave its commands behind. */
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const;
+/** A platform that signals every process of a service may reach a command so long before the worker. */
+const SIGNAL_LAG_MS = 500;
+
+export interface Plan {
+  readonly command: readonly string[];
+  readonly isJson: boolean;
+  readonly timeoutMs: number | undefined;
+  readonly deadCode: number | undefined;
+  readonly env: NodeJS.ProcessEnv;
+  /** The worker has several logs, so an offset alone names no record. */
+  readonly namesLog: boolean;
+}
+
+export class Jobs {
+  /** The command could not be started, or has nowhere to write. */
+  failure: CliError | null = null;
+  /** A second signal has ended the commands. */
+  wasInterrupted = false;
+  readonly #plan: Plan;
+  readonly #stop = new AbortController();
+  readonly #running = new Set<RunningProgram>();
+  #signalMs = Number.NEGATIVE_INFINITY;
+
+  constructor(plan: Plan) {
+    this.#plan = plan;
+  }
+
+  get stopped(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  listenToSignals(): void {
+    for (const signal of STOP_SIGNALS) {
+      process.on(signal, () => this.#onSignal(signal === 'SIGINT' ? signal : 'SIGTERM'));
+    }
+    // However else the worker ends, nobody extends their leases any more.
+    process.on('exit', () => this.#killAll());
+    leaveSignals();
+  }
+
+  #onSignal(signal: 'SIGINT' | 'SIGTERM'): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#signalMs < SAME_SIGNAL_MS) return;
+    this.#signalMs = nowMs;
+    const { size } = this.#running;
+    if (!this.stopped.aborted) {
+      this.#stop.abort();
+      if (size > 0) say(`waiting for ${counted(size, 'running command')}; a second signal ends them`);
+    } else if (!this.wasInterrupted && size > 0) {
+      this.wasInterrupted = true;
+      for (const program of this.#running) program.terminate();
+    } else {
+      this.#killAll();
+      endAtOnce(signal);
+    }
+  }
+
+  #killAll(): void {
+    for (const program of this.#running) program.signal('SIGKILL');
+  }
+
+  async run(record: LogRecord, job: Job): Promise<void> {
+    const { timeoutMs, deadCode } = this.#plan;
+    const room = roomInStderr(this.stopped);
+    if (room !== null) {
+      await room;
+      if (this.stopped.aborted || job.signal.aborted) throw new JobError('not begun', { action: 'release' });
+    }
+    const { ending, isLate } = await this.#execute(record, job).catch((error: NodeJS.ErrnoException) => {
+      this.#cannotStart(error);
+      throw new JobError(error.message, { action: 'release' });
+    });
+    // A command that was told to end may exit with 0 before it has done its work.
+    if (isLate) throw new JobError(`the command did not finish in ${exactDuration(timeoutMs!)}`);
+    if (this.wasInterrupted) throw new JobError('the worker was interrupted', { delayMs: 0 });
+    if (job.signal.aborted) throw new JobError('the lease was lost', { delayMs: 0 });
+    if (ending.code === 0) return;
+    if (ending.hasBrokenPipe && (await isStdoutClosed())) {
+      this.#giveUp('stdout is closed, so the command cannot write');
+      throw new JobError('stdout is closed', { action: 'release' });
+    }
+    if (ending.code === deadCode) throw new CommandFailure(ending, 'dead');
+    if (await this.#wasStoppedWithWorker(ending)) throw new JobError('it was stopped', { action: 'release' });
+    throw new CommandFailure(ending, 'again');
+  }
+
+  /** systemd and Heroku send their signal to every process of a service. That is no fault of the record. */
+  async #wasStoppedWithWorker(ending: Ending): Promise<boolean> {
+    if (!STOP_SIGNALS.some((signal) => wasEndedBy(ending, signal))) return false;
+    if (!this.stopped.aborted) await sleep(SIGNAL_LAG_MS);
+    return this.#signalMs !== Number.NEGATIVE_INFINITY;
+  }
+
+  async #execute(record: LogRecord, job: Job): Promise<{ ending: Ending; isLate: boolean }> {
+    const { command, isJson, timeoutMs, env } = this.#plan;
+    const input = isJson ? `${formatJsonRecord(record)}\n` : (record.value ?? '');
+    const program = new RunningProgram(command, { input, env: jobEnvironment(env, record, job) });
+    let isLate = false;
+    const expire = (): void => {
+      isLate = true;
+      program.terminate();
+    };
+    const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
+    const terminate = (): void => program.terminate();
+    job.signal.addEventListener('abort', terminate);
+    this.#running.add(program);
+    try {
+      const ending = await program.ended;
+      return { ending, isLate };
+    } finally {
+      clearTimeout(timer);
+      job.signal.removeEventListener('abort', terminate);
+      this.#running.delete(program);
+    }
+  }
+
+  #cannotStart({ code, message }: NodeJS.ErrnoException): void {
+    const why = START_FAILURES[code ?? ''] ?? message;
+    this.#giveUp(`cannot run "${this.#plan.command[0]}": ${why}`);
+  }
+
+  /** For what is no fault of the record: the next one would fare no better. */
+  #giveUp(why: string): void {
+    this.failure ??= new CliError(`${why}; no attempt was used up`);
+    this.#stop.abort();
+  }
+
+  report(error: unknown, record?: LogRecord, job?: Job): void {
+    if (error instanceof JobError && error.action === 'release') return;
+    const message = error instanceof CommandFailure ? error.how : (error as Error).message;
+    if (record === undefined || job === undefined) {
+      say(`${message}; still trying`);
+      return;
+    }
+    const which = `${this.#plan.namesLog ? `log ${job.log}, ` : ''}offset ${record.offset}`;
+    say(`${which}, attempt ${job.attempt} of ${job.maxAttempts}: ${message}${fateOf(error, job)}`);
+  }
+}
+
+const TOO_MANY = 'the system has too few processes or files left: lower --parallel';
+const START_FAILURES: Readonly<Record<string, string>> = {
+  ENOENT: 'it does not exist, or the interpreter in its first line does not',
+  EACCES: 'it is not executable',
+  EAGAIN: TOO_MANY,
+  EMFILE: TOO_MANY,
+  ENFILE: TOO_MANY,
+};
+
+function fateOf(error: unknown, { attempt, maxAttempts }: Job): string {
+  if (!(error instanceof JobError)) return '; another worker may get the record';
+  return error.action === 'dead' || attempt >= maxAttempts
+    ? '; it becomes a dead letter'
+    : '; it comes again';
+}
+
+class CommandFailure extends JobError {
+  /** The message without the command's stderr, which the worker has passed on already. */
+  readonly how: string;
+
+  constructor({ code, signal, stderr }: Ending, action: 'again' | 'dead') {
+    const how = code === null ? `the command was ended by ${signal}` : `the command exited with ${code}`;
+    super(stderr === '' ? how : `${how}: ${stderrSummary(stderr)}`, { action });
+    this.how = how;
+  }
+}
+
+function say(line: string): void {
+  process.stderr.write(`sidelog: ${printable(line)}\n`);
+}

@@ -1,0 +1,74 @@
+// A worker's side of one log's group: its requests, the leases that it holds, and the settlements that it owes.
+import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
+import type { Settlement } from '../../wire/groups.ts';
+import type { Lease } from './leases.ts';
+import { Leases } from './leases.ts';
+import type { GroupRequests } from './requests.ts';
+
+/** Before a request is repeated that has failed, or that a stopping server has answered without waiting. */
+const PAUSE_MS = 50;
+
+export interface SourceEvents {
+  /** Once for each lease. */
+  lost(lease: Lease): void;
+  /** An extension has failed. False if it is no use to try again. */
+  mayExtendAgain(error: ProtocolError): boolean;
+  /** The same for a settlement. */
+  maySettleAgain(error: ProtocolError): boolean;
+}
+
+export class Source {
+  readonly requests: GroupRequests;
+  readonly leases: Leases;
+  readonly #events: SourceEvents;
+  /** Not sent yet, each beside its lease. */
+  #settlements: Settlement[] = [];
+  #settled: Lease[] = [];
+
+  constructor(requests: GroupRequests, events: SourceEvents) {
+    this.requests = requests;
+    this.#events = events;
+    this.leases = new Leases(requests, {
+      lost: events.lost,
+      failed: (error) => {
+        if (events.mayExtendAgain(error)) return;
+        this.leases.loseAll(`the lease cannot be extended: ${error.message}`);
+      },
+    });
+  }
+
+  get owesSettlements(): boolean {
+    return this.#settlements.length > 0;
+  }
+
+  /** Notes it for the next `sendSettlements`. */
+  settle(lease: Lease, settlement: Omit<Settlement, 'token'>): void {
+    this.leases.remove(lease);
+    this.#settlements.push({ token: lease.token, ...settlement });
+    this.#settled.push(lease);
+  }
+
+  async sendSettlements(): Promise<void> {
+    const settlements = this.#settlements;
+    const leases = this.#settled;
+    this.#settlements = [];
+    this.#settled = [];
+    for (;;) {
+      try {
+        const outcomes = await this.requests.settle(settlements);
+        for (const [i, outcome] of outcomes.entries()) {
+          if (outcome === 'taken-over') this.leases.lose(leases[i]!, OUTCOME_SENTENCES[outcome]);
+        }
+        return;
+      } catch (error) {
+        if (!this.#events.maySettleAgain(error as ProtocolError)) return;
+        await pause();
+      }
+    }
+  }
+}
+
+export function pause(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+}
