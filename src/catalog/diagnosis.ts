@@ -33,6 +33,12 @@ export function diagnose(catalog: Catalog, sight: StatusSight, judged: JudgedLog
   return { ...finding, note: lastingDamage(judged.replicas), stopsWrites: outage !== null };
 }
 
+/** Half of the voters or more are down. */
+export function lacksMajority(replicas: readonly ReplicaStatus[]): boolean {
+  const voters = replicas.filter(({ votes }) => votes);
+  return voters.filter(({ isAlive }) => !isAlive).length * 2 >= voters.length;
+}
+
 /** Why the log takes no record. */
 function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Finding | null {
   const { log, report, replicas } = judged;
@@ -43,7 +49,7 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
     return { problem: 'it is being created', remedy };
   }
   const down = voters.filter(({ isAlive }) => !isAlive);
-  if (isMajorityLost(down)) {
+  if (lacksMajority(replicas)) {
     const left = `${voters.length - down.length} of ${voters.length} voters left`;
     const remedy = wayBack(catalog, sight, log, down);
     return { problem: `no majority: ${names(down)} down, ${left}`, remedy };

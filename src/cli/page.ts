@@ -5,9 +5,9 @@ import { request as httpsRequest } from 'node:https';
 import type { RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import { parseAddress } from '../client/address.ts';
-import { CliError, Exit } from './command.ts';
+import { CliError } from './command.ts';
 import type { ServerOptions } from './connection.ts';
-import { noneReachable, unreachable } from './unreachable.ts';
+import { noneReachable, unreachable, UnreachableError } from './unreachable.ts';
 
 const TIMEOUT_MS = 5000;
 const ANSWER_SIZE_MAX = 64 * 1024 * 1024;
@@ -22,18 +22,32 @@ interface Answer {
 
 type Sign<Page> = keyof Page | ((answer: Page) => boolean);
 
+/** A sidelog server has refused to give a page. */
+class PageError extends CliError {
+  readonly status: number;
+
+  constructor(address: string, status: number, line: string) {
+    super(`${address} answered ${status}: ${line}`);
+    this.status = status;
+  }
+}
+
+export function hasStatus(error: unknown, ...statuses: number[]): boolean {
+  return error instanceof PageError && statuses.includes(error.status);
+}
+
 /** Of the first server that can be reached. `list` is a field of every answer that is a list, or a test of the answer. Rejects with CliError. */
 export async function fetchPage<Page extends object>(
   { address, tls, token }: ServerOptions, path: string, list: Sign<Page>, method = 'GET', body = '',
 ): Promise<Page> {
   // Encoded, because Node throws for what no header can hold. No real token changes by it.
   const headers = { host: 'localhost', ...(typeof token === 'string' && { authorization: `Bearer ${encodeURI(token)}` }) };
-  const failures: CliError[] = [];
+  const failures: UnreachableError[] = [];
   for (const one of address) {
     try {
       return await pageOf(one, tls, { path, method, headers, body }, list);
     } catch (error) {
-      if (!(error instanceof CliError) || error.exitCode !== Exit.unreachable) throw error;
+      if (!(error instanceof UnreachableError)) throw error;
       failures.push(error);
     }
   }
@@ -55,10 +69,11 @@ async function pageOf<Page extends object>(address: string, tls: ServerOptions['
   const { status, body } = await get(address, tls, what);
   // A sidelog server refuses with one line. Any longer answer comes from another program.
   const refusal = status === 200 ? '' : lineOf(body);
-  const isRefusal = /^(.{1,200}|not ready: .{1,4000})\n$/.test(refusal);
-  if (isRefusal) throw new CliError(`${address} answered ${status}: ${refusal.trim()}`);
+  // One that is not ready says at length what it waits for.
+  const line = status === 503 ? /^.{1,4100}\n$/ : /^.{1,200}\n$/;
+  if (line.test(refusal)) throw new PageError(address, status, refusal.trim());
   const answer = status === 200 ? parsed(body, list) : null;
-  if (answer === null) throw new CliError(`cannot reach a sidelog server at ${address}: it is no sidelog server`, Exit.unreachable);
+  if (answer === null) throw new UnreachableError(`${address}: it is no sidelog server`);
   return answer;
 }
 

@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { RecordInput } from '../client/client.ts';
 import { recordOf } from '../http/record-json.ts';
-import { JsonError, readJson } from '../text/json.ts';
+import { JsonError, readJson, TrailingJsonError } from '../text/json.ts';
 import { CliError } from './command.ts';
 
 export { formatJsonRecord } from '../http/record-json.ts';
@@ -19,7 +19,7 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     if (!(error instanceof JsonError)) throw new CliError(`line ${line}: ${error.message}`);
-    const advice = error.at >= bytes.length || error.message.includes('first value') ? `; ${ONE_PER_LINE}` : '';
+    const advice = error.at >= bytes.length || error instanceof TrailingJsonError ? `; ${ONE_PER_LINE}` : '';
     throw new CliError(`line ${line}: not JSON: ${error.message} (byte ${error.at + 1})${advice}`);
   }
 }

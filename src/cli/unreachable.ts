@@ -18,19 +18,26 @@ export function isHopeless(error: unknown): boolean {
   return NOBODY_THERE.has(code) || code === 'ECONNRESET' || (error instanceof SidelogError && error.code === ErrorCode.CONNECTION_LOST);
 }
 
-const CANNOT_REACH = 'cannot reach a sidelog server at ';
+export class UnreachableError extends CliError {
+  /** The address, and why it cannot be reached. */
+  readonly where: string;
+
+  constructor(where: string, options?: ErrorOptions) {
+    super(`cannot reach a sidelog server at ${where}`, Exit.unreachable, options);
+    this.where = where;
+  }
+}
 
 /** `error` is the client's or a socket's. */
-export function unreachable(address: string, isTls: boolean, error: unknown): CliError {
+export function unreachable(address: string, isTls: boolean, error: unknown): UnreachableError {
   // The reason may quote the names in the server's certificate.
   const why = printable(reason(error as Error, isTls));
-  return new CliError(`${CANNOT_REACH}${address}: ${why}`, Exit.unreachable, { cause: error });
+  return new UnreachableError(`${address}: ${why}`, { cause: error });
 }
 
 /** Those errors of several addresses as one line. */
-export function noneReachable(errors: readonly CliError[]): CliError {
-  const reasons = errors.map(({ message }) => message.slice(CANNOT_REACH.length));
-  return new CliError(CANNOT_REACH + reasons.join('; nor at '), Exit.unreachable, { cause: errors[0] });
+export function noneReachable(errors: readonly UnreachableError[]): CliError {
+  return new UnreachableError(errors.map(({ where }) => where).join('; nor at '), { cause: errors[0] });
 }
 
 function reason(error: Error, isTls: boolean): string {
@@ -49,8 +56,14 @@ function adviceFor(error: Error, code: string, isTls: boolean): string {
   if (/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_)/.test(code)) return 'give the authority that signed its certificate with --tls-ca FILE';
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return 'give the name that its certificate covers with --tls-servername NAME';
   if (error instanceof SidelogError && error.code === ErrorCode.TLS_REQUIRED) return 'give --tls or --tls-ca FILE';
-  const wasClosed = code === 'ECONNRESET' || /closed the connection/.test(error.message);
+  const wasClosed = code === 'ECONNRESET' || wasClosedInSilence(error);
   return wasClosed && !isTls ? MAY_WANT_TLS : '';
+}
+
+/** The connection ended, and the socket had no error. */
+function wasClosedInSilence(error: unknown): boolean {
+  if (!(error instanceof SidelogError)) return false;
+  return error.cause === undefined ? error.code === ErrorCode.CONNECTION_LOST : wasClosedInSilence(error.cause);
 }
 
 /** The errno name or OpenSSL code of the socket's error, the first cause of `error`. */

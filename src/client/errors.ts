@@ -52,13 +52,12 @@ export function tooLarge(size: number, limit: number): ProtocolError {
 export function withOutcome(error: ProtocolError, outcome: Outcome): ProtocolError {
   const isUnknown = outcome === 'unknown';
   if (error.outcomeUnknown === isUnknown) return error;
-  return copyOf(error, error.message, (error.class & ~CLASS_OUTCOME_UNKNOWN) | (isUnknown ? CLASS_OUTCOME_UNKNOWN : 0));
+  return copyOf(error, error.aboutLog, (error.class & ~CLASS_OUTCOME_UNKNOWN) | (isUnknown ? CLASS_OUTCOME_UNKNOWN : 0));
 }
 
 /** The same error, whose message names the log. */
 export function aboutLog(error: ProtocolError, log: string): ProtocolError {
-  const name = ` (log ${log})`;
-  return copyOf(error, error.message.endsWith(name) ? error.message : error.message + name, error.class);
+  return copyOf(error, log, error.class);
 }
 
 /**
@@ -70,7 +69,7 @@ export async function forCaller<T>(work: Promise<T>, log?: string): Promise<T> {
     return await work;
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
-    const own = log === undefined ? copyOf(error, error.message, error.class) : aboutLog(error, log);
+    const own = copyOf(error, log ?? error.aboutLog, error.class);
     Error.captureStackTrace(own, forCaller);
     throw own;
   }
@@ -101,7 +100,7 @@ export function uncaught(error: unknown): void {
   });
 }
 
-function copyOf(error: ProtocolError, message: string, classBits: number): ProtocolError {
-  const { status, code, retryAfterMs, detail, cause } = error;
-  return new ProtocolError(status, { ...detail, message, retryAfterMs, class: classBits, cause }, code);
+function copyOf(error: ProtocolError, aboutLog: string | undefined, classBits: number): ProtocolError {
+  const { status, code, retryAfterMs, detail, cause, ownMessage: message } = error;
+  return new ProtocolError(status, { ...detail, message, retryAfterMs, class: classBits, cause, aboutLog }, code);
 }

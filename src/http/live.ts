@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { brotliDecompressSync } from 'node:zlib';
-import type { LogSight, PageEvent, RecordPage, Sight, Timing } from '../page/sight.ts';
+import type { LogSight, PageEvent, RecordsEvent, Sight, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
 import type { ApiPorts } from './call.ts';
@@ -64,9 +64,9 @@ export class Live {
       // Apart from the sight, which must not wait for a log without a leader.
       if (window === null || isReading) return;
       isReading = true;
-      void (isTrusted ? this.#recordsFor(request, window) : Promise.resolve(UNTRUSTED)).then((page) => {
+      void (isTrusted ? this.#recordsFor(request, window) : Promise.resolve({ page: UNTRUSTED })).then((records) => {
         isReading = false;
-        if (!response.writableEnded) response.write(eventOf({ page }));
+        if (!response.writableEnded) response.write(eventOf(records));
       });
     };
     response.writeHead(200, {
@@ -101,9 +101,9 @@ export class Live {
     this.#last = null;
   }
 
-  async #recordsFor(request: IncomingMessage, window: RecordWindow): Promise<RecordPage | string> {
+  async #recordsFor(request: IncomingMessage, window: RecordWindow): Promise<RecordsEvent> {
     const { identity, refusal } = this.#ports.identify(request);
-    if (refusal !== undefined) return refusal.message;
+    if (refusal !== undefined) return { page: refusal.message, needsToken: true };
     const logs = this.#ports.service.open(identity);
     try {
       return await window.read(logs);

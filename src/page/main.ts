@@ -78,7 +78,7 @@ function take(event: PageEvent): void {
   const found = typeof page === 'string' ? null : routeAfterSearch(page);
   if (found !== null) location.replace(hrefOf(found));
   else showRecords(page);
-  askForToken(typeof page === 'string' && /no right|permission|token/.test(page));
+  askForToken(event.needsToken === true);
 }
 
 /** Never where it would cross a network in plaintext. */

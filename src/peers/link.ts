@@ -104,6 +104,8 @@ export class PeerLink {
   verdict: Verdict = Verdict.OK;
   /** Of the dialer: why the other side has refused this node, if it has. */
   refusal: number = Verdict.OK;
+  /** One of the two sides has refused the handshake, so the reason says what to do. */
+  wasRefused = false;
   /** The socket is gone. */
   gone = false;
   /** Of the dialer: bytes that the other side has not taken yet. */
@@ -287,9 +289,9 @@ export class PeerLink {
     if (bytes === null) return false;
     const { plane, self, channel, secret, wanted, introduction } = this.options;
     const acceptor = decodeChallenge(bytes);
-    if (acceptor.verdict !== Verdict.OK) return this.#stop(explainVerdict(acceptor.verdict));
+    if (acceptor.verdict !== Verdict.OK) return this.#stop(this.#explain(acceptor.verdict));
     const verdict = judge(acceptor, self, acceptor.nodeId === wanted || wanted === NOBODY);
-    if (verdict !== Verdict.OK) return this.#stop(explainVerdict(verdict));
+    if (verdict !== Verdict.OK) return this.#stop(this.#explain(verdict));
     this.#exchange = { plane, dialer: self, acceptor, binding: channel.binding };
     this.#write(proofOf(secret, 'dialer', this.#exchange));
     this.#writeSized(encodeIntroduction(introduction));
@@ -311,9 +313,9 @@ export class PeerLink {
     const bytes = this.#take(WELCOME_SIZE);
     if (bytes === null) return false;
     this.refusal = bytes[0]!;
-    if (this.refusal !== Verdict.OK) return this.#stop(explainVerdict(this.refusal));
+    if (this.refusal !== Verdict.OK) return this.#stop(this.#explain(this.refusal));
     const isProved = isSameProof(bytes.subarray(1), proofOf(this.options.secret, 'acceptor', this.#exchange!));
-    if (!isProved) return this.#stop(explainVerdict(Verdict.WRONG_SECRET));
+    if (!isProved) return this.#stop(this.#explain(Verdict.WRONG_SECRET));
     this.peer = this.#exchange!.acceptor;
     return this.#goOn(this.#readIntroduction);
   };
@@ -355,9 +357,14 @@ export class PeerLink {
   /** The end, after what was written is read. */
   #refuse(verdict: Verdict): false {
     this.verdict = verdict;
-    this.#end(explainVerdict(verdict));
+    this.#end(this.#explain(verdict));
     this.host.finish();
     return false;
+  }
+
+  #explain(verdict: number): string {
+    this.wasRefused = true;
+    return explainVerdict(verdict);
   }
 
   // Frames

@@ -91,6 +91,8 @@ export interface PeerView {
   readonly clockAheadMs: number | null;
   /** Why this node cannot connect to it; '' = it can, or has not tried yet. */
   readonly unreachable?: string;
+  /** That attempt ended with a refused handshake. */
+  readonly wasRefused?: boolean;
 }
 
 export interface PeersOptions {
@@ -155,6 +157,7 @@ class Peer {
   saidAlive = false;
   /** Why the last attempt to connect to it failed. */
   failure = '';
+  wasRefused = false;
   /** When connections stood both ways last, or it became known. */
   inTouchMs: number;
 
@@ -297,7 +300,8 @@ export class Peers implements Transport {
       const alive = this.isAlive(nodeId);
       const clockAheadMs = this.#isHeard(peer) ? peer.clockAheadMs : null;
       const unreachable = peer.isDialed ? '' : peer.failure;
-      return { nodeId, node: name, address, alive, leads, freeBytes, clockAheadMs, unreachable };
+      const wasRefused = unreachable !== '' && peer.wasRefused;
+      return { nodeId, node: name, address, alive, leads, freeBytes, clockAheadMs, unreachable, ...(wasRefused && { wasRefused }) };
     });
   }
 
@@ -338,11 +342,12 @@ export class Peers implements Transport {
     lane.attempts++;
     // The first attempt goes where the node says that it is, the second one where the cluster noted it.
     const address = (lane.attempts % 2 === 1 ? this.#ports.liveness?.addressOf(node.nodeId) : undefined) ?? node.address;
-    const failed = (why: string): void => {
+    const failed = (why: string, wasRefused = false): void => {
       if (lane.dialing !== attempt) return;
       lane.dialing = null;
       peer.refusal ??= '';
       peer.failure = why;
+      peer.wasRefused = wasRefused;
       this.#pause(lane);
       if (!this.#closed) this.#complain(node.name, address, why);
     };
@@ -364,7 +369,7 @@ export class Peers implements Transport {
       ended: (link, why) => {
         if (NOT_THIS_NODE.has(link.refusal)) peer.refusal = why;
         if (lane.former === link) lane.former = null;
-        if (lane.link !== link) return failed(why);
+        if (lane.link !== link) return failed(why, link.wasRefused);
         // Of any other end the next attempt says more.
         if (why === SILENT) this.#complain(node.name, address, why);
         lane.lost();

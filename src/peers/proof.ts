@@ -57,11 +57,6 @@ const EXPLANATIONS: Readonly<Record<number, string>> = {
   [Verdict.OTHER_NAME]: 'the certificate names another node than the data directory belongs to: if volumes or certificates were swapped, give each node its own',
 };
 
-/** Whether a reason that a node gives for a failed connection is a verdict, and so says what to do. */
-export function isVerdict(reason: string): boolean {
-  return Object.values(EXPLANATIONS).some((explanation) => reason.includes(explanation));
-}
-
 export function explainVerdict(verdict: number): string {
   return EXPLANATIONS[verdict] ?? `the other node gives a reason that this version does not know (${verdict})`;
 }

@@ -2,20 +2,21 @@
 import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
 import { optionsOf, ProtocolError } from '../wire/errors.ts';
+import type { ErrorOptions } from '../wire/errors.ts';
 import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { NodeState, Role } from '../wire/ops.ts';
 
 type Cluster = Directory['cluster'];
 
 /** Why nobody leads a log, and what helps where waiting may not. */
-export function whyLeaderless(cluster: Cluster, place: Place | null): string {
+export function whyLeaderless(cluster: Cluster, place: Place | null): ErrorOptions {
   if (place?.here !== null || place.leader === null || cluster?.hasLivingVoter(place.log.uid) !== false) {
-    return 'nobody leads this log at the moment';
+    return { message: 'nobody leads this log at the moment' };
   }
-  return (
+  const message =
     `no node with a replica of this log is reachable. Start ${place.leader.node} again; ` +
-    `if it is lost, see "sidelog cluster recover ${place.log.name}"`
-  );
+    `if it is lost, see "sidelog cluster recover ${place.log.name}"`;
+  return { message, reason: 'replicas-lost' };
 }
 
 /** Why nobody can end a log in order: all its voters are dead. '' = one may be there. */

@@ -313,7 +313,7 @@ export class Forwarder {
       }
       // Other nodes that know no leader either are not asked for longer.
       if ((leader?.term ?? 0) === 0 && this.#service.clockMs - sinceMs >= LEADERLESS_MS) {
-        return task.error(ErrorCode.NO_LEADER, { message: whyLeaderless(this.#cluster, place) });
+        return task.error(ErrorCode.NO_LEADER, whyLeaderless(this.#cluster, place));
       }
       try {
         const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0 } satisfies RequestHead), payload);
@@ -427,7 +427,7 @@ class ProduceLane extends Lane {
     const seen = this.#place?.here?.seen;
     const frames = framesOf(answers, entries.length);
     const { cluster } = this.#service.parts.directory;
-    const why = lost === ErrorCode.NO_LEADER ? { message: whyLeaderless(cluster, this.#place) } : {};
+    const why = lost === ErrorCode.NO_LEADER ? whyLeaderless(cluster, this.#place) : {};
     let place = 0;
     for (const entry of entries) {
       const { id, code } = entry;

@@ -317,7 +317,7 @@ export class NodeService implements Service, LogService {
   /** False when the request was refused, because this node is out of service. */
   serves(client: Client, op: Op, id: number): boolean {
     const message = this.refusalOf(op);
-    if (message !== '') client.fail(id, op, ErrorCode.NO_LEADER, { message });
+    if (message !== '') client.fail(id, op, ErrorCode.NO_LEADER, { message, reason: 'out-of-service' });
     return message === '';
   }
 

@@ -22,6 +22,9 @@ export class JsonError extends RangeError {
   }
 }
 
+/** One value is whole, and more follows. */
+export class TrailingJsonError extends JsonError {}
+
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
@@ -42,7 +45,9 @@ export function readJson(bytes: Buffer): JsonValue {
   const start = skipSpace(bytes, 0);
   const end = skipValue(bytes, start, 0);
   const after = skipSpace(bytes, end);
-  if (after < bytes.length) throw unexpected(bytes, after, 'nothing after the first value');
+  if (after < bytes.length) {
+    throw unexpected(bytes, after, 'nothing after the first value', TrailingJsonError);
+  }
   return { bytes, start, end };
 }
 
@@ -180,8 +185,8 @@ function skipString(bytes: Buffer, start: number): number {
   throw new JsonError('a string is not closed', start);
 }
 
-function unexpected(bytes: Buffer, at: number, expected: string): JsonError {
+function unexpected(bytes: Buffer, at: number, expected: string, Kind = JsonError): JsonError {
   if (at >= bytes.length) return new JsonError(`it ends where ${expected} must follow`, at);
   const isComment = /^(#|\/[/*])/.test(bytes.toString('latin1', at, at + 2));
-  return new JsonError(isComment ? 'JSON allows no comments' : `expected ${expected}`, at);
+  return isComment ? new JsonError('JSON allows no comments', at) : new Kind(`expected ${expected}`, at);
 }

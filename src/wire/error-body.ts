@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Codec, Reader, Writer } from './bytes.ts';
 import { errorClass, FieldError, ProtocolError } from './errors.ts';
-import type { ErrorDetail, ErrorOptions } from './errors.ts';
+import type { ErrorDetail, ErrorOptions, ErrorReason } from './errors.ts';
 import { id16, readExt, str, struct, tlv, u64, writeExt } from './layout.ts';
 import type { ExtShape, Field, Tlv } from './layout.ts';
 
@@ -37,6 +37,7 @@ const ERROR_TLVS: { [K in keyof Required<ErrorDetail>]: Tlv<NonNullable<ErrorDet
   supported: tlv(8, false, u64),
   nextOffset: tlv(9, false, u64),
   check: tlv(10, false, bytesRest),
+  reason: tlv(11, false, utf8Rest as Field<ErrorReason>),
 };
 const SHAPE: ExtShape = Object.entries(ERROR_TLVS).map(([key, entry]) => ({
   key,

@@ -74,3 +74,23 @@ export const PACKAGES: Readonly<Record<string, RegExp>> = {
 
 /** Lines of one function, with all that is inside. */
 export const FUNCTION_LINES_MAX = 60;
+
+/** Where code may look into a text for people, and why. `code` is a part of the line; without it, the whole file. */
+export const SENTENCE_READERS: readonly { file: string; code?: string; why: string }[] = [
+  { file: 'wire/older-sentences.ts', why: 'older nodes send no fields' },
+  { file: 'cli/command.ts', code: 'said', why: "Node's parseArgs names the option only in its message" },
+  { file: 'cli/unreachable.ts', code: 'said', why: "OpenSSL's reasons" },
+  { file: 'upstream/http-exchange.ts', code: 'wrong version number', why: "OpenSSL's reasons" },
+  { file: 'http/server.ts', code: 'Parse Error', why: "shortens the HTTP parser's message" },
+  { file: 'cli/bench/command.ts', code: 'const reason', why: "shortens the system's message" },
+  { file: 'cli/groups/program.ts', code: 'said', why: "the output of the user's program" },
+  { file: 'start/start-checks.ts', code: 'Max open files', why: "the kernel's table of limits" },
+  { file: 'start/forwards/secret-files.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
+  { file: 'cli/certs.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
+  { file: 'cli/main.ts', code: 'PRIVATE KEY', why: 'hides secrets in any message' },
+  { file: 'cli/page.ts', code: 'line.test', why: 'counts lines and characters' },
+  { file: 'cli/connection.ts', code: '=== undefined || message.includes(', why: 'does not print a detail twice' },
+  { file: 'cli/cluster/status.ts', code: "split('\\n', 1)", why: 'shows the first line' },
+  { file: 'start/config.ts', code: 'replace(/\\s+/g', why: 'makes one line of it' },
+  { file: 'segment/damage.ts', code: 'replace(path', why: 'makes a path absolute' },
+];

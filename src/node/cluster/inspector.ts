@@ -48,6 +48,8 @@ export interface NodeReport {
   readonly notes?: readonly string[];
   /** The nodes to which it cannot connect, and why. */
   readonly unreached?: Readonly<Record<Id, string>>;
+  /** Those of them with which a handshake was refused. */
+  readonly refused?: readonly Id[];
   readonly settings?: SharedSettings;
 }
 
@@ -132,6 +134,7 @@ export class Inspector {
       notReady: notReady(),
       notes: notes(),
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
+      refused: unreached.filter(({ wasRefused }) => wasRefused).map(({ nodeId }) => nodeId),
       settings,
     };
   }

@@ -55,6 +55,7 @@ const isReport = shape({
   notReady: optional(isText),
   notes: optional(listOf(isText)),
   unreached: optional(mapOf(isText)),
+  refused: optional(listOf(isText)),
   settings: optional(mapOf(optional(isNumber))),
 });
 

@@ -7,7 +7,7 @@ import type { LogStatus } from '../../catalog/status.ts';
 import type { CatalogNode, Id } from '../../catalog/types.ts';
 import { hasMajority } from '../../catalog/wishes.ts';
 import type { LogFigures } from '../../replica/settings.ts';
-import { isVerdict } from '../../peers/proof.ts';
+import { tellsOfRefusedHandshake } from '../../wire/older-sentences.ts';
 import { NodeState } from '../../wire/ops.ts';
 import type { ClusterFacts, NodeFigures } from './facts.ts';
 import type { ClusterParts } from './own-catalog.ts';
@@ -111,7 +111,7 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   const cut = [...answers].find(([, { unreached }]) => unreached?.[nodeId] !== undefined);
   const caller = cut && catalog.nodes.get(cut[0])?.name;
   const cause = cut && `${caller} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
-  if (cause && isVerdict(cause)) {
+  if (cause && (cut[1].refused?.includes(nodeId) ?? tellsOfRefusedHandshake(cause))) {
     return { problem: `it is refused; ${cause}`, remedy: `put that right, and restart ${name}` };
   }
   if (answer === undefined && state !== NodeState.ALIVE) {

@@ -71,7 +71,10 @@ export function judgePreface({ plane, minMajor, maxMajor }: PrefaceRequest, refu
 export function answerHello(out: OutputQueue, id: number, payload: Reader, config: SessionConfig): Agreement | null {
   try {
     const agreement = agree(payload, config);
-    if (config.refusal !== undefined) throw new ProtocolError(config.refusal.code, { message: config.refusal.message });
+    if (config.refusal !== undefined) {
+      const { code, ...options } = config.refusal;
+      throw new ProtocolError(code, options);
+    }
     // Every HELLO has one: a client that cannot ignore an unknown TLV then fails at once, not years later.
     const grease = greaseAtRandom(config.random(), 1);
     writeOk(out, Op.HELLO, id, (w) => helloResponse.write(w, helloAnswer(agreement, config)), false, 0, grease);

@@ -3,7 +3,7 @@
 // are synchronous and come from one event loop. Times are milliseconds of a monotonic clock, given by the
 // host, because the session reads no clock.
 import type { Reader, Writer } from '../bytes.ts';
-import type { ErrorCode, ErrorOptions } from '../errors.ts';
+import type { ErrorCode, ErrorOptions, ErrorReason } from '../errors.ts';
 import type { Op } from '../ops.ts';
 import type { AppendStreamResponse } from '../stream.ts';
 import type { WaitingReads } from './open-requests.ts';
@@ -23,6 +23,7 @@ export interface Identity {
 export interface Refusal {
   readonly code: ErrorCode;
   readonly message: string;
+  readonly reason?: ErrorReason;
 }
 
 /** How a client begins. */
