@@ -260,12 +260,12 @@ export class Access {
     if (shown !== null && trust !== undefined && trust.clients.length > 0) {
       const verdict = trust.judgeClient(shown);
       if ('name' in verdict) return { identity: { name: verdict.name, mechanism: 'certificate', admin: true, from } };
-      return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: verdict.fault } };
+      return withoutCertificate(ErrorCode.AUTH_FAILED, verdict.fault);
     }
     if (transport.local && !this.#settings.noLocalIdentity) return { identity: this.#local };
     if (this.#settings.allowAnonymous) return { identity: { ...ANONYMOUS, from } };
     const wanted = this.#files.tokens === null ? 'a certificate of its authority' : 'a token, or a certificate of its authority';
-    return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_REQUIRED, message: `this server takes only clients with ${wanted}` } };
+    return withoutCertificate(ErrorCode.AUTH_REQUIRED, `this server takes only clients with ${wanted}`);
   }
 
   #byToken(secret: string, from: string): Identity | null {
@@ -275,4 +275,8 @@ export class Access {
     this.#tokens.set(identity, token);
     return identity;
   }
+}
+
+function withoutCertificate(code: ErrorCode, message: string): Admission {
+  return { identity: ANONYMOUS, refusal: { code, message, reason: 'certificate' } };
 }

@@ -8,10 +8,11 @@ import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import type { Status } from '../http/status.ts';
-import { sentenceFor } from '../wire/error-sentences.ts';
+import { briefMessage } from '../wire/errors.ts';
+import { reasonOf } from '../wire/older-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
-import { fetchPage } from './page.ts';
+import { fetchPage, hasStatus } from './page.ts';
 import { writeStderr } from './stdout.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
@@ -140,7 +141,7 @@ async function connected(options: ServerOptions): Promise<Client> {
     if (state.event === 'ready') giveUp = () => undefined;
     if (state.event === 'unserved' && !hasToldOfWait && (state.error as SidelogError).code === ErrorCode.NO_LEADER) {
       hasToldOfWait = true;
-      writeStderr(`sidelog: ${whyUnserved(state.address, state.error.message)}\n`);
+      writeStderr(`sidelog: ${whyUnserved(state.address, state.error as SidelogError)}\n`);
     }
     if (state.event !== 'failed') return;
     failures.set(state.address, state.error);
@@ -169,9 +170,11 @@ async function connected(options: ServerOptions): Promise<Client> {
 }
 
 /** The server's own words where waiting will not do: it is out of service, or the log's nodes are gone. */
-function whyUnserved(address: string, message: string): string {
-  if (message.includes('takes no writes')) return `${address}: ${message}`;
-  if (message.includes('cluster recover')) return `waiting for a leader: ${message}`;
+function whyUnserved(address: string, error: SidelogError): string {
+  const { message } = error;
+  const reason = reasonOf(error);
+  if (reason === 'out-of-service') return `${address}: ${message}`;
+  if (reason === 'replicas-lost') return `waiting for a leader: ${message}`;
   return 'waiting for a leader; see: sidelog cluster status';
 }
 
@@ -189,7 +192,7 @@ async function tellWhyRefused(options: ServerOptions): Promise<void> {
 function refusalAt(options: ServerOptions, address: string): Promise<{ reason: string; isFinal: boolean }> {
   return fetchPage<Status>({ ...options, address: [address] }, '/status', 'stopped').then(
     ({ notReady, outOfService }) => ({ reason: notReady ? `${address}: ${notReady}` : '', isFinal: outOfService }),
-    ({ message }: Error) => ({ reason: message.includes('not ready: ') ? message : '', isFinal: false }),
+    (error: Error) => ({ reason: hasStatus(error, 503) ? error.message : '', isFinal: false }),
   );
 }
 
@@ -197,16 +200,9 @@ function refusalAt(options: ServerOptions, address: string): Promise<{ reason: s
 export function explain(error: unknown): unknown {
   if (!(error instanceof SidelogError)) return error;
   const unknown = error.outcomeUnknown ? ' (it may have taken effect all the same)' : '';
-  const message = withoutDetails(error);
+  const message = briefMessage(error);
   const line = `${error.name}: ${message}${details(error, message)}${unknown}`;
   return new CliError(line, Exit.failed, { cause: error });
-}
-
-/** A default message lists the details in brackets. Here they get words of their own. */
-function withoutDetails({ code, message }: SidelogError): string {
-  const sentence = sentenceFor(code);
-  const aboutLog = / \(log \S+\)$/.exec(message)?.[0] ?? '';
-  return message.startsWith(`${sentence} (`) ? sentence + aboutLog : message;
 }
 
 function describeRange(code: string, range: { logStart: number; committedEnd: number }): string {

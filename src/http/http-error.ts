@@ -1,6 +1,6 @@
 // Why an HTTP request is refused: a status, one line for a person, and a code and headers for a program.
 // Errors of the protocol are translated here, by what they mean for a client that may try again.
-import { hasDefaultMessage, sentenceFor } from '../wire/error-sentences.ts';
+import { sentenceFor } from '../wire/error-sentences.ts';
 import { ErrorCode, errorName, ProtocolError } from '../wire/errors.ts';
 
 export type Headers = Record<string, string>;
@@ -115,9 +115,9 @@ const SENTENCES: ReadonlyMap<number, string> = new Map<number, string>([
   [ErrorCode.LEADERSHIP_LOST, `the log's leader changed during the request: ${UNKNOWN_OUTCOME}`],
 ]);
 
-function sentenceOf({ status, code, message, detail }: ProtocolError): string {
+function sentenceOf({ status, code, message, ownMessage, detail }: ProtocolError): string {
   if (status === ErrorCode.LOG_NOT_FOUND) return NO_LOG;
-  if (!hasDefaultMessage({ code, message })) return message;
+  if (ownMessage !== '') return message;
   if (status === ErrorCode.INVALID_ARGUMENT) {
     const limit = detail.limit === undefined ? '' : `; its limit is ${detail.limit}`;
     return `${detail.field ?? 'the request'} is not accepted${limit}`;

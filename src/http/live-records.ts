@@ -6,6 +6,7 @@ import {
   PAGE_LENGTH,
   type Preview,
   type RecordPage,
+  type RecordsEvent,
   type RecordView,
 } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -48,11 +49,13 @@ export class RecordWindow {
   }
 
   /** The page as it is now, or why it cannot be shown. One call at a time. */
-  async read(logs: Logs): Promise<RecordPage | string> {
+  async read(logs: Logs): Promise<RecordsEvent> {
     try {
-      return await this.#read(logs, await logs.state({ log: this.#log }));
+      return { page: await this.#read(logs, await logs.state({ log: this.#log })) };
     } catch (error) {
-      return (error instanceof ProtocolError ? httpErrorOf(error, true) : (error as Error)).message;
+      if (!(error instanceof ProtocolError)) return { page: (error as Error).message };
+      const { message, status } = httpErrorOf(error, true);
+      return { page: message, needsToken: status === 401 || status === 403 };
     }
   }
 

@@ -152,4 +152,11 @@ export interface RecordPage {
 }
 
 /** `page` is a string where the records cannot be shown, and says why. */
-export type PageEvent = Sight | { readonly page: RecordPage | string };
+/** The records of a log, or why they cannot be shown. */
+export interface RecordsEvent {
+  readonly page: RecordPage | string;
+  /** Another token might be allowed to see them. */
+  readonly needsToken?: boolean;
+}
+
+export type PageEvent = Sight | RecordsEvent;

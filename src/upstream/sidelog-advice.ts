@@ -1,5 +1,6 @@
 // Why no connection to another sidelog came about, with the forward's settings that bear on it.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { reasonOf } from '../wire/older-sentences.ts';
 import { explain } from './http-exchange.ts';
 
 const CHECK_CERTIFICATE = "check the forward's tlsDir, or its tlsCert and tlsKey";
@@ -11,8 +12,9 @@ export function whyNotConnected(error: Error): string {
   return advice === '' ? error.message : `${error.message}; ${advice}`;
 }
 
-function adviceFor({ status, message }: ProtocolError): string {
+function adviceFor(error: ProtocolError): string {
+  const { status } = error;
   if (status === ErrorCode.TLS_REQUIRED) return "set the forward's tlsDir or tlsCa, without allowPlaintext";
   if (status !== ErrorCode.AUTH_REQUIRED && status !== ErrorCode.AUTH_FAILED) return '';
-  return message.includes('certificate') ? CHECK_CERTIFICATE : "check the forward's tokenFile";
+  return reasonOf(error) === 'certificate' ? CHECK_CERTIFICATE : "check the forward's tokenFile";
 }

@@ -57,14 +57,3 @@ export const UNKNOWN_CODE = 'the request was refused for a reason that this vers
 export function sentenceFor(code: string): string {
   return SENTENCES[code] ?? UNKNOWN_CODE;
 }
-
-/** A message that only repeats the code and its details, as older servers send them. */
-export function isBareCode(code: string, message: string): boolean {
-  const inWords = code.toLowerCase().replaceAll('_', ' ');
-  return message === code || message === inWords || message.startsWith(`${code}, `);
-}
-
-/** Nobody has given the error a message of its own, so a front end may put its own advice in its place. */
-export function hasDefaultMessage({ code, message }: { code: string; message: string }): boolean {
-  return isBareCode(code, message) || message.startsWith(sentenceFor(code));
-}

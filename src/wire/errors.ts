@@ -2,7 +2,8 @@
 // it from decoders and handlers and answers with it; the client makes it from an answer. Its bytes are
 // written in error-body.ts.
 // Rule: behaviour follows the class bits, never the code, so a client can handle a code it does not know.
-import { isBareCode, sentenceFor } from './error-sentences.ts';
+import { sentenceFor } from './error-sentences.ts';
+import { isBareCode } from './older-sentences.ts';
 
 export const ErrorCode = {
   MALFORMED: 1,
@@ -145,6 +146,9 @@ export interface LeaderHint {
   address: string;
 }
 
+/** Tells apart causes that share a code. A newer server may send others. */
+export type ErrorReason = 'out-of-service' | 'replicas-lost' | 'certificate';
+
 /** What an error carries besides its code: the TLVs of docs/protocol.md §11.1, each absent unless sent. */
 export interface ErrorDetail {
   leader?: LeaderHint | undefined;
@@ -160,6 +164,7 @@ export interface ErrorDetail {
   nextOffset?: number | undefined;
   /** What was stored with an origin's cursor. */
   check?: Buffer | undefined;
+  reason?: ErrorReason | undefined;
 }
 
 export interface ErrorOptions extends ErrorDetail {
@@ -168,10 +173,14 @@ export interface ErrorOptions extends ErrorDetail {
   /** Class bits when they differ from the table's. */
   class?: number | undefined;
   cause?: unknown;
+  /** The log that the client's request was about. The message then ends with its name. */
+  aboutLog?: string | undefined;
 }
 
 /** Not enumerable, so console.log leaves them out: name and message say the same already. */
-const HIDDEN = { name: { enumerable: false }, status: { enumerable: false }, class: { enumerable: false }, retryAfterMs: { enumerable: false } };
+const HIDDEN = Object.fromEntries(
+  ['name', 'status', 'class', 'retryAfterMs', 'ownMessage', 'aboutLog'].map((key) => [key, { enumerable: false }]),
+);
 const HIDDEN_WITH_DETAIL = { ...HIDDEN, detail: { enumerable: false } };
 
 /** An answer of the protocol other than OK. */
@@ -183,11 +192,19 @@ export class ProtocolError extends Error {
   readonly class: number;
   readonly retryAfterMs: number;
   readonly detail: ErrorDetail;
+  /** What was said beyond the code and the details; '' = nothing, so a front end may give its own advice. */
+  readonly ownMessage: string;
+  readonly aboutLog: string | undefined;
 
   constructor(status: number, options: ErrorOptions = {}, code: string = errorName(status)) {
-    const { message, retryAfterMs = 0, class: classBits, cause, ...detail } = options;
-    const isOwn = message && !isBareCode(code, message) && message !== sentenceFor(code);
-    super(isOwn ? message : describe(code, detail), cause === undefined ? undefined : { cause });
+    const { message = '', retryAfterMs = 0, class: classBits, cause, aboutLog, ...detail } = options;
+    // An answer always has a message: where a server has nothing to add, it sends the default.
+    const byDefault = describe(code, detail);
+    const isDefault = message === byDefault || message === sentenceFor(code) || isBareCode(code, message);
+    const ownMessage = isDefault ? '' : message;
+    super((ownMessage || byDefault) + logSuffix(aboutLog), cause === undefined ? undefined : { cause });
+    this.ownMessage = ownMessage;
+    this.aboutLog = aboutLog;
     this.code = code;
     this.name = code;
     this.status = status;
@@ -220,6 +237,15 @@ export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError
 /** For an answer that passes an error on. */
 export function optionsOf({ message, retryAfterMs, detail, class: classBits }: ProtocolError): ErrorOptions {
   return { ...detail, message, retryAfterMs, class: classBits };
+}
+
+/** The message without the details that a default one lists. */
+export function briefMessage({ code, ownMessage, aboutLog }: ProtocolError): string {
+  return (ownMessage || sentenceFor(code)) + logSuffix(aboutLog);
+}
+
+function logSuffix(log: string | undefined): string {
+  return log === undefined ? '' : ` (log ${log})`;
 }
 
 function describe(code: string, detail: ErrorDetail): string {

@@ -1,5 +1,6 @@
 // `sidelog bench`: what this disk and this server or cluster can do, in a few seconds.
 import { resolve } from 'node:path';
+import { lacksMajority } from '../../catalog/diagnosis.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { Status } from '../../http/status.ts';
@@ -103,7 +104,7 @@ async function demandMajority(values: OptionValues): Promise<void> {
   // A single node has no such page, and not every client may see it.
   const status = await fetchCluster(connectOptions(values)).catch(() => null);
   const own = status?.logs.find(({ name }) => name === CLUSTER_LOG);
-  if (own?.problem.startsWith('no majority') !== true) return;
+  if (own === undefined || !lacksMajority(own.replicas)) return;
   throw new CliError(`the cluster cannot create the bench's log: ${own.problem}; ${own.remedy}`);
 }
 

@@ -9,7 +9,7 @@ import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from '../connection.ts';
 import type { ServerOptions } from '../connection.ts';
-import { fetchPage } from '../page.ts';
+import { fetchPage, hasStatus } from '../page.ts';
 import { printJson, writeStderr, writeStdout } from '../stdout.ts';
 import { formatTable } from '../terminal.ts';
 
@@ -82,7 +82,8 @@ async function fetchStatus(server: ServerOptions): Promise<Shown> {
   try {
     return await fetchCluster(server);
   } catch (error) {
-    if (!(error instanceof CliError && error.message.includes('404: this node runs alone'))) throw error;
+    // A node that runs alone has no such page.
+    if (!hasStatus(error, 404)) throw error;
   }
   const status = await fetchPage<Status>(server, '/status', 'stopped');
   const { node, notReady, storageReason, stopped, notes = [] } = status;
@@ -101,7 +102,7 @@ async function waitUntilWell(server: ServerOptions, waitMs: number): Promise<Sho
     const address = [...server.address.slice(first), ...server.address.slice(0, first)];
     const found = await fetchStatus({ ...server, address }).catch((error: unknown) => {
       // Time does not mend a missing permission.
-      if (!(error instanceof CliError) || / answered 40[13]: /.test(error.message)) throw error;
+      if (!(error instanceof CliError) || hasStatus(error, 401, 403)) throw error;
       return error;
     });
     const isLast = performance.now() >= untilMs;
