@@ -31,10 +31,12 @@ import type {
   SettingsChange,
 } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
+import type { Schedules } from '../wire/session/schedules.ts';
 import * as stream from '../wire/stream.ts';
 import type { AppendStreamResponse } from '../wire/stream.ts';
 import { groupCalls } from './group-calls.ts';
 import type { Action } from './policy.ts';
+import { scheduleCalls } from './schedule-calls.ts';
 import type { NodeService } from './service.ts';
 
 const READ_TRIES_MAX = 3;
@@ -213,6 +215,10 @@ export class Caller extends Exchange implements Logs {
 
   get groups(): Groups {
     return groupCalls((op, codec, request) => this.#send(op, codec, request));
+  }
+
+  get schedules(): Schedules {
+    return scheduleCalls((op, codec, request) => this.#send(op, codec, request));
   }
 
   override end(): void {

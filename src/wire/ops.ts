@@ -1,6 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
-import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN } from './features.ts';
+import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN, FEATURE_SCHEDULES } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -64,6 +64,9 @@ const OPS = {
   INIT_PRODUCER: { code: 0x21, kind: REQUEST, feature: 0, route: 'leader', effect: 'lease' },
   FENCE: { code: 0x22, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
   APPEND_ORIGIN: { code: 0x23, kind: REQUEST, feature: FEATURE_ORIGIN, route: 'leader', effect: 'append' },
+  SCHEDULE: { code: 0x24, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'append' },
+  CANCEL_SCHEDULED: { code: 0x25, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'change' },
+  RUN_SCHEDULED: { code: 0x26, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'change' },
   FETCH: { code: 0x30, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   SUBSCRIBE: { code: 0x31, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   CREDIT: { code: 0x32, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },
@@ -72,6 +75,10 @@ const OPS = {
   PUT_POSITION: { code: 0x35, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
   GET_POSITION: { code: 0x36, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   LIST_POSITIONS: { code: 0x37, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
+  LIST_SCHEDULED: { code: 0x38, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'none' },
+  /** Private: between the leaders of a log and of its schedule log (schedule/messages.ts). */
+  ENTER_SCHEDULED: { code: 0x3b, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
+  ASK_SCHEDULE_LOG: { code: 0x7c, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
   CREATE_GROUP: { code: 0x40, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
   DELETE_GROUP: { code: 0x41, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'change' },
   DESCRIBE_GROUPS: { code: 0x42, kind: REQUEST, feature: FEATURE_GROUPS, route: 'leader-state', effect: 'none' },

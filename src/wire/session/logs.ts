@@ -11,6 +11,7 @@ import { Durability, type From } from '../ops.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
 import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
 import type { Identity } from './ports.ts';
+import type { Schedules } from './schedules.ts';
 
 export interface LogService {
   /** The caller must `end` what it gets. Until then it counts as one connection of that identity. */
@@ -200,6 +201,7 @@ export interface Logs {
   putPosition(ref: LogRef, name: string, offset: number, expected: number): Promise<void>;
 
   readonly groups: Groups;
+  readonly schedules: Schedules;
 
   /** Reads stop waiting, now and from now on, because the node stops. */
   goAway(): void;
