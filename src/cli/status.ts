@@ -75,7 +75,7 @@ function describeClock({ timeMs }: Status): string {
 }
 
 function upgradeAdvice({ activeVersion, newestVersion }: Status): string {
-  return `${activeVersion}; groups and forwards need ${newestVersion}: run sidelog cluster upgrade`;
+  return `${activeVersion}; some features need ${newestVersion}: run sidelog cluster upgrade`;
 }
 
 function describePeer({ node, address, alive, leads, freeBytes, unreachable }: PeerView): string {

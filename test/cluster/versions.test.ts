@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ACTIVE_VERSION_MAX } from '../../src/node/active-version.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { keepIdentity, openIdentity } from '../../src/node/identity.ts';
 import { NodeDisk } from '../../src/segment/node-disk.ts';
@@ -15,6 +16,7 @@ const test = suite('cluster/versions');
 test.after.each(endAll);
 
 const WAIT_MS = 60_000;
+const NEXT = ACTIVE_VERSION_MAX + 1;
 
 const statusAt = async ({ address }: ClusterNode): Promise<ClusterStatus> => (await fetch(`http://${address}/cluster`)).json() as Promise<ClusterStatus>;
 
@@ -32,22 +34,23 @@ test('an older build follows a newer leader until the upgrade, and is refused by
     await node.start();
     await until(async () => (await statusAt(first)).nodes.some(({ node: name, version }) => name === node.name && version === 'next'), WAIT_MS);
   };
-  assert.is((await upgrade()).stdout, '{"activeVersion":2,"upgraded":false}\n');
+  assert.is((await upgrade()).stdout, `{"activeVersion":${ACTIVE_VERSION_MAX},"upgraded":false}\n`);
   await renew(first);
   await renew(second);
-  assert.is((await statusAt(first)).activeVersion, 2);
+  assert.is((await statusAt(first)).activeVersion, ACTIVE_VERSION_MAX);
   await until(async () => (await run(['cluster', 'transfer', 'default', 'n1', '--to', first.address])).stdout.includes('"n1"'), WAIT_MS);
   assert.is((await run(['produce', 'default', '--to', first.address], { input: 'a\n' })).code, 0);
   await until(async () => (await third.ask((client) => client.fetch('default', { from: 'earliest' }))).records.length === 1, WAIT_MS);
-  await until(async () => /n3 runs \S+, which is too old for version 3/.test((await upgrade('--yes')).stderr), WAIT_MS);
+  const tooOld = new RegExp(`n3 runs \\S+, which is too old for version ${NEXT}`);
+  await until(async () => tooOld.test((await upgrade('--yes')).stderr), WAIT_MS);
   assert.not.match(third.log, '"level":"error"');
 
   await renew(third);
   await third.end();
   assert.not((await fetch(`http://${first.address}/v1/stream/$upgrade`, { method: 'POST' })).ok);
   assert.match((await upgrade()).stderr, /no way back.*--yes/);
-  await until(async () => (await upgrade('--yes')).stdout.includes('"activeVersion":3'), WAIT_MS);
-  await until(async () => (await statusAt(second)).activeVersion === 3, WAIT_MS);
+  await until(async () => (await upgrade('--yes')).stdout.includes(`"activeVersion":${NEXT}`), WAIT_MS);
+  await until(async () => (await statusAt(second)).activeVersion === NEXT, WAIT_MS);
 
   // One has missed the upgrade, and hears it from the others. The other one knows.
   third.options = second.options = {};
@@ -56,7 +59,7 @@ test('an older build follows a newer leader until the upgrade, and is refused by
   const problemOfThird = async () => (await statusAt(first)).nodes.find(({ node }) => node === 'n3').problem;
   await until(async () => /^it is refused; .*a build from before/.test(await problemOfThird()), WAIT_MS);
   await second.end();
-  await second.says(/(too old for|has active) version 3.* a newer sidelog|a build from before/);
+  await second.says(new RegExp(`(too old for|has active) version ${NEXT}.* a newer sidelog|a build from before`));
 });
 
 test('a node whose two fellow founders are gone for good is freed, and founds a cluster with others', async () => {

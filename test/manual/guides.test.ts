@@ -35,7 +35,7 @@ test('the embedded server takes a record, and lets its app end', async () => {
 test('the commands for producing, consuming and retention work in their order', async () => {
   const server = await serve();
   const folder = readersFolder();
-  const pages = ['docs/guides/command-line.md', 'docs/guides/buffers.md'];
+  const pages = ['docs/guides/command-line.md', 'docs/guides/buffers.md', 'docs/guides/durability.md'];
   const script = pages.flatMap((page) => blocksOf(page, 'sh')).join('');
   const { code, stdout, stderr } = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(code, 0, stderr);

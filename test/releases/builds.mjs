@@ -5,10 +5,14 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path';
 import { CACHE } from '../../.ci/cache.mjs';
 
-/** Oldest first. `isSingleNode`: it has no clusters, backups, HTTP streams or budgets. */
+/**
+ * Oldest first. `isSingleNode`: it has no clusters, backups, HTTP streams or budgets. `activeVersion`: the
+ * highest that it understands, which its new directories have.
+ */
 export const RELEASES = [
-  { commit: '2b9cc06', isSingleNode: true },
-  { commit: 'ca5bf8f', isSingleNode: false },
+  { version: '0.1', commit: '2b9cc06', isSingleNode: true, activeVersion: 1 },
+  { version: '0.2', commit: 'ca5bf8f', isSingleNode: false, activeVersion: 1 },
+  { version: '0.3', commit: '44c3c77', isSingleNode: false, activeVersion: 2 },
 ];
 
 export const NO_HISTORY = 'the releases are built from the git history, which this checkout lacks';

@@ -5,9 +5,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, exitOf, serve, skipUnless, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
+import { hasModules } from './release.ts';
 
 /** Those that need no hooks into the server. */
 const PROFILES = ['core', 'idempotence', 'conditional', 'streaming', 'http'];
+const MODULE_PROFILES = ['origin', 'groups'];
 
 /**
  * Cases of 2b9cc06 that ca5bf8f contradicts, each with the one reason it may fail for. The later release
@@ -32,10 +34,12 @@ const test = suite('releases/conformance');
 
 test.after.each(endAll);
 
-async function passesSuiteOf({ commit }) {
+async function passesSuiteOf(release) {
+  const { commit } = release;
+  const profiles = hasModules(release) ? [...PROFILES, ...MODULE_PROFILES] : PROFILES;
   const { address } = await serve();
   const report = join(temporaryFolder(), 'report.json');
-  const options = ['--profile', PROFILES.join(), '--timeout-scale', '2', '--jobs', '4', '--seed', '1'];
+  const options = ['--profile', profiles.join(), '--timeout-scale', '2', '--jobs', '4', '--seed', '1'];
   const child = spawnSidelog(
     ['run', '--target', address, ...options, '--rerun', '0', '--report', `json=${report}`],
     {
@@ -51,7 +55,7 @@ async function passesSuiteOf({ commit }) {
     .map(({ id, reason, expected, actual }) => `${id}: ${reason}; expected ${expected}, got ${actual}`);
   assert.ok(failures.length === 0, `${commit}:\n${failures.join('\n')}`);
   const passed = cases.filter(({ status }) => status === 'pass').map(({ profile }) => profile);
-  for (const profile of PROFILES) assert.ok(passed.includes(profile), `${commit}: no case of ${profile} ran`);
+  for (const profile of profiles) assert.ok(passed.includes(profile), `${commit}: no case of ${profile} ran`);
 }
 
 // Side by side, since a run mostly waits.

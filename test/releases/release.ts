@@ -2,14 +2,16 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { ACTIVE_VERSION_MAX, MODULES_VERSION } from '../../src/node/active-version.ts';
 import { BUILT, run, skipUnless, until } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
 
-function buildAt(file, isSingleNode) {
+function buildAt(file, { isSingleNode, activeVersion }) {
   const program = [process.execPath, file];
   return {
     file,
     isSingleNode,
+    activeVersion,
     program,
     library: createRequire(import.meta.url)(file),
     /** Runs a command that must succeed; returns its output. */
@@ -21,19 +23,22 @@ function buildAt(file, isSingleNode) {
   };
 }
 
-export const current = buildAt(BUILT, false);
+export const current = buildAt(BUILT, { isSingleNode: false, activeVersion: ACTIVE_VERSION_MAX });
 
 /** Adds one test for each release that `wanted` picks. `body` gets the release's build. */
 export function testEachRelease(test, name, body, wanted = () => true) {
-  for (const { commit, isSingleNode } of RELEASES.filter(wanted)) {
-    test(`${commit}: ${name}`, async () => {
+  for (const release of RELEASES.filter(wanted)) {
+    test(`${release.version}: ${name}`, async () => {
       if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-      await body(buildAt(join(buildRelease(commit), 'dist/sidelog.cjs'), isSingleNode));
+      await body(buildAt(join(buildRelease(release.commit), 'dist/sidelog.cjs'), release));
     });
   }
 }
 
 export const hasClusters = ({ isSingleNode }) => !isSingleNode;
+
+/** Origin cursors, groups and forwards. */
+export const hasModules = ({ activeVersion }) => activeVersion >= MODULES_VERSION;
 
 export async function withClient({ library }, address, use) {
   const client = await library.connect({ address });

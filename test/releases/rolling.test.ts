@@ -1,11 +1,20 @@
 // A cluster of a release goes to this build one node after the other, while its own client writes,
-// and then to active version 2.
+// and then to the newest active version.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, until } from '../support/sidecar.ts';
 import { checkContents, checkTrash, writeContents } from './contents.ts';
-import { current, hasClusters, readAll, testEachRelease, untilHealthy, withClient } from './release.ts';
+import { ModuleContents } from './module-contents.ts';
+import {
+  current,
+  hasClusters,
+  hasModules,
+  readAll,
+  testEachRelease,
+  untilHealthy,
+  withClient,
+} from './release.ts';
 import * as versions from './versions.ts';
 
 const WAIT_MS = 60_000;
@@ -44,20 +53,21 @@ function startWriter(client) {
   };
 }
 
-/** Each node leads once, so that old and new builds meet in both roles. */
-async function leadInTurn(cluster, client, writer, whileLeading) {
+/** Each node leads the logs once, so that old and new builds meet in both roles. */
+async function leadInTurn(cluster, client, logs, whileLeading) {
   for (const { name } of cluster.nodes) {
-    const leads = async () =>
-      (await client.logs.transferLeader('rolling', name).catch(() => null))?.leader === name;
-    await until(leads, WAIT_MS);
-    await writer.advances();
+    const leads = async (log) =>
+      (await client.logs.transferLeader(log, name).catch(() => null))?.leader === name;
+    await Promise.all(logs.map((log) => until(() => leads(log), WAIT_MS)));
     await whileLeading();
   }
 }
 
 /** Until the upgrade every node refuses what is new, whatever it runs and whoever leads. */
-async function checkRefusedEverywhere({ nodes }) {
-  for (const { address } of nodes) await versions.checkRefused(address, 'rolling', { groupsToo: true });
+async function checkNotUpgraded(release, { nodes }) {
+  for (const { address } of nodes) {
+    await versions.checkNotUpgraded(release, address, 'rolling', { groupsToo: true });
+  }
 }
 
 async function raiseVersion({ nodes: [first, second, third] }) {
@@ -65,36 +75,50 @@ async function raiseVersion({ nodes: [first, second, third] }) {
   const isRaised = async () =>
     (await versions.upgrade(first.address, '--yes')).stdout.includes('"upgraded":true');
   await until(isRaised, WAIT_MS);
+  await until(async () => (await versions.activeVersionAt(third.address)) === current.activeVersion, WAIT_MS);
   await versions.writeNewState(second.address);
   await versions.checkNewState(third.address);
 }
 
+async function restartInTurn(release, cluster, { client, writer, modules }) {
+  for (const node of cluster.nodes) {
+    await untilHealthy(cluster);
+    assert.is(await node.end(), 0);
+    await writer.advances();
+    node.options = { program: current.program };
+    await node.start(modules?.flags);
+    await untilHealthy(cluster);
+    await leadInTurn(cluster, client, ['rolling', ...(modules?.busyLogs ?? [])], async () => {
+      await writer.advances();
+      await modules?.useOnce(client);
+      await checkNotUpgraded(release, cluster);
+    });
+    if (node !== cluster.nodes.at(-1)) {
+      const { stderr } = await versions.upgrade(node.address, '--yes');
+      assert.match(
+        stderr,
+        new RegExp(`n[23] runs \\S+, which is too old for version ${current.activeVersion}`),
+      );
+    }
+    // The catalog takes changes while the builds are mixed.
+    await current.command(['log', 'create', `made-at-${node.name}`, '--to', node.address]);
+  }
+}
+
 async function upgrade(release) {
   const cluster = await TestCluster.prepare(3);
-  for (const node of cluster.nodes) node.options = { program: release.program };
-  await Promise.all(cluster.nodes.map((node) => node.start()));
   const addresses = cluster.nodes.map(({ address }) => address);
+  const modules = hasModules(release) ? await ModuleContents.prepare(addresses) : null;
+  for (const node of cluster.nodes) node.options = { program: release.program };
+  await Promise.all(cluster.nodes.map((node) => node.start(modules?.flags)));
   const written = await writeContents(release, addresses[0]);
+  await modules?.write(release);
 
   const acked = await withClient(release, addresses, async (client) => {
     await client.logs.create('rolling');
     const writer = startWriter(client);
     try {
-      for (const node of cluster.nodes) {
-        await untilHealthy(cluster);
-        assert.is(await node.end(), 0);
-        await writer.advances();
-        node.options = { program: current.program };
-        await node.start();
-        await untilHealthy(cluster);
-        await leadInTurn(cluster, client, writer, () => checkRefusedEverywhere(cluster));
-        if (node !== cluster.nodes.at(-1)) {
-          const { stderr } = await versions.upgrade(node.address, '--yes');
-          assert.match(stderr, /n[23] runs \S+, which is too old for version 2/);
-        }
-        // The catalog takes changes while the builds are mixed.
-        await current.command(['log', 'create', `made-at-${node.name}`, '--to', node.address]);
-      }
+      await restartInTurn(release, cluster, { client, writer, modules });
       await raiseVersion(cluster);
       await writer.advances();
     } catch (error) {
@@ -111,6 +135,7 @@ async function upgrade(release) {
   }
   await checkContents(addresses[1], written);
   await checkTrash(addresses[2], written);
+  await modules?.carryOn();
   await untilHealthy(cluster);
   await Promise.all(cluster.nodes.map((node) => node.end()));
   for (const { dataDir } of cluster.nodes) {

@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TestCluster } from '../support/cluster.ts';
-import { run, serve, temporaryFolder } from '../support/sidecar.ts';
-import { untilHealthy } from './release.ts';
+import { freePort, run, serve, temporaryFolder } from '../support/sidecar.ts';
+import { hasModules, untilHealthy } from './release.ts';
 
 export const STORED = 'test/releases/surface.txt';
 
@@ -15,7 +15,7 @@ const matches = (text, pattern) => [...text.matchAll(pattern)].map((match) => ma
 export async function commandLines({ program }) {
   const help = async (...words) => (await run([...words, '--help'], { program })).stdout;
   const lines = [];
-  for (const command of matches(await help(), /^ {2}([a-z]+(?: [a-z]+)?) {2}/gm)) {
+  for (const command of matches(await help(), /^ {2}([a-z]+(?: [a-z-]+)?) {2}/gm)) {
     const flags = matches(await help(...command.split(' ')), /^ {2}((?:-\w, )?--[\w-]+)/gm);
     lines.push(`command ${command}`);
     lines.push(...flags.flatMap((names) => names.split(', ')).map((flag) => `flag ${command} ${flag}`));
@@ -135,11 +135,13 @@ export async function singleNodeLines(build) {
   await probe.command('policy check app produce a');
 
   const args = build.isSingleNode ? [] : ['--tls-dir', join(probe.cwd, 'certs')];
+  if (hasModules(build)) args.push('--forward', `out=http://127.0.0.1:${await freePort()}/`);
   const server = await serve({ program: build.program, dataDir: join(probe.cwd, 'data'), args });
   probe.address = server.address;
   probe.lines.push(...jsonLines('(serve)', server.output.stdout));
   await probe.command('log create a');
   await probe.command('produce a --input json', { input: '{"key":"k","value":"v","headers":[["h","x"]]}\n' });
+  if (hasModules(build)) await probeModules(probe);
   for (const line of LOG_COMMANDS) await probe.command(line);
   for (const line of ROUTES) await probe.request(line, line.startsWith('POST') ? 'x' : undefined);
   const { logUid } = JSON.parse(await probe.command('log describe a'));
@@ -151,6 +153,40 @@ export async function singleNodeLines(build) {
     await probe.command(line);
   return probe.lines;
 }
+
+/** Leaves a group and a forward behind, so that the status and the metrics have them. */
+async function probeModules(probe) {
+  await probe.command('forward wait out');
+  for (const [line, body] of JSON_ROUTES) await probe.request(line, JSON.stringify(body));
+  for (const line of MODULE_COMMANDS) await probe.command(line);
+  const { paths } = await (await fetch(`http://${probe.address}/v1/openapi.json`)).json();
+  for (const [path, methods] of Object.entries(paths)) {
+    const described = Object.entries(methods).filter(([, { operationId }]) => operationId !== undefined);
+    probe.lines.push(
+      ...described.map(([method, { operationId }]) => `route ${method} ${path} ${operationId}`),
+    );
+  }
+}
+
+const JSON_ROUTES = [
+  ['PUT /v1/logs/j', {}],
+  ['PATCH /v1/logs/j', { retainBytes: 2 ** 30 }],
+  ['POST /v1/logs/j/records', [{ key: 'k', value: 'v', headers: { h: 'x' } }, { value: 'w' }]],
+  ['PUT /v1/logs/j/positions/p', { offset: 1 }],
+  ['PUT /v1/logs/j/groups/g', { from: 'earliest' }],
+  ['POST /v1/logs/j/groups/g/claim', {}],
+  ['GET /v1/forwards/out/wait'],
+  ['POST /v1/spool/out', {}],
+  ...['', '/j', '/j/records', '/j/positions', '/j/positions/p', '/j/groups', '/j/groups/g'].map((path) => [
+    `GET /v1/logs${path}`,
+  ]),
+  ...['GET /v1/forwards', 'GET /v1/forwards/out', 'GET /v1/admin/level'].map((line) => [line]),
+];
+
+const MODULE_COMMANDS = [
+  ...['group create j other', 'group list j', 'group show j g', 'group retry-dead j g'],
+  ...['group delete j other --yes', 'forward list', 'forward move out next --yes', 'cluster upgrade --yes'],
+];
 
 const LOG_COMMANDS = [
   'consume a --format json',

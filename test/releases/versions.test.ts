@@ -6,10 +6,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, exitOf, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import { current, hasClusters, testEachRelease, withClient } from './release.ts';
+import { current, hasClusters, hasModules, testEachRelease, withClient } from './release.ts';
 import {
   activeVersionAt,
   checkNewState,
+  checkNotUpgraded,
   checkRefused,
   checkTurnedAway,
   upgrade,
@@ -22,6 +23,8 @@ test.after.each(endAll);
 
 const newFolder = () => join(temporaryFolder(), 'new');
 const testWithClusters = (name, body) => testEachRelease(test, name, body, hasClusters);
+const testWithoutModules = (name, body) =>
+  testEachRelease(test, name, body, (release) => hasClusters(release) && !hasModules(release));
 
 /** A directory with one record, written by a build. */
 async function directoryOf(build) {
@@ -40,20 +43,21 @@ function secretFlags() {
 testEachRelease(test, 'its directory can go back until "cluster upgrade", and not after', async (release) => {
   const dataDir = await directoryOf(release);
   const before = await serve({ dataDir });
-  await checkRefused(before.address, 'default');
+  await checkNotUpgraded(release, before.address, 'default');
   assert.match((await upgrade(before.address)).stderr, /no way back.*--yes/);
   await before.end();
   await (await serve({ dataDir, program: release.program })).end();
 
   const server = await serve({ dataDir });
-  assert.is((await upgrade(server.address, '--yes')).stdout, '{"activeVersion":2,"upgraded":true}\n');
+  const { stdout } = await upgrade(server.address, '--yes');
+  assert.is(stdout, `{"activeVersion":${current.activeVersion},"upgraded":true}\n`);
   await writeNewState(server.address);
   await server.end('SIGKILL');
   await checkTurnedAway(release, dataDir, [['verify']]);
   await checkNewState((await serve({ dataDir })).address);
 });
 
-testWithClusters(
+testWithoutModules(
   'an administrator raises the version of a single node, also of one with a secret',
   async (release) => {
     for (const args of [[], secretFlags()]) {
@@ -82,7 +86,7 @@ testWithClusters(
   },
 );
 
-testWithClusters('so does a forward, at the very start', async (release) => {
+testWithoutModules('so does a forward, at the very start', async (release) => {
   const upstream = await serve();
   for (const flags of [[], secretFlags()]) {
     const args = [...flags, '--forward', `out=sidelog://${upstream.address}/default`];
@@ -101,8 +105,9 @@ testWithClusters('a backup carries its version', async (release) => {
   const [older, newer] = [newFolder(), newFolder()];
   await current.command(['backup', older, '--data-dir', await directoryOf(release)]);
   const server = await restoredFrom(older);
-  await checkRefused(server.address, 'default');
+  await checkNotUpgraded(release, server.address, 'default');
 
+  await current.command(['cluster', 'upgrade', '--yes', '--to', server.address]);
   await writeNewState(server.address);
   await current.command(['backup', newer, '--data-dir', server.dataDir]);
   const refused = await run(['restore', newer, '--data-dir', newFolder()], { program: release.program });
@@ -113,10 +118,10 @@ testWithClusters('a backup carries its version', async (release) => {
   const manifest = join(newer, 'backup.json');
   const { activeVersion: _, ...rest } = JSON.parse(readFileSync(manifest, 'utf8'));
   writeFileSync(manifest, JSON.stringify({ ...rest, format: 1 }));
-  assert.is(await activeVersionAt((await restoredFrom(newer)).address), 2);
+  assert.is(await activeVersionAt((await restoredFrom(newer)).address), current.activeVersion);
 });
 
-testWithClusters('a new cluster has version 1 if a release founds it too', async (release) => {
+testWithClusters('a new cluster has the version of a release that founds it too', async (release) => {
   const { nodes } = await TestCluster.prepare(3);
   // The lowest node id proposes, so the new build has to have it.
   const { dataDir } = nodes[0];
@@ -132,35 +137,38 @@ testWithClusters('a new cluster has version 1 if a release founds it too', async
   nodes[2].options = { program: release.program };
   await Promise.all(nodes.map((node) => node.start()));
   assert.not.match(nodes[0].log, 'joined a cluster');
-  await checkRefused(nodes[0].address, 'default', { groupsToo: true, says: 'on n3,' });
+  await checkNotUpgraded(release, nodes[0].address, 'default', { groupsToo: true, says: 'on n3,' });
 });
 
-testWithClusters('a node of version 2 that grows lets no release in, and says why', async (release) => {
-  const { nodes } = await TestCluster.prepare(3);
-  const [first, second, third] = nodes;
-  const single = await serve({ dataDir: first.dataDir });
-  await writeNewState(single.address);
-  await single.end();
+testWithClusters(
+  'a node of the newest version that grows lets no release in, and says why',
+  async (release) => {
+    const { nodes } = await TestCluster.prepare(3);
+    const [first, second, third] = nodes;
+    const single = await serve({ dataDir: first.dataDir });
+    await writeNewState(single.address);
+    await single.end();
 
-  third.options = { program: release.program };
-  const running = third.spawn();
-  await first.says(new RegExp(`the build at ${third.address} is too old to begin a cluster`));
-  running.kill('SIGKILL');
-  await exitOf(running);
-  third.options = {};
-  await Promise.all(nodes.map((node) => node.start()));
-  await checkNewState(second.address);
+    third.options = { program: release.program };
+    const running = third.spawn();
+    await first.says(new RegExp(`the build at ${third.address} is too old to begin a cluster`));
+    running.kill('SIGKILL');
+    await exitOf(running);
+    third.options = {};
+    await Promise.all(nodes.map((node) => node.start()));
+    await checkNewState(second.address);
 
-  await third.end();
-  third.wipe();
-  third.options = { program: release.program };
-  await third.says(/n3 runs \S+, which is too old for version 2/);
-  await until(() => /node not admitted.*too old/.test(first.log + second.log));
+    await third.end();
+    third.wipe();
+    third.options = { program: release.program };
+    await third.says(new RegExp(`n3 runs \\S+, which is too old for version ${current.activeVersion}`));
+    await until(() => /node not admitted.*too old/.test(first.log + second.log));
 
-  await first.end();
-  await current.command(['recover', '--accept-loss', '--data-dir', first.dataDir]);
-  await checkTurnedAway(release, first.dataDir);
-});
+    await first.end();
+    await current.command(['recover', '--accept-loss', '--data-dir', first.dataDir]);
+    await checkTurnedAway(release, first.dataDir);
+  },
+);
 
 test('no command mends or copies a directory of a newer build', async () => {
   const dataDir = await directoryOf(current);

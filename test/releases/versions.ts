@@ -1,10 +1,10 @@
-// What needs active version 2, and how a release is turned away from a directory that has it.
+// What needs a higher active version, and how a release is turned away from a directory that has one.
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { run } from '../support/sidecar.ts';
-import { current, withClient } from './release.ts';
+import { current, hasModules, withClient } from './release.ts';
 
 export async function activeVersionAt(address) {
   return (await (await fetch(`http://${address}/status`)).json()).activeVersion;
@@ -14,7 +14,13 @@ export function upgrade(address, ...more) {
   return run(['cluster', 'upgrade', '--to', address, ...more]);
 }
 
-/** A producer is refused in words that name the command; with `groupsToo` so is all use of groups. */
+/** The node is still at the version of the release. `options` are those of `checkRefused`. */
+export async function checkNotUpgraded(release, address, log, options) {
+  if (hasModules(release)) assert.is(await activeVersionAt(address), release.activeVersion);
+  else await checkRefused(address, log, options);
+}
+
+/** At version 1 a producer is refused in words that name the command; with `groupsToo` so is all use of groups. */
 export function checkRefused(address, log, { groupsToo = false, says = /./ } = {}) {
   return withClient(current, address, async (client) => {
     const attempts = [

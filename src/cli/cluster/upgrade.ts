@@ -21,8 +21,8 @@ export const clusterUpgradeCommand: Command = {
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `Raises the active version. Until then nodes write only what the release before understands, so groups,
-forwards and origin cursors are refused. Refused while any node, also a dead one, has an older build.`,
+  details: `Raises the active version. Until then nodes write only what the release before understands, and features
+that need more are refused. Refused while any node, also a dead one, has an older build.`,
   async run({ values }) {
     const { activeVersion, newestVersion } = await fetchVersions(connectOptions(values));
     if (newestVersion <= activeVersion) {

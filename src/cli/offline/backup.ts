@@ -10,7 +10,7 @@ import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
-import { ACTIVE_VERSION_MAX, MODULES_VERSION } from '../../node/active-version.ts';
+import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
 import type { FoundLog } from '../../node/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
@@ -120,8 +120,8 @@ function withVersion(manifest: Manifest, activeVersion: number): Manifest {
 }
 
 async function restore({ values, operands: [folder] }: CommandInput): Promise<ExitCode> {
-  const { time, ofCluster, activeVersion = 1, logs, faults } = readManifest(folder!);
-  // The manifest may not tell: that of a replica that was set aside has no version.
+  const { time, ofCluster, activeVersion, logs, faults } = readManifest(folder!);
+  // The manifest of a replica that was set aside has no version. For its modules only the newest one is safe.
   let hasModules = false;
   const source = new NodeDisk(folder!, 'mirror');
   const restored: string[] = [];
@@ -135,7 +135,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       hasModules ||= copy?.state.modules.isEmpty === false;
     }
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    await becomeRestored(target, ofCluster, newId, Math.max(activeVersion, hasModules ? MODULES_VERSION : 1));
+    await becomeRestored(target, ofCluster, newId, activeVersion ?? (hasModules ? ACTIVE_VERSION_MAX : 1));
   });
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
   printResult(values, { restored, time, faults }, done, ...faults.map(missing));

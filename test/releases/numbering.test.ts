@@ -1,0 +1,36 @@
+// package.json owns the version. The program gets it at the build; the files that cannot ask for it agree.
+import { readFileSync } from 'node:fs';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { endAll, run, serve } from '../support/sidecar.ts';
+import { RELEASES } from './builds.mjs';
+
+const read = (path) => readFileSync(path, 'utf8');
+const { version } = JSON.parse(read('package.json'));
+
+const test = suite('releases/numbering');
+
+test.after(endAll);
+
+test('the program says the version of the package, wherever it is asked', async () => {
+  assert.is((await run(['--version'])).stdout, `${version}\n`);
+  const { address, ready } = await serve();
+  assert.is(ready.version, version);
+  assert.is((await (await fetch(`http://${address}/status`)).json()).version, version);
+  assert.match(await (await fetch(`http://${address}/metrics`)).text(), `sidelog_info{version="${version}"`);
+});
+
+test('the lock file and the chart have it', () => {
+  const lock = JSON.parse(read('package-lock.json'));
+  assert.equal([lock.version, lock.packages[''].version], [version, version]);
+  assert.match(read('deploy/helm/Chart.yaml'), `\nversion: ${version}\nappVersion: ${version}\n`);
+});
+
+test('the changelog has it first, and then each earlier release under its own version and commit', () => {
+  const headings = [...read('CHANGELOG.md').matchAll(/^## ([^:]*):/gm)].map(([, heading]) => heading);
+  const earlier = RELEASES.map((release) => `${release.version} (${release.commit})`).reverse();
+  assert.equal(headings, [version, ...earlier]);
+  assert.not(RELEASES.some((release) => [release.version, `${release.version}.0`].includes(version)));
+});
+
+test.run();
