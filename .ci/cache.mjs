@@ -1,5 +1,5 @@
 // The folder outside the tree for what the checks fetch or build and the project does not depend on.
-// `.ci/run` computes the same path.
+// `.ci/judges.sh` computes the same path.
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 

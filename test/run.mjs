@@ -3,25 +3,28 @@
 //
 //   node test/run.mjs [WORD...]   only files whose path contains one of the words
 //   --all                         type-check and build the product first
-//   --quick, --slow               without words: only the files that slow.mjs lacks, or only those it has
+//   --quick, --slow, --long       without words: only the files of that tier (slow.mjs)
 //   --built                       run what the last call built (to test another Node version)
 import { spawn, spawnSync } from 'node:child_process';
 import { countsOf } from './runner/counts.mjs';
 import { runAll } from './runner/pool.mjs';
+import { endedChildrenMs } from './runner/processor-time.mjs';
+import { withSourcePlaces } from './runner/source-places.mjs';
 import { globSync } from './support/glob.mjs';
-import { isSlow } from './slow.mjs';
-import { existsSync, rmSync } from 'node:fs';
+import { tierOf } from './slow.mjs';
+import { existsSync } from 'node:fs';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
 /** A file that has printed its totals and then does not end has left something open, often after a failure. */
 const END_TIMEOUT_MS = 20_000;
 /** Begun first, so that none of them runs on alone at the end. */
-const LONG = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
+const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
 
 const flags = process.argv.slice(2).filter((arg) => arg.startsWith('--'));
 const words = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
+const tiers = flags.filter((flag) => ['--quick', '--slow', '--long'].includes(flag));
 const started = Date.now();
 
 if (flags.includes('--all')) {
@@ -38,20 +41,20 @@ const outputs = sources.map((path) => `build/${path.replace(/\.ts$/, '.mjs')}`);
 
 if (!flags.includes('--built')) {
   const { bundle } = await import('./runner/bundle.mjs');
-  if (words.length === 0 && !flags.includes('--slow')) rmSync('build/test', { recursive: true, force: true });
   await bundle(sources);
 }
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const times = [];
-const isLong = (path) => LONG.some((part) => path.includes(part));
+const isFirst = (path) => FIRST.some((part) => path.includes(part));
 const built = outputs.filter((path) => existsSync(path));
-const queue = [...built.filter(isLong), ...built.filter((path) => !isLong(path))];
+const queue = [...built.filter(isFirst), ...built.filter((path) => !isFirst(path))];
+endedChildrenMs(); // of the builds
 await runAll(queue, runAndCount);
 
 if (words.length === 0) {
   const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
-  console.log(`\nslowest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
+  console.log(`\ncostliest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
 }
 console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
@@ -60,21 +63,22 @@ process.stdout.write('', () => process.exit(totals.failed > 0 || totals.passed +
 
 function isWanted(path) {
   if (words.length > 0) return words.some((word) => path.includes(word));
-  return !flags.includes(isSlow(path) ? '--quick' : '--slow');
+  return tiers.length === 0 || tiers.includes(`--${tierOf(path)}`);
 }
 
 async function runAndCount(path) {
   const began = Date.now();
   const { code, output, timedOut } = await run(path);
   const ms = Date.now() - began;
-  times.push({ path, ms });
-  count(path, code, output, timedOut, ms);
+  const cpuMs = endedChildrenMs();
+  times.push({ path, ms: cpuMs ?? ms });
+  count(path, code, output, timedOut, cpuMs === null ? `${ms} ms` : `${ms} ms, processor ${cpuMs} ms`);
 }
 
 /** Runs one built test file; resolves with its exit code and everything it printed. */
 function run(path) {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, ['--enable-source-maps', path], {
+    const child = spawn(process.execPath, [path], {
       stdio: ['ignore', 'pipe', 'pipe'],
       // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
       // Only npm gets them, for a registry that needs them.
@@ -108,17 +112,17 @@ function run(path) {
   });
 }
 
-function count(path, code, output, timedOut, ms) {
+function count(path, code, output, timedOut, time) {
   const { passed, failed, skipped: skips, reasons } = countsOf(output, code === 0 && !timedOut);
   totals.passed += passed;
   totals.failed += failed;
   totals.skipped += skips;
   const verdict = failed > 0 ? 'FAIL' : 'ok';
-  console.log(`${verdict.padEnd(4)} ${path}  ${passed} passed, ${failed} failed${skips ? `, ${skips} skipped` : ''}  ${ms} ms`);
+  console.log(`${verdict.padEnd(4)} ${path}  ${passed} passed, ${failed} failed${skips ? `, ${skips} skipped` : ''}  ${time}`);
   for (const reason of reasons) console.log(`     # skipped: ${path.replace(/^build\/|\.test\.mjs$/g, '')}: ${reason}`);
   if (failed > 0) {
     if (timedOut) console.log(`     ${timedOut}`);
-    console.log(output.replace(/^/gm, '     '));
+    console.log(withSourcePlaces(output, path).replace(/^/gm, '     '));
   }
 }
 

@@ -1,13 +1,10 @@
 // The test files that `npm run test:slow` runs and `npm test` leaves out, without `.test.ts`.
 // They take many seconds each: clusters of real processes, compilers, browsers, installs, long random runs.
-// Every folder keeps a file in `npm test`, which prints its slowest files to show what belongs here.
+// Every folder keeps a file in `npm test`, which prints its costliest files to show what belongs here.
 export const SLOW = [
-  'conformance/selftest',
   'conformance/test/cli',
-  'conformance/test/ending',
   'conformance/test/run',
   'test/access/undelete',
-  'test/catalog/random-worlds',
   'test/cli/backup',
   'test/cli/buffer',
   'test/cli/cluster-status',
@@ -59,7 +56,6 @@ export const SLOW = [
   'test/deploy/executable',
   'test/deploy/helm',
   'test/deploy/image',
-  'test/deploy/install',
   'test/deploy/monitoring',
   'test/disk/lock-lease',
   'test/faults/clock',
@@ -70,9 +66,7 @@ export const SLOW = [
   'test/faults/lifecycle',
   'test/faults/many-logs',
   'test/files/bounds',
-  'test/forward-http/proof',
   'test/forward-http/spool',
-  'test/forward/kills',
   'test/forward/operating',
   'test/groups/cluster',
   'test/groups/processes',
@@ -90,8 +84,6 @@ export const SLOW = [
   'test/page/work',
   'test/raft-driver/catch-up',
   'test/raft-driver/catch-up-flow',
-  'test/raft-driver/soak',
-  'test/releases/conformance',
   'test/releases/data',
   'test/releases/programs',
   'test/releases/rolling',
@@ -105,7 +97,23 @@ export const SLOW = [
   'test/workers/cli',
   'test/workers/examples',
   'test/workers/guide',
+];
+
+// Those that only `.ci/long` runs: proofs at size, and tests of what seldom changes, such as the judges themselves.
+export const LONG = [
+  'conformance/selftest',
+  'conformance/test/ending',
+  'test/catalog/random-worlds',
+  'test/deploy/install',
+  'test/forward-http/proof',
+  'test/forward/kills',
+  'test/raft-driver/soak',
+  'test/releases/conformance',
   'test/workers/proof',
 ];
 
-export const isSlow = (path) => SLOW.includes(path.replace(/\.test\.ts$/, ''));
+export function tierOf(path) {
+  const name = path.replace(/\.test\.ts$/, '');
+  if (LONG.includes(name)) return 'long';
+  return SLOW.includes(name) ? 'slow' : 'quick';
+}

@@ -2,9 +2,9 @@
 import { FOCUSES } from './focus.ts';
 import type { Focus } from './focus.ts';
 import { SEEDS_MAX } from './mutants-table.ts';
-import type { OptionWishes } from './options.ts';
 import { FAULT_KINDS, WORLD_KINDS } from './options.ts';
 import type { FaultKind } from './options.ts';
+import type { WorldWishes } from './worlds.ts';
 
 export const HELP = `Simulated worlds of whole nodes: one seed, one world (docs/internals/simulator.md).
 
@@ -15,8 +15,7 @@ which worlds
   --seeds K          so many worlds, seeds N … N + K − 1 (default 1)
   --minutes M        as many worlds as fit into so many real minutes
   --nodes 1|3|5|all  nodes of a world (default 1); all: of every size, by the seed
-  --kept             the worlds that once found a bug (kept-seeds.ts)
-  --focus NAME       worlds made for a rare coverage mark: ${FOCUSES.map(({ name }) => name).join(', ')}
+  --focus NAME       worlds made for what is rare: ${FOCUSES.map(({ name }) => name).join(', ')}
   --seconds S        simulated seconds with faults, instead of what the seed says
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
@@ -29,11 +28,12 @@ what is told
   --quiet            no line per world
 planted bugs
   --mutant NAME      switch one on
-  --mutants          look for each in up to 200 seeds, or in --seeds K; with --mutant a,b only for these
-  --from-table       with --mutants: each with the seed that the table of docs/internals/planted-bugs.md names
-  --renew-table      with --mutants: the same, then others for those that it does not show any more; writes the table
+  --mutants          look for each in the seed that docs/internals/planted-bugs.md names, then in up to ${SEEDS_MAX} seeds,
+                     or in --seeds K; with --mutant a,b only for these
+  --renew-table      with --mutants: write the seeds that showed them into that table
 how it is run
   --node PATH        on another Node
+  --build-only       build, and run nothing
   --built            run what was built last
   --profile FOLDER   write a CPU profile there
   --help             this
@@ -42,7 +42,7 @@ how it is run
 /** Said in one line, with exit code 2. */
 export class UsageError extends Error {}
 
-export interface Arguments extends OptionWishes {
+export interface Arguments extends WorldWishes {
   /** The first one, when it is not a list. */
   seed: number;
   list: readonly number[];
@@ -50,21 +50,18 @@ export interface Arguments extends OptionWishes {
   allSizes: boolean;
   seeds: number;
   minutes: number;
-  kept: boolean;
-  focus: Focus | undefined;
   trace: boolean;
   shrink: boolean;
   quiet: boolean;
   /** '' = none; with `mutants` a list. */
   mutant: string;
   mutants: boolean;
-  fromTable: boolean;
   renewTable: boolean;
   help: boolean;
 }
 
 const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus']);
-const ALONE = new Set([...WORLD_KINDS, 'links', 'kept', 'trace', 'shrink', 'quiet', 'mutants', 'from-table', 'renew-table', 'help']);
+const ALONE = new Set([...WORLD_KINDS, 'links', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
 export function parseArguments(words: readonly string[], planted: readonly string[]): Arguments {
@@ -76,16 +73,13 @@ export function parseArguments(words: readonly string[], planted: readonly strin
   const without = names('without', text('without'), FAULT_KINDS) as FaultKind[];
   const mutants = names('mutant', text('mutant'), planted);
   if (mutants.length > 1 && !values.has('mutants')) throw new UsageError('--mutant wants one name unless --mutants is given, too');
-  for (const name of ['from-table', 'renew-table']) {
-    if (values.has(name) && !values.has('mutants')) throw new UsageError(`--${name} goes with --mutants`);
-  }
+  if (values.has('renew-table') && !values.has('mutants')) throw new UsageError('--renew-table goes with --mutants');
   const seconds = values.get('seconds');
   return {
     seed: list[0]!,
     list,
     seeds: values.has('seeds') ? wholeNumber('seeds', text('seeds'), 1) : values.has('mutants') ? SEEDS_MAX : 1,
     minutes: values.has('minutes') ? positive('minutes', text('minutes')) : 0,
-    kept: values.has('kept'),
     focus: focusOf(values),
     nodeCount: nodes === 'all' ? 1 : Number(nodes),
     allSizes: nodes === 'all',
@@ -98,7 +92,6 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     quiet: values.has('quiet'),
     mutant: mutants.join(','),
     mutants: values.has('mutants'),
-    fromTable: values.has('from-table'),
     renewTable: values.has('renew-table'),
     help: values.has('help'),
   };
@@ -107,7 +100,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
 function focusOf(values: Map<string, string>): Focus | undefined {
   const name = values.get('focus');
   if (name === undefined) return undefined;
-  const excluded = ['nodes', 'seconds', 'without', 'kept', ...WORLD_KINDS, 'shrink', 'mutants'];
+  const excluded = ['nodes', 'seconds', 'without', ...WORLD_KINDS, 'shrink', 'mutants'];
   const other = excluded.find((option) => values.has(option));
   if (other !== undefined) throw new UsageError(`--focus does not go with --${other}`);
   const focus = FOCUSES.find((one) => one.name === name);

@@ -1,5 +1,6 @@
 // Builds the simulator with the planted bugs in it, all switched off.
 import { build } from 'esbuild';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
 export const OUTPUT = 'build/sim/main.mjs';
@@ -9,13 +10,13 @@ const COMMON = { bundle: true, platform: 'node', target: 'node20.19', format: 'e
 /** Rejects when a planted bug has lost its place in the sources. */
 export async function buildSim() {
   // The bugs are TypeScript, which the oldest supported Node does not read: they are built first.
-  await build({
+  await buildWhole({
     ...COMMON,
     stdin: { contents: "export * from './bugs.ts'; export * from './plant.ts';", resolveDir: 'test/planted' },
     outfile: 'build/sim/bugs.mjs',
   });
   const { bugs, planting, PRELUDE } = await import(pathToFileURL('build/sim/bugs.mjs').href);
-  await build({
+  await buildWhole({
     ...COMMON,
     entryPoints: ['test/sim/main.ts'],
     outfile: OUTPUT,
@@ -24,4 +25,14 @@ export async function buildSim() {
     banner: { js: PRELUDE },
     plugins: [planting(bugs)],
   });
+}
+
+/** Another process may be starting from these files, and must never find half of one. */
+async function buildWhole(options) {
+  const { outputFiles } = await build({ ...options, write: false });
+  mkdirSync('build/sim', { recursive: true });
+  for (const { path, contents } of outputFiles) {
+    writeFileSync(`${path}.${process.pid}`, contents);
+    renameSync(`${path}.${process.pid}`, path);
+  }
 }

@@ -1,28 +1,38 @@
-// Worlds of their own for the coverage marks that few ordinary seeds reach. Each keeps what its seed draws,
-// but has one fault, often, in a setting where it shows.
-import type { FaultKind, SimOptions } from './options.ts';
+// Worlds of their own for the coverage marks and the planted bugs that few ordinary seeds reach. Each keeps what
+// its seed draws, but has few faults, often, in a setting where they show.
+import type { FaultRates, SimOptions } from './options.ts';
 import { FAULT_KINDS } from './options.ts';
 
 export interface Focus {
   readonly name: string;
   /** As `Counters.missing` names it. */
-  readonly mark: string;
+  readonly mark?: string;
   readonly nodeCount: number;
-  readonly fault: FaultKind;
-  readonly everySeconds: number;
+  readonly faults: Partial<FaultRates>;
   readonly changes: Partial<SimOptions>;
 }
 
 /** Records stay and are read from disk, so damage is met. */
 const COLD_READS = { trims: false, cacheBytes: 0 };
 
+/** A commit takes long enough for something to come between. */
+const SLOW_NETWORK = {
+  delayMinUs: 20_000,
+  delayMaxUs: 80_000,
+  delayRareUs: 0,
+  splitChance: 0,
+  windowBytes: 1_048_576,
+  lossChance: 0.1,
+  repeatChance: 0,
+  reorderChance: 0,
+};
+
 export const FOCUSES: readonly Focus[] = [
   {
     name: 'damaged-read',
     mark: 'fetch or subscribe DATA_LOSS',
     nodeCount: 1,
-    fault: 'rot',
-    everySeconds: 0.5,
+    faults: { rot: 0.5 },
     // On a lone node only sealed segments rot, and large records seal them soon.
     changes: { ...COLD_READS, seconds: 15, recordBytesMax: 60_000, thinkUs: 40_000 },
   },
@@ -30,23 +40,52 @@ export const FOCUSES: readonly Focus[] = [
     name: 'repair',
     mark: 'repairs',
     nodeCount: 3,
-    fault: 'rot',
-    everySeconds: 0.5,
+    faults: { rot: 0.5 },
     changes: { ...COLD_READS, seconds: 10, growsFrom1: false },
   },
   {
     name: 'stopped-log',
     mark: 'produce LOG_STOPPED',
     nodeCount: 1,
-    fault: 'diskErrors',
-    everySeconds: 0.5,
+    faults: { diskErrors: 0.5 },
     changes: { seconds: 10 },
+  },
+  {
+    name: 'cuts',
+    nodeCount: 1,
+    faults: { diskErrors: 0.5, powerCut: 1 },
+    changes: { seconds: 10 },
+  },
+  {
+    name: 'forgetful',
+    nodeCount: 3,
+    faults: { rot: 0.5, kill: 1, partition: 2 },
+    changes: { ...COLD_READS, seconds: 10, growsFrom1: false },
+  },
+  {
+    name: 'moves',
+    nodeCount: 5,
+    faults: { move: 0.5, transfer: 0.3, partition: 1, clog: 1 },
+    changes: { seconds: 10, growsFrom1: true, joinsLate: 6, thinkUs: 600_000, network: SLOW_NETWORK },
+  },
+  {
+    name: 'catch-up',
+    nodeCount: 3,
+    faults: { rot: 0.5, stop: 2, transfer: 1 },
+    changes: {
+      seconds: 12,
+      trims: true,
+      growsFrom1: false,
+      cacheBytes: 0,
+      recordBytesMax: 15_000,
+      network: SLOW_NETWORK,
+    },
   },
 ];
 
-export function withFocus(options: SimOptions, { fault, everySeconds, changes }: Focus): SimOptions {
+export function withFocus(options: SimOptions, { faults: rates, changes }: Focus): SimOptions {
   const faults = { ...options.faults };
-  for (const kind of FAULT_KINDS) faults[kind] = kind === fault ? everySeconds : 0;
+  for (const kind of FAULT_KINDS) faults[kind] = rates[kind] ?? 0;
   const logs = options.logs.map((log) => ({ ...log, retainBytes: 0, retainMs: 0 }));
   return { ...options, ...changes, faults, logs };
 }

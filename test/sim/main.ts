@@ -2,17 +2,15 @@
 // is in arguments.ts.
 import { HELP, parseArguments, UsageError } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
-import { FOCUSES, withFocus } from './focus.ts';
-import { KEPT_SEEDS } from './kept-seeds.ts';
+import { FOCUSES } from './focus.ts';
 import { MUTANTS } from './mutants.ts';
 import { runMutants } from './mutants-run.ts';
-import { describeOptions, drawOptions } from './options.ts';
+import { describeOptions } from './options.ts';
 import { Counters } from './counters.ts';
 import { shrink } from './shrink.ts';
 import { Watchdog } from './watchdog.ts';
-import { World } from './world.ts';
 import type { WorldResult } from './world.ts';
-import { worldOf } from './worlds.ts';
+import { optionsOf, sortFlags, worldOf } from './worlds.ts';
 
 const MINUTE_MS = 60_000;
 /** A world whose time stands still for so long hangs. */
@@ -67,12 +65,12 @@ async function runSeeds(wishes: Arguments): Promise<number> {
   };
   for (const { seed, nodeCount } of worldsOf(wishes, began)) await run(seed, { ...wishes, nodeCount });
 
-  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kept && !wishes.kind && !wishes.focus;
+  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kind && !wishes.focus;
   const largest = wishes.allSizes ? 3 : wishes.nodeCount;
   const missingMarks = (): string[] => (mustCover ? totals.missing(largest) : []);
   for (const focus of FOCUSES) {
     const focused = { ...wishes, focus, seconds: undefined, without: [], shrink: false };
-    for (let i = 0; i < FOCUS_TRIES && missingMarks().includes(focus.mark); i++) {
+    for (let i = 0; i < FOCUS_TRIES && missingMarks().some((mark) => mark === focus.mark); i++) {
       await run(wishes.seed + i, focused);
     }
   }
@@ -86,22 +84,18 @@ async function runSeeds(wishes: Arguments): Promise<number> {
 
 /** Seed and size of one world after the other. */
 function* worldsOf(wishes: Arguments, began: number): Generator<{ seed: number; nodeCount: number }> {
-  const { list, minutes, seeds, kept, allSizes } = wishes;
+  const { list, minutes, seeds, allSizes } = wishes;
   const sized = (seed: number) => ({ seed, nodeCount: allSizes ? SIZES[seed % SIZES.length]! : wishes.nodeCount });
-  if (kept) for (const { seed, nodes } of KEPT_SEEDS) yield { seed, nodeCount: nodes };
-  else if (list.length > 1) for (const seed of list) yield sized(seed);
+  if (list.length > 1) for (const seed of list) yield sized(seed);
   else for (let i = 0; minutes > 0 ? performance.now() - began < minutes * MINUTE_MS : i < seeds; i++) yield sized(wishes.seed + i);
 }
 
 /** The time counted is the processor's: other work on the machine must not look like a slow simulator. */
 async function runOne(seed: number, wishes: Arguments, watchdog: Watchdog): Promise<{ result: WorldResult; cpuMs: number }> {
-  const { focus } = wishes;
-  const drawn = drawOptions(seed, { ...wishes, nodeCount: focus?.nodeCount ?? wishes.nodeCount });
-  const options = focus === undefined ? drawn : withFocus(drawn, focus);
-  if (!wishes.quiet && !wishes.kind) console.log(describeOptions(options));
+  if (!wishes.quiet && !wishes.kind) console.log(describeOptions(optionsOf(seed, wishes)));
   const began = process.cpuUsage();
   const lines = wishes.trace ? (line: string) => console.log(line) : null;
-  const world = focus === undefined ? worldOf(seed, wishes, lines) : new World(options, lines);
+  const world = worldOf(seed, wishes, lines);
   watchdog.watch(`seed ${seed} stands still\n  replay: ${replayCommand(seed, wishes)}`, () => world.scheduler.nowUs / 1000);
   const result = await world.run();
   const { user, system } = process.cpuUsage(began);
@@ -124,9 +118,8 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
 }
 
 function replayCommand(seed: number, wishes: Arguments): string {
-  const { nodeCount, seconds, without, links, mutant, kind, focus } = wishes;
-  const size = focus === undefined ? `--nodes ${nodeCount}` : `--focus ${focus.name}`;
-  const parts = [`npm run sim -- --seed ${seed} ${kind ? `--${kind}` : size} --trace`];
+  const { seconds, without, links, mutant } = wishes;
+  const parts = [`npm run sim -- --seed ${seed} ${sortFlags(wishes)} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');

@@ -1,5 +1,6 @@
-// The proof that the simulator bites: looks for each planted bug in up to so many seeds, or replays the
-// seeds that the table of docs/internals/planted-bugs.md names.
+// The proof that the simulator bites: looks for each planted bug, first in the seed that the table of
+// docs/internals/planted-bugs.md names, then in up to so many others. A change of the code changes what a seed means,
+// so the table only saves time: a bug is missed when the whole search does not find it.
 //
 // Invariant: a world that fails counts only when the same world without the planted bug passes; one that
 // fails without it, too, is a bug of ours, and fails the run. A planted bug also makes another world out of
@@ -7,39 +8,39 @@
 // counts for those alone that are there to show in this way.
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Violation } from './core/failure.ts';
+import { FOCUSES } from './focus.ts';
 import { MUTANTS } from './mutants.ts';
 import type { Mutant } from './mutants.ts';
 import { readTable, renewRow, rowOf } from './mutants-table.ts';
-import type { OptionWishes } from './options.ts';
-import { drawOptions } from './options.ts';
-import { worldOf } from './worlds.ts';
+import { optionsOf, sortFlags, worldOf } from './worlds.ts';
+import type { WorldWishes } from './worlds.ts';
 
 const TABLE = 'docs/internals/planted-bugs.md';
 
 /** Seeds between two signs of life. */
 const SEEDS_PER_WORD = 25;
 
-export type MutantWishes = OptionWishes & { readonly mutant: string; readonly fromTable: boolean; readonly renewTable: boolean; readonly seeds: number };
+export type MutantWishes = WorldWishes & { readonly mutant: string; readonly renewTable: boolean; readonly seeds: number };
 
 /** The exit code is 1 when one was not found, or when a world fails without any of them. */
 export async function runMutants(wishes: MutantWishes): Promise<number> {
   const asked = wishes.mutant === '' ? null : wishes.mutant.split(',');
   const wanted = MUTANTS.filter(({ name }) => asked === null || asked.includes(name));
-  const table = wishes.fromTable || wishes.renewTable ? readTable(readFileSync(TABLE, 'utf8')) : null;
+  const table = readTable(readFileSync(TABLE, 'utf8'));
   const search = new Search(wishes);
   let missed = 0;
+  let stale = 0;
   for (const mutant of wanted) {
     const began = performance.now();
-    const row = table?.find(({ name }) => name === mutant.name);
-    const known = row === undefined ? [] : [row.seed];
-    const seeds = wishes.fromTable ? known : [...known, ...upTo(wishes.seeds)];
-    const found = await search.find(mutant, seeds);
+    const known = table.filter(({ name }) => name === mutant.name).map(({ seed }) => seed);
+    const found = await search.find(mutant, [...new Set([...known, ...upTo(wishes.seeds)])]);
     if (found === null) missed++;
     else if (wishes.renewTable) writeFileSync(TABLE, renewRow(readFileSync(TABLE, 'utf8'), rowOf(mutant, found)));
+    else if (!known.includes(found.seed)) stale++;
     console.log(rowOf(mutant, found));
     console.error(`  ${mutant.name}: ${((performance.now() - began) / 1000).toFixed(1)} s`);
-    if (found === null && wishes.fromTable) console.log(`  ${row === undefined ? 'not in the table' : `not in seed ${row.seed} any more`}: npm run sim -- --mutants --mutant ${mutant.name}`);
   }
+  if (stale > 0) console.log(`${stale} needed a search; to spare the next run that: npm run sim -- --mutants --renew-table`);
   console.log(`${wanted.length - missed} passed, ${missed + search.ownFailures} failed`);
   return missed + search.ownFailures > 0 ? 1 : 0;
 }
@@ -51,20 +52,20 @@ function upTo(count: number): number[] {
 class Search {
   /** Worlds that fail without a planted bug. */
   ownFailures = 0;
-  readonly #wishes: OptionWishes;
+  readonly #wishes: WorldWishes;
   /** Whether a world passes as it is, by nodes and seed. */
   readonly #passes = new Map<string, boolean>();
 
-  constructor(wishes: OptionWishes) {
+  constructor(wishes: WorldWishes) {
     this.#wishes = wishes;
   }
 
   /** The first of `seeds` that shows the bug and nothing else, with the rule that it broke. */
-  async find({ name, nodes, needs = [], standstill, kind }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
-    const wishes = { ...this.#wishes, nodeCount: nodes, kind };
+  async find({ name, nodes, needs = [], standstill, kind, focus }: Mutant, seeds: readonly number[]): Promise<{ seed: number; rule: string } | null> {
+    const wishes = { ...this.#wishes, nodeCount: nodes, kind, focus: FOCUSES.find((one) => one.name === focus) };
     for (const [i, seed] of seeds.entries()) {
       if (i > 0 && i % SEEDS_PER_WORD === 0) console.error(`  ${name}: ${i} seeds`);
-      const { faults } = drawOptions(seed, wishes);
+      const { faults } = optionsOf(seed, wishes);
       if (!needs.every((kind) => faults[kind] > 0)) continue;
       const violation = await this.#run(seed, wishes, name);
       if (violation === null || (violation.rule === 'liveness' && standstill !== true)) continue;
@@ -73,8 +74,8 @@ class Search {
     return null;
   }
 
-  async #passesWithout(seed: number, wishes: OptionWishes): Promise<boolean> {
-    const key = `--seed ${seed} ${wishes.kind ? `--${wishes.kind}` : `--nodes ${wishes.nodeCount}`}`;
+  async #passesWithout(seed: number, wishes: WorldWishes): Promise<boolean> {
+    const key = `--seed ${seed} ${sortFlags(wishes)}`;
     const known = this.#passes.get(key);
     if (known !== undefined) return known;
     const violation = await this.#run(seed, wishes, '');
@@ -87,7 +88,7 @@ class Search {
     return violation === null;
   }
 
-  async #run(seed: number, wishes: OptionWishes, mutant: string): Promise<Violation | null> {
+  async #run(seed: number, wishes: WorldWishes, mutant: string): Promise<Violation | null> {
     const target = globalThis as { sidelogMutant?: string };
     target.sidelogMutant = mutant;
     try {

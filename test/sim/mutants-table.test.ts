@@ -1,11 +1,12 @@
 // The planted bugs, their table in docs/internals/planted-bugs.md and the places where they are planted belong together.
-// Whether the seeds of the table still show them is for `npm run sim -- --mutants --from-table` to say.
+// Whether the simulator still finds them is for `npm run sim -- --mutants` to say.
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bugs } from '../planted/bugs.ts';
 import { namesIn } from '../planted/plant.ts';
 import { globSync } from '../support/glob.mjs';
+import { FOCUSES } from './focus.ts';
 import { MUTANTS } from './mutants.ts';
 import { readTable, renewRow, rowOf, SEEDS_MAX } from './mutants-table.ts';
 
@@ -23,7 +24,7 @@ function plantedHere(): string[] {
 }
 
 test('every planted bug has its row in docs/internals/planted-bugs.md, and every row its planted bug', () => {
-  assert.equal(table.map(({ name }) => name), names);
+  assert.equal(table.map(({ name }) => name).sort(), [...names].sort(), 'npm run sim -- --mutants --renew-table --mutant NAME');
   for (const { name, what, nodes } of MUTANTS) {
     const row = table.find((found) => found.name === name)!;
     assert.equal([row.what, row.nodes], [what, nodes], name);
@@ -50,6 +51,17 @@ test('a row that is written can be read again', () => {
   assert.equal(readTable(`| planted bug | what |\n|---|---|\n${row}\n`), [{ ...first!, seed: 12, rule: 'assertion I1' }]);
   assert.equal(readTable(rowOf(first!, null)), []);
   assert.is(renewRow(`text\n${rowOf(first!, { seed: 3, rule: 'I7' })}\n| other |\n`, row), `text\n${row}\n| other |\n`);
+});
+
+test('the row of a new bug is added to the table', () => {
+  const [first, second] = MUTANTS.map((mutant) => rowOf(mutant, { seed: 3, rule: 'I7' }));
+  assert.is(renewRow(`text\n${first}\n\nmore\n`, second!), `text\n${first}\n${second}\n\nmore\n`);
+});
+
+test('a bug that is looked for in focused worlds names a focus of its size', () => {
+  for (const { name, nodes, focus } of MUTANTS) {
+    if (focus !== undefined) assert.is(FOCUSES.find((one) => one.name === focus)?.nodeCount, nodes, name);
+  }
 });
 
 test.run();

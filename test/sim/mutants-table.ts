@@ -23,8 +23,12 @@ export function rowOf({ name, what, nodes }: Mutant, found: { seed: number; rule
   return `| \`${name}\` | ${what} | ${nodes} | ${found === null ? 'not found | |' : `${found.seed} | ${found.rule} |`}`;
 }
 
-/** The text with `row` in the place of the one that names the same bug. */
+/** The text with `row` in the place of the one that names the same bug, or else after the last row. */
 export function renewRow(text: string, row: string): string {
   const name = row.slice(0, row.indexOf('`', 3) + 1);
-  return text.replace(/^.*$/gm, (line) => (line.startsWith(name) ? row : line));
+  const lines = text.split('\n');
+  const at = lines.findIndex((line) => line.startsWith(name));
+  if (at >= 0) lines[at] = row;
+  else lines.splice(lines.findLastIndex((line) => line.startsWith('| `')) + 1, 0, row);
+  return lines.join('\n');
 }

@@ -1,5 +1,5 @@
 // Builds the simulator and runs it: see main.ts for the arguments. `--node PATH` runs it on another Node,
-// `--built` runs what the last call built, `--profile FOLDER` writes a CPU profile there.
+// `--build-only` runs nothing, `--built` runs what the last call built, `--profile FOLDER` writes a CPU profile there.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { OUTPUT } from './build.mjs';
@@ -12,6 +12,7 @@ if (!words.includes('--built') || !existsSync(OUTPUT)) {
   const { buildSim } = await import('./build.mjs');
   await buildSim();
 }
+if (words.includes('--build-only')) process.exit(0);
 const flags = profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profile}`];
 // Node 26.15 has aborted a long run inside Buffer.copy: "Lazy deopt after a fast API call with return value is unsupported".
 const engine = ['--max-semi-space-size=64', '--no-turbo-fast-api-calls'];

@@ -1,12 +1,29 @@
 // The world of a seed: one with faults and plain clients, or one of the kind that was asked for.
 import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
+import { type Focus, withFocus } from './focus.ts';
 import { OperatorWorld } from './operator/world.ts';
-import { drawOptions, type OptionWishes } from './options.ts';
+import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { World } from './world.ts';
 
 const KINDS = { operator: OperatorWorld, groups: GroupWorld, forwards: ForwardWorld };
 
-export function worldOf(seed: number, wishes: OptionWishes, lines: ((line: string) => void) | null) {
-  return wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(drawOptions(seed, wishes), lines);
+export interface WorldWishes extends OptionWishes {
+  readonly focus: Focus | undefined;
+}
+
+export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
+  const { focus } = wishes;
+  if (focus === undefined) return drawOptions(seed, wishes);
+  return withFocus(drawOptions(seed, { ...wishes, nodeCount: focus.nodeCount }), focus);
+}
+
+export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
+  return wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
+}
+
+/** The arguments that ask for this sort of world. */
+export function sortFlags({ kind, focus, nodeCount }: WorldWishes): string {
+  if (kind) return `--${kind}`;
+  return focus === undefined ? `--nodes ${nodeCount}` : `--focus ${focus.name}`;
 }

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isSlow, SLOW } from '../slow.mjs';
+import { LONG, SLOW, tierOf } from '../slow.mjs';
 import { globSync } from '../support/glob.mjs';
 
 const test = suite('tidy/slow');
@@ -9,13 +9,13 @@ const test = suite('tidy/slow');
 const files = ['test', 'conformance'].flatMap((folder) => globSync(folder, '.test.ts'));
 
 test('the list of slow tests names only files that exist', () => {
-  const gone = SLOW.filter((name) => !files.includes(`${name}.test.ts`));
+  const gone = [...SLOW, ...LONG].filter((name) => !files.includes(`${name}.test.ts`));
   assert.equal(gone, []);
 });
 
 test('npm test has a file of every area', () => {
   const areaOf = (path) => (path.startsWith('conformance/') ? 'conformance' : dirname(path));
-  const covered = new Set(files.filter((path) => !isSlow(path)).map(areaOf));
+  const covered = new Set(files.filter((path) => tierOf(path) === 'quick').map(areaOf));
   const left = files.map(areaOf).filter((area) => !covered.has(area));
   assert.equal(left, []);
 });
