@@ -27,7 +27,7 @@ import { GroupAdmin } from './groups/admin.ts';
 import { claim, extend, settle } from './groups/claims.ts';
 import { GroupRequests } from './groups/requests.ts';
 import type {
-  Claim, ClaimOptions, JobHandler, Settlement, TokenOutcome, WorkOptions,
+  Claim, ClaimOptions, ExtendOptions, JobHandler, Settlement, TokenOutcome, WorkOptions,
 } from './groups/types.ts';
 import { Workers } from './groups/workers.ts';
 import { Forwards } from './forwards/forwards.ts';
@@ -100,7 +100,7 @@ export class Client {
   readonly logs: LogAdmin;
   /** Named offsets stored with a log. */
   readonly positions: Positions;
-  /** Creating, listing, describing and deleting the groups in which workers share a log. */
+  /** Managing the groups in which workers share a log, and their jobs. */
   readonly groups: GroupAdmin;
   /** Appends that move a cursor of their sender, for copying records from elsewhere exactly once. */
   readonly origins: Origins;
@@ -298,10 +298,10 @@ export class Client {
   }
 
   /** Starts leases anew. Any outcome but `ok` means that the lease is lost. */
-  extend(log: string, group: string, token: string): Promise<TokenOutcome>;
-  extend(log: string, group: string, tokens: readonly string[]): Promise<TokenOutcome[]>;
-  async extend(log: string, group: string, given: string | readonly string[]): Promise<unknown> {
-    return extend(new GroupRequests(this.#context, log, group), given);
+  extend(log: string, group: string, token: string, options?: ExtendOptions): Promise<TokenOutcome>;
+  extend(log: string, group: string, tokens: readonly string[], options?: ExtendOptions): Promise<TokenOutcome[]>;
+  async extend(log: string, group: string, given: string | readonly string[], options?: ExtendOptions): Promise<unknown> {
+    return extend(new GroupRequests(this.#context, log, group), given, options);
   }
 
   /** Offset of the first record of the first batch appended at `time` (Unix ms) or later; else the log's end. */

@@ -1,15 +1,23 @@
 // The parts of the protocol that not every server has. HELLO offers their bits, and the answer tells which
 // of them may be used on that connection.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { FEATURE_GROUPS, FEATURE_ORIGIN } from '../wire/features.ts';
+import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN } from '../wire/features.ts';
 import type { ServerFeatures, ServerInfo } from './types.ts';
 
 export type Feature = keyof ServerFeatures;
 
-const NAMES: Readonly<Record<Feature, string>> = { originCursor: 'origin cursors', groups: 'groups' };
+const NAMES: Readonly<Record<Feature, string>> = {
+  originCursor: 'origin cursors',
+  groups: 'groups',
+  jobs: 'the management of groups and jobs',
+};
 
 export function featuresOf(bits: number): ServerFeatures {
-  return { originCursor: (bits & FEATURE_ORIGIN) !== 0, groups: (bits & FEATURE_GROUPS) !== 0 };
+  return {
+    originCursor: (bits & FEATURE_ORIGIN) !== 0,
+    groups: (bits & FEATURE_GROUPS) !== 0,
+    jobs: (bits & FEATURE_JOBS) !== 0,
+  };
 }
 
 export function lacksFeature({ node, server }: ServerInfo, feature: Feature): ProtocolError {

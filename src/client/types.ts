@@ -84,6 +84,8 @@ export interface ServerInfo {
 export interface ServerFeatures {
   readonly originCursor: boolean;
   readonly groups: boolean;
+  /** Altering groups, snoozing, and handling single jobs. */
+  readonly jobs: boolean;
 }
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';

@@ -21,11 +21,14 @@ async function deadLetters(client, log) {
 
 test('a server without the feature bits is refused in words, and is sent nothing', () =>
   withClient(async (client, server) => {
-    assert.equal(client.server.features, { originCursor: false, groups: false });
+    const { originCursor, groups, jobs } = client.server.features;
+    assert.equal([originCursor, groups, jobs], [false, false, false]);
     const calls = [
       client.work('t', 'g', () => undefined),
       client.claim('t', 'g'),
       client.groups.create('t', 'g'),
+      client.groups.pause('t', 'g'),
+      client.groups.describe('t', 'g'),
       client.origins.get('t', 'edge'),
     ];
     for (const error of await Promise.all(calls.map(failureOf))) {

@@ -1,13 +1,18 @@
-// What `sidelog work` and `sidelog group …` share: the operands LOG and GROUP, and options that are times.
+// What `sidelog work`, `group` and `job` share: the operands LOG and GROUP, and options that are times.
 import type { Client } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import { exactDuration, parseDuration } from '../../text/units.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups.ts';
 import { CliError, Exit } from '../command.ts';
-import type { CommandInput, ExitCode, OptionValues } from '../command.ts';
-import { parsedOption, withClient } from '../connection.ts';
+import type { CommandInput, ExitCode, OptionSpecs, OptionValues } from '../command.ts';
+import { CONNECTION_OPTIONS, parsedOption, withClient } from '../connection.ts';
 import { nearest } from '../../text/nearest.ts';
 import { checkName } from '../operands.ts';
+import { JSON_OPTION } from '../output.ts';
+
+export const COMMON_OPTIONS: OptionSpecs = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
+export const YES_OPTION: OptionSpecs = { yes: { type: 'boolean', help: 'do not ask' } };
+export const OF_ONE_GROUP = { operands: 'LOG GROUP', arity: [2, 2] } as const;
 
 /** Runs `use` on the group that the first two operands name. Rejects with CliError. */
 export function withGroup(

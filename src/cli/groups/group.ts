@@ -1,59 +1,55 @@
-// `sidelog group …`: create, list, show and delete groups, and bring back their dead letters.
-import type {
-  Client,
-  GroupDescription,
-  GroupOptions,
-  GroupSummary,
-  OpenRecord,
-} from '../../client/client.ts';
+// `sidelog group …`: create, change, list, show, purge and delete groups.
+import type { Client, GroupSummary } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
-import { exactDuration } from '../../text/units.ts';
-import { ATTEMPTS_MAX, DELAY_MS_MAX } from '../../wire/groups.ts';
-import { U32_MAX } from '../../wire/limits.ts';
-import { Exit } from '../command.ts';
-import type { Command, CommandInput, OptionValues } from '../command.ts';
-import { CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from '../connection.ts';
+import type { Command, CommandInput } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
+import { withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
-import { checkName, parseWhere } from '../operands.ts';
-import { counted, formatAge, JSON_OPTION, printResult, printRows, tableOf, wantsJson } from '../output.ts';
-import type { Columns } from '../output.ts';
+import { counted, printResult, printRows, wantsJson } from '../output.ts';
 import { printJson, writeStderr, writeStdout } from '../stdout.ts';
-import { formatTable } from '../terminal.ts';
-import { durationWithin, leaseOption, withGroup } from './arguments.ts';
+import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup, YES_OPTION } from './arguments.ts';
+import { deadLetterCommands } from './dead-letters.ts';
+import { describeGroup, GROUP_COLUMNS } from './describe.ts';
+import { jobCommands } from './job.ts';
+import { CHANGE_OPTIONS, CREATE_OPTIONS, changesOf, settingsOf } from './settings.ts';
 
-const COMMON_OPTIONS = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
-const OF_ONE_GROUP = { operands: 'LOG GROUP', arity: [2, 2] } as const;
+/** Logs that `group list` asks about at once. */
+const LOGS_AT_ONCE = 32;
 
 export const groupCommands: readonly Command[] = [
   {
     name: 'group create',
     ...OF_ONE_GROUP,
-    summary: 'create a group, in which workers share the records of a log',
-    options: {
-      'by-key': { type: 'boolean', help: 'work records with the same key one at a time, in order' },
-      lease: {
-        type: 'string',
-        hint: 'TIME',
-        help: 'how long a worker holds a record without extending its lease (default 30s)',
-      },
-      attempts: {
-        type: 'string',
-        hint: 'N',
-        help: 'after so many a record becomes a dead letter (default 10)',
-      },
-      delay: {
-        type: 'string',
-        hint: 'TIME',
-        help: 'wait before the second attempt; it doubles (default 1s)',
-      },
-      'max-delay': { type: 'string', hint: 'TIME', help: 'longest wait between attempts (default 5m)' },
-      'dead-log': { type: 'string', hint: 'LOG', help: 'the log for dead letters (default LOG.GROUP.dead)' },
-      from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next or time:ISO' },
-      ...COMMON_OPTIONS,
-    },
-    details: `Each record is delivered at least once. Creating a group again with the same settings does nothing.
+    summary: 'create a consumer group, in which workers share the records of a log as a job queue',
+    options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
+    details: `Each record is delivered at least once. Creating a group again with its first or its present
+settings does nothing; to change them, use group alter.
   sidelog group create jobs mail --by-key --attempts 5`,
     run: create,
+  },
+  {
+    name: 'group alter',
+    ...OF_ONE_GROUP,
+    summary: 'change the settings of a group',
+    options: { ...CHANGE_OPTIONS, ...COMMON_OPTIONS },
+    details: `What is not given stays. No finished job runs again, and open ones keep their attempts. The value
+none removes a timeout, limit or rate.
+  sidelog group alter jobs mail --attempts 20 --rate 10/s`,
+    run: alter,
+  },
+  {
+    name: 'group pause',
+    ...OF_ONE_GROUP,
+    summary: 'hand out no more jobs; those in work go on',
+    options: COMMON_OPTIONS,
+    run: (input) => setPaused(input, true),
+  },
+  {
+    name: 'group resume',
+    ...OF_ONE_GROUP,
+    summary: 'hand out jobs again',
+    options: COMMON_OPTIONS,
+    run: (input) => setPaused(input, false),
   },
   {
     name: 'group list',
@@ -66,79 +62,78 @@ export const groupCommands: readonly Command[] = [
   {
     name: 'group show',
     ...OF_ONE_GROUP,
-    summary: "show a group's settings, its progress, and its oldest open records",
+    summary: "show a group's settings, progress, workers and oldest open records",
     options: COMMON_OPTIONS,
     run: (input) =>
       withGroup(input, async (client, log, group) => {
         const description = await client.groups.describe(log, group);
         if (wantsJson(input.values)) printJson(description);
-        else void writeStdout(describe(description));
+        else void writeStdout(describeGroup(description));
       }),
+  },
+  {
+    name: 'group purge',
+    ...OF_ONE_GROUP,
+    summary: 'cancel every job of the backlog; the log and the dead letters stay',
+    options: { ...YES_OPTION, ...COMMON_OPTIONS },
+    run: purge,
   },
   {
     name: 'group delete',
     ...OF_ONE_GROUP,
     summary: 'delete a group; the log and its dead letters stay',
-    options: { yes: { type: 'boolean', help: 'do not ask, even if it has a backlog' }, ...COMMON_OPTIONS },
+    options: { ...YES_OPTION, ...COMMON_OPTIONS },
     run: remove,
   },
-  {
-    name: 'group retry-dead',
-    ...OF_ONE_GROUP,
-    summary: 'give the dead letters of a group new attempts',
-    options: { limit: { type: 'string', hint: 'N', help: 'only the oldest N' }, ...COMMON_OPTIONS },
-    details:
-      'Each dead letter comes back once. Nothing is appended to LOG, so its other readers see no duplicate.',
-    run: retryDead,
-  },
+  ...deadLetterCommands,
+  ...jobCommands,
 ];
 
 function create(input: CommandInput): Promise<number> {
   const { values } = input;
   const settings = settingsOf(values);
   return withGroup(input, async (client, log, group) => {
-    const { created } = await client.groups.create(log, group, settings);
+    const result = await client.groups.create(log, group, settings);
     const sentences = [
-      created ? `Created group ${group} of log ${log}.` : `Log ${log} has this group already.`,
+      result.created ? `Created group ${group} of log ${log}.` : `Log ${log} has this group already.`,
       `Start a worker with: sidelog work ${log} ${group} -- COMMAND`,
     ];
-    printResult(values, { log, group, created }, ...sentences);
+    printResult(values, { log, group, ...result }, ...sentences);
+    if (!result.backlog || settings.from !== undefined) return;
+    const past = `${counted(result.backlog, 'record')} that the log had already`;
+    writeStderr(`sidelog: the group begins with ${past}; one made with --from next does not\n`);
   });
 }
 
-function settingsOf(values: OptionValues): GroupOptions {
-  const deadLog = values['dead-log'] as string | undefined;
-  if (deadLog !== undefined) checkName('--dead-log', deadLog);
-  return {
-    byKey: values['by-key'] === true,
-    leaseMs: leaseOption(values),
-    maxAttempts: numberOption(values, 'attempts', 1, ATTEMPTS_MAX),
-    delayMs: durationWithin(values, 'delay', 1, DELAY_MS_MAX),
-    maxDelayMs: durationWithin(values, 'max-delay', 1, DELAY_MS_MAX),
-    deadLog,
-    from: parsedOption(values, 'from', parseStart),
-  };
+function alter(input: CommandInput): Promise<number> {
+  const { values } = input;
+  const changes = changesOf(values);
+  if (Object.values(changes).every((value) => value === undefined)) {
+    throw new CliError(
+      'name a setting to change, as in --attempts 20; see: sidelog group alter --help',
+      Exit.usage,
+    );
+  }
+  return withGroup(input, async (client, log, group) => {
+    await client.groups.alter(log, group, changes);
+    const description = await client.groups.describe(log, group);
+    const sentences = [`Changed group ${group} of log ${log}.`];
+    if (changes.maxAttempts !== undefined && description.deadWaiting > 0) {
+      sentences.push(`Dead jobs stay dead. See them with: sidelog job list ${log} ${group} --state dead`);
+    }
+    printResult(values, description, ...sentences);
+  });
 }
 
-function parseStart(text: string): GroupOptions['from'] {
-  if (/^(\d{1,15}|earliest|next|time:.*)$/.test(text)) return parseWhere(text) as GroupOptions['from'];
-  throw new RangeError('an offset, earliest, next or time:ISO');
+function setPaused(input: CommandInput, paused: boolean): Promise<number> {
+  return withGroup(input, async (client, log, group) => {
+    await client.groups.alter(log, group, { paused });
+    const sentence = paused
+      ? `Paused group ${group} of log ${log}. Jobs in work go on.`
+      : `Resumed group ${group} of log ${log}.`;
+    printResult(input.values, { log, group, paused }, sentence);
+  });
 }
-
-const number = (count: number): string => count.toLocaleString('en');
-
-const GROUP_COLUMNS: Columns<GroupSummary> = {
-  LOG: ({ log }) => log,
-  GROUP: ({ group }) => group,
-  BACKLOG: ({ backlog }) => number(backlog),
-  'IN WORK': ({ held }) => number(held),
-  DELAYED: ({ delayed }) => number(delayed),
-  OLDEST: ({ backlog, oldestAgeMs }) => formatAge(backlog === 0 ? null : oldestAgeMs),
-  DONE: ({ done }) => number(done),
-  DEAD: ({ dead }) => number(dead),
-  LOST: ({ lost }) => number(lost),
-  BLOCKED: ({ blocked }) => (blocked === null ? 'no' : 'yes'),
-};
 
 function list({ values, operands: [log] }: CommandInput): Promise<number> {
   return withClient(values, async (client) => {
@@ -150,88 +145,48 @@ function list({ values, operands: [log] }: CommandInput): Promise<number> {
 }
 
 async function groupsOfAllLogs(client: Client): Promise<GroupSummary[]> {
-  const groups: GroupSummary[] = [];
-  for (const { log } of await client.logs.list()) {
-    try {
-      groups.push(...(await client.groups.list(log)));
-    } catch (error) {
+  const groupsOf = ({ log }: { log: string }): Promise<GroupSummary[]> =>
+    client.groups.list(log).catch((error: unknown) => {
       const wasDeleted = error instanceof SidelogError && error.code === ErrorCode.LOG_NOT_FOUND;
       if (!wasDeleted) throw error;
-    }
+      return [];
+    });
+  const logs = await client.logs.list();
+  const groups: GroupSummary[] = [];
+  for (let at = 0; at < logs.length; at += LOGS_AT_ONCE) {
+    groups.push(...(await Promise.all(logs.slice(at, at + LOGS_AT_ONCE).map(groupsOf))).flat());
   }
   return groups;
 }
 
-const OPEN_COLUMNS: Columns<OpenRecord> = {
-  OFFSET: ({ offset }) => offset,
-  STATE: ({ state }) => (state === 'held' ? 'in work' : state),
-  ATTEMPTS: ({ attempts }) => attempts,
-  'TIME LEFT': ({ state, leftMs }) => formatAge(state === 'held' || state === 'delayed' ? leftMs : null),
-  BLOCKS: ({ blocks }) => number(blocks),
-  'LAST ERROR': ({ error }) => error,
-};
-
-function describe(group: GroupDescription): string {
-  const { backlog, held, delayed, dead, retried, blocked, open } = group;
-  const delays = `${exactDuration(group.delayMs)} to ${exactDuration(group.maxDelayMs)}`;
-  const oldest = backlog === 0 ? '' : `, the oldest appended ${formatAge(group.oldestAgeMs)} ago`;
-  const repeats = `${number(group.redeliveries)} repeated, ${counted(group.expiredLeases, 'expired lease')}`;
-  const facts = formatTable([
-    ['group', `${group.group} of log ${group.log}`],
-    ['order', group.byKey ? 'by key' : 'none'],
-    ['lease', exactDuration(group.leaseMs)],
-    ['retries', `${counted(group.maxAttempts, 'attempt')} at most, ${delays} apart`],
-    ['backlog', `${counted(backlog, 'record')}${oldest}`],
-    ['in work', number(held)],
-    ['delayed', number(delayed)],
-    ['waiting claims', number(group.waitingClaims)],
-    ['attempts', `${number(group.attempts)}, ${repeats}`],
-    ['done', number(group.done)],
-    ['dead letters', `${number(dead)} in log ${group.deadLog}, ${number(retried)} retried`],
-    ['lost', number(group.lost)],
-    ...(blocked === null ? [] : [['blocked', blocked]]),
-  ]);
-  return open.length === 0 ? facts : `${facts}\n${tableOf(open, OPEN_COLUMNS)}`;
+function purge(input: CommandInput): Promise<number> {
+  const { values } = input;
+  return withGroup(input, async (client, log, group) => {
+    const { backlog } = await client.groups.describe(log, group);
+    await confirm(
+      values,
+      `group "${group}" has ${counted(backlog, 'record')} left to do, and will never do them`,
+    );
+    const { canceled } = await client.groups.purge(log, group);
+    printResult(values, { log, group, canceled }, `Canceled ${counted(canceled, 'job')}.`);
+  });
 }
 
 function remove(input: CommandInput): Promise<number> {
   const { values } = input;
   return withGroup(input, async (client, log, group) => {
-    const { backlog } = await client.groups.describe(log, group);
+    const { backlog, deadWaiting, lowestOffset } = await client.groups.describe(log, group);
     const undone = `group "${group}" has ${counted(backlog, 'record')} left to do`;
     if (backlog > 0) await confirm(values, `${undone}, and deleting it forgets which they are`);
+    const { logStart } = await client.logs.describe(log);
     await client.groups.delete(log, group);
     printResult(values, { log, group, deleted: true }, `Deleted group ${group} of log ${log}.`);
+    if (deadWaiting > 0)
+      writeStderr(`sidelog: its ${counted(deadWaiting, 'dead letter')} can be read, but no longer retried\n`);
+    if (lowestOffset <= logStart) return;
+    const finished = counted(lowestOffset - logStart, 'finished record');
+    writeStderr(
+      `sidelog: a new group would run ${finished} again, unless it is made with --from ${lowestOffset}\n`,
+    );
   });
-}
-
-function retryDead(input: CommandInput): Promise<number> {
-  const { values } = input;
-  const limit = numberOption(values, 'limit', 1, U32_MAX);
-  return withGroup(input, async (client, log, group) => {
-    const before = await client.groups.describe(log, group);
-    const result = await client.groups.retryDead(log, group, { limit });
-    const { retried, skipped, left } = result;
-    const sentences = [`Brought back ${counted(retried, 'dead letter')}.`];
-    if (skipped > 0) sentences.push(`Skipped ${number(skipped)} whose record was lost.`);
-    if (left > 0) sentences.push(`${number(left)} left: run this again when the workers have caught up.`);
-    printResult(values, { log, group, ...result }, ...sentences);
-    const why = retried + skipped + left === 0 ? await whyNoneCameBack(client, before) : null;
-    if (why !== null) writeStderr(`sidelog: ${why}\n`);
-  });
-}
-
-/** Null if there simply were none. */
-async function whyNoneCameBack(client: Client, group: GroupDescription): Promise<string | null> {
-  const { dead, lost, retried, deadLog } = group;
-  if (dead > retried) {
-    const letters = counted(dead - retried, 'dead letter');
-    return `${letters} of this group cannot come back: trimmed or deleted from ${deadLog}`;
-  }
-  if (dead + lost > 0) return null;
-  // It may be gone, or closed to this user.
-  const letters = await client.logs.describe(deadLog).catch(() => null);
-  if (letters === null || letters.committedEnd === letters.logStart) return null;
-  const rule = 'those of a deleted group do not come back, even under the same name';
-  return `the letters in ${deadLog} are not this group's; ${rule}`;
 }

@@ -1,15 +1,16 @@
 // `sidelog work`: runs a command for each record that a group hands to this worker.
 import type { Job, LogRecord } from '../../client/client.ts';
 import { LOGS_PER_WORKER_MAX } from '../../client/groups/options.ts';
-import { DELAY_MS_MAX } from '../../wire/groups.ts';
-import type { Command, CommandInput, ExitCode } from '../command.ts';
+import { DELAY_MS_MAX, WORKER_NAME_SIZE_MAX } from '../../wire/groups.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
-import { CONNECTION_OPTIONS, choiceOption, numberOption } from '../connection.ts';
+import { CONNECTION_OPTIONS, choiceOption, numberOption, parsedOption } from '../connection.ts';
 import { checkName } from '../operands.ts';
 import { durationWithin, leaseOption, withGroupOf } from './arguments.ts';
 import { workerEnvironment } from './environment.ts';
-import { Jobs } from './jobs.ts';
 import { checkProgram } from './program.ts';
+import type { Plan } from './runner.ts';
+import { Runner } from './runner.ts';
 
 const PARALLEL_MAX = 1_000;
 
@@ -38,6 +39,13 @@ export const workCommand: Command = {
       hint: 'CODE',
       help: 'this exit code makes the record a dead letter at once',
     },
+    'snooze-on-exit': {
+      type: 'string',
+      hint: 'CODE',
+      help: 'after this exit code the record comes again later, and the attempt does not count',
+    },
+    snooze: { type: 'string', hint: 'TIME', help: "how much later (default: the group's delay)" },
+    name: { type: 'string', hint: 'TEXT', help: "in the group's list of workers (default HOST:PID)" },
     lease: { type: 'string', hint: 'TIME', help: "in place of the group's lease" },
     'until-empty': { type: 'boolean', help: 'exit when every record is done or dead' },
     ...CONNECTION_OPTIONS,
@@ -61,28 +69,50 @@ async function work(input: CommandInput): Promise<ExitCode> {
   const options = {
     parallel: numberOption(values, 'parallel', 1, PARALLEL_MAX),
     leaseMs: leaseOption(values),
+    name: parsedOption(values, 'name', parseName),
     untilEmpty: values['until-empty'] === true,
   };
-  const jobs = new Jobs({
+  const runner = new Runner({
     command,
     isJson: choiceOption(values, 'format', ['value', 'json'], 'value') === 'json',
     timeoutMs: durationWithin(values, 'timeout', 1, DELAY_MS_MAX),
-    deadCode: numberOption(values, 'dead-on-exit', 1, 255),
+    ...exitCodesOf(values),
     env: workerEnvironment(group),
     namesLog: logs.length > 1,
   });
   checkProgram(command[0]);
   await withGroupOf(values, logs, group, (client) => {
-    jobs.listenToSignals();
-    const onError = (error: unknown, record?: LogRecord, job?: Job): void => jobs.report(error, record, job);
-    return client.work(logs, group, (record, job) => jobs.run(record, job), {
+    runner.listenToSignals();
+    const onError = (error: unknown, record?: LogRecord, job?: Job): void =>
+      runner.report(error, record, job);
+    return client.work(logs, group, (record, job) => runner.run(record, job), {
       ...options,
-      signal: jobs.stopped,
+      signal: runner.stopped,
       onError,
     });
   });
-  if (jobs.failure !== null) throw jobs.failure;
-  return jobs.wasInterrupted ? Exit.interrupted : Exit.ok;
+  if (runner.failure !== null) throw runner.failure;
+  return runner.wasInterrupted ? Exit.interrupted : Exit.ok;
+}
+
+function parseName(text: string): string {
+  if (Buffer.byteLength(text) > WORKER_NAME_SIZE_MAX)
+    throw new RangeError(`at most ${WORKER_NAME_SIZE_MAX} bytes`);
+  return text;
+}
+
+/** Throws CliError (usage). */
+function exitCodesOf(values: OptionValues): Pick<Plan, 'deadCode' | 'snoozeCode' | 'snoozeMs'> {
+  const deadCode = numberOption(values, 'dead-on-exit', 1, 255);
+  const snoozeCode = numberOption(values, 'snooze-on-exit', 1, 255);
+  const snoozeMs = durationWithin(values, 'snooze', 0, DELAY_MS_MAX);
+  if (snoozeCode === undefined && snoozeMs !== undefined) {
+    throw new CliError('--snooze needs --snooze-on-exit CODE', Exit.usage);
+  }
+  if (snoozeCode !== undefined && snoozeCode === deadCode) {
+    throw new CliError('--snooze-on-exit and --dead-on-exit need different codes', Exit.usage);
+  }
+  return { deadCode, snoozeCode, snoozeMs };
 }
 
 /** Throws CliError (usage). */

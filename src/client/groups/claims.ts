@@ -3,14 +3,14 @@ import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { fenceOf, tokenText } from '../../wire/groups.ts';
 import { checkOptions } from '../options.ts';
-import { CLAIM, parseSettlement, parseToken } from './options.ts';
+import { CLAIM, EXTEND, parseSettlement, parseToken } from './options.ts';
 import type { GroupRequests } from './requests.ts';
-import type { Claim, ClaimOptions, Settlement, TokenOutcome } from './types.ts';
+import type { Claim, ClaimOptions, ExtendOptions, Settlement, TokenOutcome } from './types.ts';
 
 export async function claim(requests: GroupRequests, options: ClaimOptions | undefined): Promise<Claim[]> {
   const answer = await requests.claim(checkOptions('options', options, CLAIM));
   if (answer === null) return [];
-  const { claimed, leaseMs, maxAttempts } = answer;
+  const { claimed, leaseMs, maxAttempts, timeoutMs } = answer;
   return claimed.map(({ record, token, attempt, alone }) => ({
     record,
     token: tokenText(token),
@@ -18,6 +18,7 @@ export async function claim(requests: GroupRequests, options: ClaimOptions | und
     attempt,
     maxAttempts,
     leaseMs,
+    timeoutMs,
     alone,
   }));
 }
@@ -33,9 +34,11 @@ export async function settle(
 export async function extend(
   requests: GroupRequests,
   given: string | readonly string[],
+  options: ExtendOptions | undefined,
 ): Promise<TokenOutcome | TokenOutcome[]> {
-  if (Array.isArray(given)) return requests.extend(given.map(parseToken));
-  return only(await requests.extend([parseToken(given)]));
+  const { leaseMs } = checkOptions('options', options, EXTEND);
+  if (Array.isArray(given)) return requests.extend(given.map(parseToken), leaseMs);
+  return only(await requests.extend([parseToken(given)], leaseMs));
 }
 
 /** The other outcomes happen to a correct program, but an unknown token is a mistake of its caller. */

@@ -1,12 +1,13 @@
 // How a handler of `client.work` chooses what becomes of a record that it cannot finish.
 import { checkOptions } from '../options.ts';
-import { JOB_ERROR } from './options.ts';
+import { checkDelay, JOB_ERROR } from './options.ts';
 import type { JobErrorOptions } from './types.ts';
 
 /**
  * Any error that a handler throws makes its record come again. This one says when, or that it is no use:
  *
- *   throw new JobError('rate limit', { delayMs: 60_000 });
+ *   throw new JobError('mail server is down', { delayMs: 60_000 });
+ *   throw new JobError('rate limit', { action: 'snooze', delayMs: 60_000 }); // uses no attempt
  *   throw new JobError('no such user', { action: 'dead' });
  */
 export class JobError extends Error {
@@ -16,7 +17,7 @@ export class JobError extends Error {
 
   constructor(message: string, options?: JobErrorOptions) {
     const { action = 'again', delayMs, cause } = checkOptions('options', options, JOB_ERROR);
-    if (delayMs !== undefined && action !== 'again') throw new TypeError("delayMs needs action: 'again'");
+    checkDelay(action, delayMs);
     super(message, cause === undefined ? undefined : { cause });
     this.action = action;
     this.delayMs = delayMs;

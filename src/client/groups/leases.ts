@@ -23,6 +23,9 @@ export class Lease {
   readonly record: LogRecord;
   readonly job: Job;
   readonly leaseMs: number;
+  /** By `performance.now()`; null if the group has no timeout. */
+  readonly timeoutAtMs: number | null;
+  readonly #timeoutMs: number;
   /** These three by `performance.now()`. */
   extendAtMs = 0;
   endsAtMs = 0;
@@ -35,13 +38,15 @@ export class Lease {
   constructor(
     log: string,
     { token, record, attempt }: Claimed,
-    { leaseMs, maxAttempts }: ClaimAnswer,
+    { leaseMs, maxAttempts, timeoutMs }: ClaimAnswer,
     nowMs: number,
   ) {
     this.token = token;
     this.record = record;
     this.job = new LeasedJob(this, log, attempt, maxAttempts);
     this.leaseMs = leaseMs;
+    this.#timeoutMs = timeoutMs;
+    this.timeoutAtMs = timeoutMs === 0 ? null : nowMs + timeoutMs;
     this.renew(nowMs);
   }
 
@@ -58,11 +63,20 @@ export class Lease {
   }
 
   /** False if it was lost before. */
-  lose(why: string): boolean {
+  lose(why: string, code: LocalCode = LocalCode.LEASE_LOST): boolean {
     if (this.loss !== null) return false;
-    this.loss = new LocalError(LocalCode.LEASE_LOST, why, 'none');
+    this.loss = new LocalError(code, why, 'none');
     this.#controller?.abort(this.loss);
     return true;
+  }
+
+  /** Returns why it counts as lost. */
+  timeOut(): ProtocolError {
+    this.lose(
+      `the attempt did not finish in the group's timeout of ${this.#timeoutMs} ms`,
+      LocalCode.TIMED_OUT,
+    );
+    return this.loss!;
   }
 }
 
@@ -229,7 +243,11 @@ export class Leases {
           lease.renew(sentMs);
           if (this.#isConnected) lease.cutAtMs = Number.POSITIVE_INFINITY;
         } else if (this.#held.delete(lease)) {
-          this.lose(lease, OUTCOME_SENTENCES[outcome]);
+          // The server's timeout began a little before the worker's.
+          const isLate =
+            outcome === 'expired' && performance.now() + this.#tickMs >= (lease.timeoutAtMs ?? Infinity);
+          if (isLate) lease.timeOut();
+          else this.lose(lease, OUTCOME_SENTENCES[outcome]);
         }
       }
     } catch (error) {

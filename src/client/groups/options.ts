@@ -1,13 +1,18 @@
 // The arguments of the methods for groups, with what each accepts. Meanings and defaults are in types.ts.
-import { ACTIONS, shortError } from '../../wire/described-groups.ts';
+import { ACTIONS, LISTED_STATES, shortError } from '../../wire/described-groups.ts';
+import * as limits from '../../wire/group-settings.ts';
 import * as wire from '../../wire/groups.ts';
+import { JOBS_LISTED_MAX } from '../../wire/jobs.ts';
 import { NONE, TIMEOUT_MS_MAX, U32_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import { refused } from '../../wire/record.ts';
-import { callback, checkOptions, name, oneOf, readStart, whole, yesOrNo } from '../options.ts';
+import { callback, checkOptions, name, oneOf, readStart, text, whole, yesOrNo } from '../options.ts';
 import type { Check, Checks } from '../options.ts';
-import type { ClaimOptions, GroupOptions, JobErrorOptions, Settlement, WorkOptions } from './types.ts';
+import type * as types from './types.ts';
 
+type ListedState = (typeof LISTED_STATES)[keyof typeof LISTED_STATES];
+
+const workerName = text(wire.WORKER_NAME_SIZE_MAX);
 const leaseMs = whole(wire.LEASE_MS_MIN, wire.LEASE_MS_MAX);
 const delayMs = whole(0, wire.DELAY_MS_MAX);
 
@@ -15,44 +20,91 @@ const signal: Check = (field, value) => {
   if (!(value instanceof AbortSignal)) throw refused(field, value, 'an AbortSignal');
 };
 
-export const GROUP: Checks<GroupOptions> = {
-  byKey: yesOrNo,
+const labels: Check = (field, value) => {
+  const isPlain = typeof value === 'object' && value !== null && !(Symbol.iterator in value);
+  if (!isPlain) throw refused(field, value, 'an object');
+  const pairs = Object.entries(value);
+  for (const [key, label] of pairs) {
+    text(limits.LABELS_SIZE_MAX)(`a key of ${field}`, key);
+    if (label !== null) text(limits.LABELS_SIZE_MAX)(`${field}.${key}`, label);
+  }
+  // One change may remove all labels and set as many others.
+  const bytes = Buffer.byteLength(pairs.flat().join(''));
+  if (pairs.length <= 2 * limits.LABELS_MAX && bytes <= 2 * limits.LABELS_SIZE_MAX) return;
+  throw new RangeError(
+    `a group has at most ${limits.LABELS_MAX} labels, of ${limits.LABELS_SIZE_MAX} bytes together`,
+  );
+};
+
+export const GROUP_CHANGES: Checks<types.GroupChanges> = {
   leaseMs,
   maxAttempts: whole(1, wire.ATTEMPTS_MAX),
-  delayMs: whole(1, wire.DELAY_MS_MAX),
-  maxDelayMs: whole(1, wire.DELAY_MS_MAX),
+  delayMs,
+  maxDelayMs: delayMs,
   deadLog: name,
+  sharesDeadLog: yesOrNo,
+  paused: yesOrNo,
+  maxHeld: whole(0, wire.OPEN_PER_GROUP_MAX),
+  rateLimit: whole(0, limits.RATE_LIMIT_MAX),
+  ratePerMs: whole(limits.RATE_PER_MS_MIN, limits.RATE_PER_MS_MAX),
+  timeoutMs(field, value) {
+    if (value !== 0) whole(wire.LEASE_MS_MIN, limits.ATTEMPT_TIMEOUT_MS_MAX)(field, value);
+  },
+  isolation: yesOrNo,
+  labels,
+};
+
+export const GROUP: Checks<types.GroupOptions> = {
+  byKey: yesOrNo,
+  ...GROUP_CHANGES,
   from(field, value) {
-    if (readStart(value as GroupOptions['from']).from !== From.POSITION) return;
+    if (readStart(value as types.GroupOptions['from']).from !== From.POSITION) return;
     throw refused(field, value, "'earliest', 'next', {offset} or {time}");
   },
 };
 
-export const RETRY_DEAD: Checks<{ limit?: number | undefined }> = { limit: whole(1, U32_MAX) };
+export const RETRY_DEAD: Checks<types.DeadLetterOptions> = { limit: whole(1, U32_MAX) };
 
-export const CLAIM: Checks<ClaimOptions> = {
+const JOB_QUERY: Checks<types.JobQuery> = {
+  state: oneOf(...Object.keys(LISTED_STATES)),
+  from: whole(),
+  limit: whole(1, JOBS_LISTED_MAX),
+};
+
+/** @throws TypeError */
+export function parseJobQuery(given: types.JobQuery): { state: ListedState; from: number; limit: number } {
+  const { state, from = 0, limit = 0 } = checkOptions('query', given, JOB_QUERY);
+  JOB_QUERY.state('state', state);
+  return { state: LISTED_STATES[state], from, limit };
+}
+
+export const EXTEND: Checks<types.ExtendOptions> = { leaseMs };
+
+export const CLAIM: Checks<types.ClaimOptions> = {
   limit: whole(1, wire.CLAIM_RECORDS_MAX),
   maxBytes: whole(1, U32_MAX),
   maxWaitMs: whole(0, TIMEOUT_MS_MAX),
   leaseMs,
+  name: workerName,
   signal,
 };
 
-export const WORK: Checks<WorkOptions> = {
+export const WORK: Checks<types.WorkOptions> = {
   parallel: whole(1, wire.OPEN_PER_GROUP_MAX),
   signal,
   untilEmpty: yesOrNo,
   leaseMs,
+  name: workerName,
   onError: callback,
 };
 
-export const JOB_ERROR: Checks<JobErrorOptions> = {
-  action: oneOf('again', 'release', 'dead'),
+export const JOB_ERROR: Checks<types.JobErrorOptions> = {
+  action: oneOf('again', 'release', 'dead', 'snooze'),
   delayMs,
   cause: () => undefined,
 };
 
-const SETTLEMENT: Checks<Settlement> = {
+const SETTLEMENT: Checks<types.Settlement> = {
   token: () => undefined,
   action: oneOf(...Object.keys(ACTIONS)),
   delayMs,
@@ -73,16 +125,22 @@ export function parseLogs(given: string | readonly string[]): readonly string[] 
 }
 
 /** @throws TypeError */
-export function parseToken(text: unknown): Buffer {
-  const token = typeof text === 'string' ? wire.tokenOfText(text) : null;
-  if (token === null) throw refused('token', text, 'the token of a claim');
+export function parseToken(given: unknown): Buffer {
+  const token = typeof given === 'string' ? wire.tokenOfText(given) : null;
+  if (token === null) throw refused('token', given, 'the token of a claim');
   return token;
 }
 
 /** @throws TypeError */
-export function parseSettlement(given: Settlement): wire.Settlement {
+export function checkDelay(action: types.SettleAction, delayMs: number | undefined): void {
+  if (delayMs === undefined || action === 'again' || action === 'snooze') return;
+  throw new TypeError("delayMs needs action: 'again' or 'snooze'");
+}
+
+/** @throws TypeError */
+export function parseSettlement(given: types.Settlement): wire.Settlement {
   const { token, action = 'done', delayMs, error = '' } = checkOptions('settlement', given, SETTLEMENT);
-  if (delayMs !== undefined && action !== 'again') throw new TypeError("delayMs needs action: 'again'");
+  checkDelay(action, delayMs);
   if (error !== '' && action !== 'again' && action !== 'dead') {
     throw new TypeError("error needs action: 'again' or 'dead'");
   }

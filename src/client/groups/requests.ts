@@ -9,6 +9,7 @@ import type { Layout } from '../../wire/layout.ts';
 import { Op } from '../../wire/ops.ts';
 import { exchange } from '../call.ts';
 import type { ClientContext } from '../call.ts';
+import type { Feature } from '../features.ts';
 import { checkName } from '../options.ts';
 import type { LogRecord } from '../types.ts';
 import type { ClaimOptions, TokenOutcome } from './types.ts';
@@ -30,23 +31,34 @@ export interface ClaimAnswer {
   readonly leaseMs: number;
   readonly maxAttempts: number;
   readonly backlog: number;
+  /** 0 = none. */
+  readonly timeoutMs: number;
 }
 
 export class GroupRequests {
   readonly log: string;
   readonly group: string;
   readonly #context: ClientContext;
+  readonly #workerName: string | undefined;
 
   /** @throws TypeError */
-  constructor(context: ClientContext, log: string, group: string) {
+  constructor(context: ClientContext, log: string, group: string, workerName?: string) {
     this.#context = context;
+    this.#workerName = workerName;
     this.log = checkName('log', log);
     this.group = checkName('group', group);
   }
 
   /** Resolves with null if `signal` has ended the wait. */
   async claim(options: ClaimOptions): Promise<ClaimAnswer | null> {
-    const { limit = 1, maxBytes = 0, maxWaitMs = 0, leaseMs = 0, signal } = options;
+    const {
+      limit = 1,
+      maxBytes = 0,
+      maxWaitMs = 0,
+      leaseMs = 0,
+      name: workerName = this.#workerName,
+      signal,
+    } = options;
     const how = {
       op: Op.CLAIM,
       request: wire.claimRequest,
@@ -56,7 +68,7 @@ export class GroupRequests {
       extraMs: maxWaitMs,
       signal,
     } as const;
-    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs };
+    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, workerName };
     try {
       return await exchange(this.#context, how, request);
     } catch (error) {
@@ -67,28 +79,37 @@ export class GroupRequests {
 
   async settle(all: readonly wire.Settlement[]): Promise<TokenOutcome[]> {
     const sizeOf = ({ error }: wire.Settlement): number => SETTLEMENT_SIZE + Buffer.byteLength(error);
+    const feature = all.some(({ action }) => action === wire.Settle.SNOOZE) ? 'jobs' : 'groups';
+    const how = { op: Op.SETTLE, request: wire.settleRequest, feature } as const;
     const answers = this.#inParts(all, sizeOf).map((settlements) =>
-      this.#outcomes(Op.SETTLE, wire.settleRequest, { ...this.#names(), settlements }, settlements.length),
+      this.#outcomes(how, { ...this.#names(), settlements }, settlements.length),
     );
     return (await Promise.all(answers)).flat();
   }
 
-  async extend(all: readonly Buffer[]): Promise<TokenOutcome[]> {
+  /** `leaseMs`: another length, from now on. */
+  async extend(all: readonly Buffer[], leaseMs?: number): Promise<TokenOutcome[]> {
+    const feature = leaseMs === undefined ? 'groups' : 'jobs';
+    const how = { op: Op.EXTEND, request: wire.extendRequest, feature } as const;
+    const request = { ...this.#names(), leaseMs, workerName: this.#workerName };
     const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
-      this.#outcomes(Op.EXTEND, wire.extendRequest, { ...this.#names(), tokens }, tokens.length),
+      this.#outcomes(how, { ...request, tokens }, tokens.length),
     );
     return (await Promise.all(answers)).flat();
   }
 
-  #outcomes<Q>(op: Op, layout: Layout<Q>, request: NoInfer<Q>, count: number): Promise<TokenOutcome[]> {
+  #outcomes<Q>(
+    how: { op: Op; request: Layout<Q>; feature: Feature },
+    request: NoInfer<Q>,
+    count: number,
+  ): Promise<TokenOutcome[]> {
     const read = (r: Reader): TokenOutcome[] => {
       const names = wire.outcomesResponse.read(r).outcomes.map((outcome) => OUTCOME_NAMES[outcome]);
       if (names.length !== count || names.some((name) => name === undefined))
         throw new FieldError('outcomes');
       return names;
     };
-    const how = { op, request: layout, answer: { read }, retry: 'always', feature: 'groups' } as const;
-    return exchange(this.#context, how, request);
+    return exchange(this.#context, { ...how, answer: { read }, retry: 'always' }, request);
   }
 
   /** Each part fits one request. A frame that is too large would end the connection. */
@@ -117,10 +138,14 @@ export class GroupRequests {
 
 function readClaim(r: Reader): ClaimAnswer {
   // A copy, because the records outlive the frame.
-  const { records, leaseMs, maxAttempts, backlog } = wire.claimResponse.read(
-    new Reader(Buffer.from(r.rest())),
-  );
-  return { claimed: records.map(claimedOf), leaseMs, maxAttempts, backlog };
+  const {
+    records,
+    leaseMs,
+    maxAttempts,
+    backlog,
+    timeoutMs = 0,
+  } = wire.claimResponse.read(new Reader(Buffer.from(r.rest())));
+  return { claimed: records.map(claimedOf), leaseMs, maxAttempts, backlog, timeoutMs };
 }
 
 function claimedOf({ token, offset, appendTime, term, attempt, flags, record }: wire.ClaimedRecord): Claimed {

@@ -1,6 +1,8 @@
 // A worker's side of one log's group: its requests, the leases that it holds, and the settlements that it owes.
 import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { Settle } from '../../wire/groups.ts';
 import type { Settlement } from '../../wire/groups.ts';
 import type { Lease } from './leases.ts';
 import { Leases } from './leases.ts';
@@ -9,9 +11,16 @@ import type { GroupRequests } from './requests.ts';
 /** Before a request is repeated that has failed, or that a stopping server has answered without waiting. */
 const PAUSE_MS = 50;
 
+const SNOOZE_AS_FAILURE = {
+  action: Settle.AGAIN,
+  error: 'the job asked to snooze, which the server cannot do yet',
+};
+
 export interface SourceEvents {
   /** Once for each lease. */
   lost(lease: Lease): void;
+  /** The server cannot snooze yet, so those attempts count as failed. */
+  cannotSnooze(error: ProtocolError): void;
   /** An extension has failed. False if it is no use to try again. */
   mayExtendAgain(error: ProtocolError): boolean;
   /** The same for a settlement. */
@@ -50,7 +59,7 @@ export class Source {
   }
 
   async sendSettlements(): Promise<void> {
-    const settlements = this.#settlements;
+    let settlements = this.#settlements;
     const leases = this.#settled;
     this.#settlements = [];
     this.#settled = [];
@@ -61,12 +70,20 @@ export class Source {
           if (outcome === 'taken-over') this.leases.lose(leases[i]!, OUTCOME_SENTENCES[outcome]);
         }
         return;
-      } catch (error) {
-        if (!this.#events.maySettleAgain(error as ProtocolError)) return;
-        await pause();
+      } catch (thrown) {
+        const error = thrown as ProtocolError;
+        if (error.status === ErrorCode.UNSUPPORTED_FEATURE && settlements.some(isSnooze)) {
+          this.#events.cannotSnooze(error);
+          settlements = settlements.map((one) => (isSnooze(one) ? { ...one, ...SNOOZE_AS_FAILURE } : one));
+        } else if (this.#events.maySettleAgain(error)) await pause();
+        else return;
       }
     }
   }
+}
+
+function isSnooze({ action }: Settlement): boolean {
+  return action === Settle.SNOOZE;
 }
 
 export function pause(): Promise<void> {

@@ -5,15 +5,17 @@ import type { LogRecord } from '../types.ts';
 export type {
   GroupDescription,
   GroupSummary,
+  JobDescription,
+  JobPage,
   OpenRecord,
   SettleAction,
   TokenOutcome,
+  WorkerDescription,
 } from '../../wire/described-groups.ts';
 
-export interface GroupOptions {
-  /** Records with the same key are worked one at a time, in the order of the log. Default false. */
-  byKey?: boolean | undefined;
-  /** How long a worker holds a record without extending its lease. Default 30,000. */
+/** What is left out stays as it is, or in a new group gets its default. */
+export interface GroupChanges {
+  /** How long a worker holds a record without extending its lease (the visibility timeout). Default 30,000. */
   leaseMs?: number | undefined;
   /** After so many a record becomes a dead letter. Default 10. */
   maxAttempts?: number | undefined;
@@ -23,8 +25,57 @@ export interface GroupOptions {
   maxDelayMs?: number | undefined;
   /** The log that takes the dead letters. Default `LOG.GROUP.dead`. */
   deadLog?: string | undefined;
+  /** That log may hold the letters of other logs too. Default false. */
+  sharesDeadLog?: boolean | undefined;
+  /** No record is handed out. Default false. */
+  paused?: boolean | undefined;
+  /** Records in work at once, over all workers. Default 0: no limit. */
+  maxHeld?: number | undefined;
+  /** Attempts that may begin within `ratePerMs`, over all workers. Default 0: no limit. */
+  rateLimit?: number | undefined;
+  /** Default 1,000. */
+  ratePerMs?: number | undefined;
+  /** An attempt that takes longer has failed. Default 0: none. */
+  timeoutMs?: number | undefined;
+  /** A record that may be what kills workers is run with no other beside it. Default true. */
+  isolation?: boolean | undefined;
+  /** Notes of your own, up to 4 KiB. Null removes one; those that are not named stay. */
+  labels?: Readonly<Record<string, string | null>> | undefined;
+}
+
+export interface GroupOptions extends GroupChanges {
+  /** Records with the same key are worked one at a time, in the order of the log. Default false. */
+  byKey?: boolean | undefined;
   /** Where a new group starts. Default `earliest`. */
   from?: { offset: number } | { time: number } | 'earliest' | 'next' | undefined;
+}
+
+export interface CreateGroupResult {
+  readonly created: boolean;
+  /** The records of the past that a new group begins with, if there are any. An older server does not say. */
+  readonly backlog?: number;
+}
+
+/** A job's offset, or the job as `listJobs` gave it, which for a dead one spares a search. */
+export type JobName = number | { readonly offset: number; readonly letterOffset?: number | null | undefined };
+
+export interface JobQuery {
+  state: 'waiting' | 'held' | 'delayed' | 'dying' | 'dead';
+  /** The `next` of an earlier page. */
+  from?: number | undefined;
+  /** Default 100; at most 1,000. */
+  limit?: number | undefined;
+}
+
+export interface DeadLetterOptions {
+  /** Only so many of the oldest. Default: all. */
+  limit?: number | undefined;
+}
+
+export interface DiscardDeadResult {
+  readonly discarded: number;
+  /** Dead letters beyond `limit`. */
+  readonly left: number;
 }
 
 export interface RetryDeadResult {
@@ -44,8 +95,15 @@ export interface ClaimOptions {
   maxWaitMs?: number | undefined;
   /** Default: the group's. */
   leaseMs?: number | undefined;
+  /** Shown in the group's list of workers; at most 200 bytes. */
+  name?: string | undefined;
   /** Ends the wait: the claim resolves with no records, or with those that were on their way. */
   signal?: AbortSignal | undefined;
+}
+
+export interface ExtendOptions {
+  /** Another length for the lease, from now on. */
+  leaseMs?: number | undefined;
 }
 
 /** One attempt at one record. */
@@ -62,6 +120,8 @@ export interface Attempt {
 export interface Claim extends Attempt {
   readonly record: LogRecord;
   readonly leaseMs: number;
+  /** The group's timeout, after which the lease is not extended any more; 0 = none. */
+  readonly timeoutMs: number;
   /** A lease on this record has run out before, so it may be what killed a worker. */
   readonly alone: boolean;
 }
@@ -70,7 +130,7 @@ export interface Settlement {
   token: string;
   /** Default `done`. */
   action?: SettleAction | undefined;
-  /** With `again`: how long the record waits. Default: the group's delay, which doubles with each attempt. */
+  /** With `again` and `snooze`: how long the record waits. Default: the group's delay. */
   delayMs?: number | undefined;
   /** With `again` and `dead`: why. The last one goes into the dead letter. */
   error?: string | undefined;
@@ -79,7 +139,7 @@ export interface Settlement {
 export interface Job extends Attempt {
   /** The log of the record. */
   readonly log: string;
-  /** Aborted when the lease is lost: another worker may have the record now, so stop working on it. */
+  /** Aborted when the lease is lost or the group's timeout is over: stop working on the record. */
   readonly signal: AbortSignal;
 }
 
@@ -95,9 +155,11 @@ export interface WorkOptions {
   untilEmpty?: boolean | undefined;
   /** Default: the group's. */
   leaseMs?: number | undefined;
+  /** Shown in the group's list of workers; at most 200 bytes. Default `HOST:PID`. */
+  name?: string | undefined;
   /**
-   * Hears of what the worker survives: a handler that threw, a lost lease (LEASE_LOST), and, without a
-   * record, a server that stays away. By default each is a process warning.
+   * Hears of what the worker survives: a handler that threw, a lost lease (LEASE_LOST), a timeout (TIMED_OUT),
+   * and, without a record, a server that stays away. By default each is a process warning.
    */
   onError?: ((error: unknown, record?: LogRecord, job?: Job) => void) | undefined;
 }
@@ -105,7 +167,7 @@ export interface WorkOptions {
 export interface JobErrorOptions {
   /** Default `again`. */
   action?: Exclude<SettleAction, 'done'> | undefined;
-  /** With `again`: how long the record waits. */
+  /** With `again` and `snooze`: how long the record waits. */
   delayMs?: number | undefined;
   cause?: unknown;
 }

@@ -3,16 +3,14 @@
 // Everything is decided in `#step`, once a turn, so the settlements of a turn and the next claim leave in one
 // write and share one sync on the server.
 // Invariant: each record that arrives is settled exactly once, by its handler's result or as not begun.
-import { ACTIONS, shortError } from '../../wire/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
-import { Settle } from '../../wire/groups.ts';
-import { NONE } from '../../wire/limits.ts';
 import { callBack, LocalCode, LocalError } from '../errors.ts';
 import type { Link, LinkListener } from '../link.ts';
+import type { AttemptResult } from './attempt.ts';
+import { attempt, NOT_BEGUN } from './attempt.ts';
 import type { Claimer, ClaimOrder } from './claimers.ts';
 import { claimerFor } from './claimers.ts';
 import { errorText } from './error-text.ts';
-import { JobError } from './job-error.ts';
 import type { Lease } from './leases.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
 import { whenAborted } from './shared-signal.ts';
@@ -88,8 +86,8 @@ export class Worker {
   readonly stop = (): void => {
     this.#isStopping = true;
     this.#claimer.cancel();
-    for (const lease of this.#starts.takeAll()) this.#settle(lease, Settle.RELEASE);
-    if (this.#suspect !== null) this.#settle(this.#suspect, Settle.RELEASE);
+    for (const lease of this.#starts.takeAll()) this.#settle(lease, NOT_BEGUN);
+    if (this.#suspect !== null) this.#settle(this.#suspect, NOT_BEGUN);
     this.#suspect = null;
     this.#stepSoon();
   };
@@ -104,6 +102,7 @@ export class Worker {
 
   readonly #sourceEvents: SourceEvents = {
     lost: (lease) => this.#report(lease.loss, lease),
+    cannotSnooze: (error) => this.#report(error),
     mayExtendAgain: (error) => this.#survives(error),
     maySettleAgain: (error) => {
       // A worker that stops does not wait for ever for a server that is gone.
@@ -192,7 +191,7 @@ export class Worker {
     const begun: Lease[] = [];
     for (const [i, lease] of source.leases.add(answer).entries()) {
       const isWanted = !this.#isStopping && this.#isolating === null && begun.length < this.#free;
-      if (!isWanted) this.#settle(lease, Settle.RELEASE);
+      if (!isWanted) this.#settle(lease, NOT_BEGUN);
       else if (isSuspect(answer.claimed[i]!, answer)) this.#isolate(lease);
       else begun.push(lease);
     }
@@ -204,28 +203,21 @@ export class Worker {
     this.#claimer.cancel();
     // While it waits, a running handler may kill the process, which must not cost the record its last attempt.
     const isAtRisk = this.#busy > 0 && lease.job.attempt >= lease.job.maxAttempts;
-    if (isAtRisk) this.#settle(lease, Settle.RELEASE);
+    if (isAtRisk) this.#settle(lease, NOT_BEGUN);
     else this.#suspect = lease;
   }
 
   async #run(lease: Lease): Promise<void> {
-    if (lease.loss !== null) return this.#settle(lease, Settle.RELEASE);
-    const handler = this.#handler;
     this.#running += 1;
-    try {
-      await handler(lease.record, lease.job);
-      this.#settle(lease, Settle.DONE);
-    } catch (error) {
-      const { action, delayMs } = error instanceof JobError ? error : AGAIN;
-      this.#settle(lease, ACTIONS[action], delayMs, action === 'release' ? '' : shortError(errorText(error)));
-      if (lease.loss === null) this.#report(error, lease);
-    }
+    const result = await attempt(this.#handler, lease);
+    this.#settle(lease, result);
+    if (result.failure !== undefined) this.#report(result.failure.error, lease);
     this.#running -= 1;
     if (this.#sources.length > 1) this.#finished = new Set();
   }
 
-  #settle(lease: Lease, action: Settle, delayMs: number = NONE, error = ''): void {
-    this.#sourceOf(lease).settle(lease, { action, delayMs, error });
+  #settle(lease: Lease, { settlement }: AttemptResult): void {
+    this.#sourceOf(lease).settle(lease, settlement);
     this.#stepSoon();
   }
 
@@ -275,8 +267,6 @@ export class Worker {
   }
 }
 
-const AGAIN = { action: 'again', delayMs: undefined } as const;
-
-function isSuspect({ alone, attempt }: Claimed, { maxAttempts }: ClaimAnswer): boolean {
-  return alone && attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
+function isSuspect(claimed: Claimed, { maxAttempts }: ClaimAnswer): boolean {
+  return claimed.alone && claimed.attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
 }

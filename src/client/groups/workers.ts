@@ -1,4 +1,5 @@
 // The workers of one client. They stop before the client closes, because their handlers may still use it.
+import { hostname } from 'node:os';
 import type { ProtocolError } from '../../wire/errors.ts';
 import type { ClientContext } from '../call.ts';
 import { forCaller, LocalCode, LocalError } from '../errors.ts';
@@ -7,6 +8,13 @@ import { parseLogs, WORK } from './options.ts';
 import { GroupRequests } from './requests.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
 import { Worker } from './worker.ts';
+
+/** Leaves room for the process id in the name of a worker. */
+const HOST_LENGTH_MAX = 60;
+
+function defaultName(): string {
+  return `${hostname().slice(0, HOST_LENGTH_MAX)}:${process.pid}`;
+}
 
 export class Workers {
   readonly #context: ClientContext;
@@ -28,9 +36,10 @@ export class Workers {
     given: WorkOptions | undefined,
   ): Promise<void> {
     const { link } = this.#context;
-    const requests = parseLogs(logs).map((log) => new GroupRequests(this.#context, log, group));
     callback('handler', handler);
     const options = checkOptions('options', given, WORK);
+    const { name = defaultName() } = options;
+    const requests = parseLogs(logs).map((log) => new GroupRequests(this.#context, log, group, name));
     link.demandOpen();
     if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
     const worker = new Worker(link, requests, handler, options);

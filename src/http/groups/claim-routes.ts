@@ -7,11 +7,19 @@ import type { LogRef } from '../../wire/session/logs.ts';
 import { JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
+import type { Field } from '../fields.ts';
 import { LOG_UID, queryOf, text, whole } from '../fields.ts';
 import { notNow } from '../http-error.ts';
 import { formatJsonRecord } from '../record-json.ts';
 import { READ_QUERY } from '../logs/record-routes.ts';
 import { groupOf, refuseOptionsInBody } from './group-routes.ts';
+
+export const WORKER_NAME = text(
+  'A name for this worker, such as host:pid. Claims with one name are one worker; without one, each claim is.',
+  new RegExp(`^[ -~]{1,${wire.WORKER_NAME_SIZE_MAX}}$`),
+  `1 to ${wire.WORKER_NAME_SIZE_MAX} printable ASCII characters`,
+  String,
+);
 
 export const CLAIM_QUERY = {
   limit: whole(
@@ -20,16 +28,17 @@ export const CLAIM_QUERY = {
     wire.CLAIM_RECORDS_MAX,
   ),
   wait: READ_QUERY.wait,
-  lease: text(
-    "How long these records are held, from 100ms to 12h; a plain number is seconds. By default the group's.",
-    /^[0-9]{1,8}(ms|s|m|h)?$/,
-    'a time from 100ms to 12h',
-    leaseOf,
-  ),
+  lease: leaseField("How long these records are held. By default the group's lease."),
+  worker: WORKER_NAME,
   logUid: LOG_UID,
 };
 
 export const CLAIM: Methods = { POST: claim };
+
+export function leaseField(meaning: string): Field<number> {
+  const description = `${meaning} From 100ms to 12h; a plain number is seconds.`;
+  return text(description, /^[0-9]{1,8}(ms|s|m|h)?$/, 'a time from 100ms to 12h', leaseOf);
+}
 
 function leaseOf(time: string): number | undefined {
   const ms = parseDuration(/\d$/.test(time) ? `${time}s` : time);
@@ -37,11 +46,11 @@ function leaseOf(time: string): number | undefined {
 }
 
 async function claim(call: Call): Promise<void> {
-  const { limit, wait: waitMs = 0, lease, logUid } = queryOf(call, CLAIM_QUERY);
+  const { limit, wait: waitMs = 0, lease, worker, logUid } = queryOf(call, CLAIM_QUERY);
   await refuseOptionsInBody(call);
   const ref = { log: call.log, logUid };
   if (waitMs > 0) call.willWait(waitMs);
-  const limits = { maxRecords: limit, maxBytes: CHUNK_SIZE, waitMs, leaseMs: lease };
+  const limits = { maxRecords: limit, maxBytes: CHUNK_SIZE, waitMs, leaseMs: lease, workerName: worker };
   const { records, ...facts } = await call.logs.groups.claim(ref, groupOf(call), limits);
   let isSent = false;
   try {

@@ -1,67 +1,27 @@
-// /v1/logs/NAME/groups: create, list, describe and delete groups, and bring back their dead letters.
+// /v1/logs/NAME/groups: create, change, list, describe, purge and delete groups, and retry or discard all their
+// dead letters.
 import { descriptionOf, summaryOf } from '../../wire/described-groups.ts';
-import { ATTEMPTS_MAX, DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups.ts';
-import { NAME_SIZE_MAX, U32_MAX } from '../../wire/limits.ts';
-import { From } from '../../wire/ops.ts';
-import type { NewGroup } from '../../wire/session/logs.ts';
+import { U32_MAX } from '../../wire/limits.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { refuseConditions } from '../conditions.ts';
-import { bodyOf, flag, LOG_UID, oneOf, queryOf, refuseBody, text, whole } from '../fields.ts';
-import type { Field } from '../fields.ts';
+import { bodyOf, LOG_UID, queryOf, refuseBody, whole } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
 import { LOG_QUERY } from '../logs/log-routes.ts';
+import { CHANGE_FIELDS, GROUP_FIELDS } from './settings.ts';
 
 const BODY_SIZE_MAX = 1024;
 
-const OFFSET = whole('An offset.');
-const END = oneOf('The first record that the log has, or the next one to come.', ['earliest', 'next']);
-
-const START: Field<Pick<NewGroup, 'from' | 'value'>> = {
-  schema: {
-    description: 'Where a new group starts; earliest by default.',
-    oneOf: [END.schema, OFFSET.schema],
-  },
-  expected: '"earliest", "next" or an offset',
-  read(given) {
-    if (END.read(given) !== undefined) return { from: given === 'next' ? From.NEXT : From.EARLIEST };
-    const value = OFFSET.read(given);
-    return value === undefined ? undefined : { from: From.OFFSET, value };
-  },
-};
-
-export const GROUP_SETTINGS = {
-  byKey: flag('Records with the same key are worked one at a time, in order. False by default.'),
-  leaseMs: whole(
-    'How long a claim holds unless it is extended; 30,000 by default.',
-    LEASE_MS_MIN,
-    LEASE_MS_MAX,
-  ),
-  maxAttempts: whole('After so many a record becomes a dead letter; 10 by default.', 1, ATTEMPTS_MAX),
-  delayMs: whole(
-    'The wait before the second attempt, which then doubles; 1,000 by default.',
-    1,
-    DELAY_MS_MAX,
-  ),
-  maxDelayMs: whole('The longest wait between attempts; 300,000 by default.', 1, DELAY_MS_MAX),
-  deadLog: text(
-    'The log that takes the dead letters; LOG.GROUP.dead by default.',
-    new RegExp(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,${NAME_SIZE_MAX - 1}}$`),
-    'the name of a log',
-    String,
-  ),
-};
-
-export const GROUP_FIELDS = { ...GROUP_SETTINGS, from: START };
-
-export const RETRY_QUERY = {
-  limit: whole('Dead letters to bring back; all by default.', 1, U32_MAX),
+export const DEAD_QUERY = {
+  limit: whole('Only so many of the oldest dead letters; all by default.', 1, U32_MAX),
   logUid: LOG_UID,
 };
 
 export const GROUPS: Methods = { GET: list, HEAD: list };
-export const GROUP: Methods = { GET: get, HEAD: get, PUT: create, DELETE: remove };
+export const GROUP: Methods = { GET: get, HEAD: get, PUT: create, PATCH: alter, DELETE: remove };
 export const RETRY_DEAD: Methods = { POST: retryDead };
+export const DISCARD_DEAD: Methods = { POST: discardDead };
+export const PURGE: Methods = { POST: purge };
 
 export function groupOf({ names }: Call): string {
   return names['group']!;
@@ -89,6 +49,14 @@ async function create(call: Call): Promise<void> {
   answerJson(call.response, isNew ? 201 : 200, descriptionOf(log, info));
 }
 
+async function alter(call: Call): Promise<void> {
+  const { logs, log, request } = call;
+  refuseConditions(request.headers, 'logUid');
+  const ref = { log, ...queryOf(call, LOG_QUERY) };
+  await logs.groups.alter(ref, groupOf(call), await bodyOf(call, CHANGE_FIELDS));
+  answerJson(call.response, 200, descriptionOf(log, await logs.groups.describe(ref, groupOf(call))));
+}
+
 async function remove(call: Call): Promise<void> {
   const { logs, log, request } = call;
   refuseConditions(request.headers, 'logUid');
@@ -100,9 +68,22 @@ async function remove(call: Call): Promise<void> {
 
 async function retryDead(call: Call): Promise<void> {
   const { logs, log } = call;
-  const { limit = 0, logUid } = queryOf(call, RETRY_QUERY);
+  const { limit = 0, logUid } = queryOf(call, DEAD_QUERY);
   await refuseOptionsInBody(call);
   answerJson(call.response, 200, await logs.groups.retryDead({ log, logUid }, groupOf(call), limit));
+}
+
+async function discardDead(call: Call): Promise<void> {
+  const { logs, log } = call;
+  const { limit = 0, logUid } = queryOf(call, DEAD_QUERY);
+  await refuseOptionsInBody(call);
+  answerJson(call.response, 200, await logs.groups.discardDead({ log, logUid }, groupOf(call), limit));
+}
+
+async function purge(call: Call): Promise<void> {
+  const ref = { log: call.log, ...queryOf(call, LOG_QUERY) };
+  await refuseOptionsInBody(call);
+  answerJson(call.response, 200, { canceled: await call.logs.groups.purge(ref, groupOf(call)) });
 }
 
 /** Many libraries send `{}` with a POST. Anything more would be options, which must not be ignored. */

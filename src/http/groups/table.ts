@@ -1,98 +1,26 @@
 // The routes of groups, each with its part of the OpenAPI document.
-import { OUTCOME_NAMES, STATE_NAMES } from '../../wire/described-groups.ts';
-import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
+import type { JOB_ACTIONS } from '../../wire/described-groups.ts';
 import type { Methods } from '../call.ts';
-import type { Schema } from '../fields.ts';
 import { LOG_QUERY } from '../logs/log-routes.ts';
 import * as part from '../openapi/parts.ts';
-import {
-  answerOf,
-  count,
-  flag,
-  listOf,
-  NAME,
-  orNull,
-  ref,
-  requestOf,
-  STRING,
-  schemasOf,
-} from '../openapi/schemas.ts';
+import { NAME } from '../openapi/schemas.ts';
 import type { RouteEntry, RouteTable } from '../route-table.ts';
 import { CLAIM, CLAIM_QUERY } from './claim-routes.ts';
-import { GROUP, GROUP_FIELDS, GROUP_SETTINGS, GROUPS, RETRY_DEAD, RETRY_QUERY } from './group-routes.ts';
-import { EXTEND, EXTENSION_FIELDS, SETTLE, SETTLEMENT_FIELDS } from './token-routes.ts';
+import { DEAD_QUERY, DISCARD_DEAD, GROUP, GROUPS, PURGE, RETRY_DEAD } from './group-routes.ts';
+import { JOB, JOB_OFFSET, JOB_QUERY, JOBS, JOBS_QUERY, jobChange } from './job-routes.ts';
+import { SCHEMAS } from './schemas.ts';
+import { EXTEND, EXTEND_QUERY, SETTLE } from './token-routes.ts';
 
 const { bodyOf, inQuery, ok, responses } = part;
 
 const GROUP_PATH = '/v1/logs/{log}/groups/{group}';
 const NAMES = [part.LOG_NAME, part.inPath('group', NAME, 'workers')];
-
-const SUMMARY = {
-  log: NAME,
-  group: NAME,
-  ...schemasOf(GROUP_SETTINGS),
-  lowestOffset: count('Everything below is done, dead or lost.'),
-  nextOffset: count('The first offset that the group has not looked at.'),
-  backlog: count('Records that are neither done, dead nor lost.'),
-  waiting: count('Records that the group has looked at, and that wait for a worker or for their key.'),
-  held: count('Records that workers hold.'),
-  delayed: count('Records that wait for their next attempt.'),
-  dying: count('Records whose dead letters are being written.'),
-  waitingClaims: count('Claims that wait for a record.'),
-  oldestAgeMs: count('Since the oldest record of the backlog was appended.'),
-  attempts: count('All attempts so far.'),
-  redeliveries: count("Attempts after a record's first."),
-  expiredLeases: count('Leases that have run out.'),
-  done: count('Records that are done.'),
-  dead: count('Dead letters.'),
-  lost: count('Records that were trimmed or unreadable before they were done.'),
-  retried: count('Dead letters that were brought back.'),
-  blocked: { ...orNull(STRING), description: 'What keeps the group from going on.' },
-};
-
-const OPEN_RECORD = answerOf({
-  offset: count('Of the record.'),
-  state: { enum: Object.values(STATE_NAMES) },
-  attempts: count('So far.'),
-  leftMs: count('Until its lease or delay ends.'),
-  blocks: count('Open records of its key that wait for it.'),
-  error: { ...STRING, description: 'Of its last attempt.' },
-});
-
-const CLAIM_FACTS = answerOf(
-  {
-    ...schemasOf(EXTENSION_FIELDS),
-    attempt: count('From 1.'),
-    fence: count('Higher with every claim on the log.'),
-  },
-  { alone: flag('A lease on it has run out, so it may be what killed a worker.') },
-);
-
-const OUTCOME: Schema = { enum: Object.values(OUTCOME_NAMES), description: 'Only ok has changed anything.' };
-
-function oneOrList(item: Schema): Schema {
-  return { oneOf: [item, { ...listOf(item), maxItems: CLAIM_RECORDS_MAX }] };
-}
-
-const SCHEMAS = {
-  NewGroup: requestOf(schemasOf(GROUP_FIELDS)),
-  Group: answerOf({ ...SUMMARY, open: { ...listOf(OPEN_RECORD), description: 'Its lowest open records.' } }),
-  Groups: answerOf({ groups: listOf(answerOf(SUMMARY)) }),
-  Claimed: answerOf({
-    records: listOf({ allOf: [ref('Record'), CLAIM_FACTS] }),
-    leaseMs: count('How long the records are held, from now and from each extension.'),
-    maxAttempts: count('After so many a record becomes a dead letter.'),
-    backlog: count('Records that are neither done, dead nor lost, these included.'),
-  }),
-  Settlements: oneOrList(requestOf(schemasOf(SETTLEMENT_FIELDS), ['token'])),
-  Extensions: oneOrList(requestOf(schemasOf(EXTENSION_FIELDS), ['token'])),
-  Outcomes: { oneOf: [answerOf({ outcome: OUTCOME }), answerOf({ outcomes: listOf(OUTCOME) })] },
-  Retried: answerOf({
-    retried: count('Dead letters that get new attempts.'),
-    skipped: count('Dead letters that do not hold their record.'),
-    left: count('Dead letters beyond the limit, or beyond the bound on open records: ask again later.'),
-  }),
-};
+const JOB_PATH = `${GROUP_PATH}/jobs/{offset}`;
+const JOB_PARAMETERS = [
+  ...NAMES,
+  { name: 'offset', in: 'path', required: true, schema: JOB_OFFSET.schema, example: 0 },
+  ...inQuery(JOB_QUERY),
+];
 
 const GROUPS_DOCUMENT = {
   parameters: [part.LOG_NAME],
@@ -113,12 +41,18 @@ const GROUP_DOCUMENT = {
   },
   put: {
     operationId: 'createGroup',
-    summary: 'Create a group, unless it exists with these settings',
+    summary: 'Create a group, unless it exists and these are its first or its present settings',
     requestBody: bodyOf('NewGroup', false),
     responses: responses(
       { 200: ok('It exists.', 'Group'), 201: ok('It was created.', 'Group') },
       part.OF_BODIES,
     ),
+  },
+  patch: {
+    operationId: 'alterGroup',
+    summary: 'Change the settings that are given, or pause and resume. No finished job runs again',
+    requestBody: bodyOf('GroupChange', false),
+    responses: responses({ 200: ok('The group as it is now.', 'Group') }, part.OF_BODIES),
   },
   delete: {
     operationId: 'deleteGroup',
@@ -126,6 +60,39 @@ const GROUP_DOCUMENT = {
     responses: responses({ 204: { description: 'It was deleted.' } }, part.OF_CHANGES),
   },
 };
+
+const { state, ...PAGE_QUERY } = JOBS_QUERY;
+
+const JOBS_DOCUMENT = {
+  parameters: NAMES,
+  get: {
+    operationId: 'listJobs',
+    summary:
+      'List the jobs in one state: the lowest offsets first, dead ones in the order in which they died',
+    parameters: [{ ...inQuery({ state })[0], required: true }, ...inQuery(PAGE_QUERY)],
+    responses: responses({ 200: ok('One page.', 'Jobs') }, [...part.OF_READS, 504]),
+  },
+};
+
+const JOB_DOCUMENT = {
+  parameters: JOB_PARAMETERS,
+  get: {
+    operationId: 'describeJob',
+    summary: 'Tell where the record at an offset stands in this group',
+    responses: responses({ 200: ok('The job.', 'Job') }, [...part.OF_READS, 504]),
+  },
+};
+
+function changeOfJob(action: keyof typeof JOB_ACTIONS, summary: string): Record<string, RouteEntry> {
+  const operation = {
+    operationId: `${action}Job`,
+    summary,
+    description: '409 WRONG_STATE if the state of the job does not allow it.',
+    responses: responses({ 204: { description: 'It is committed.' } }, part.OF_BODIES),
+  };
+  const document = { parameters: JOB_PARAMETERS, post: operation };
+  return { [`${JOB_PATH}/${action}`]: { methods: jobChange(action), document } };
+}
 
 function post(methods: Methods, success: object, operation: object): RouteEntry {
   const answers = responses({ 200: success }, part.OF_BODIES);
@@ -155,13 +122,29 @@ export const GROUP_ROUTES: RouteTable = {
       operationId: 'extendLeases',
       summary: 'Start leases anew',
       description: 'A single token gets 409 if its lease is lost, and 400 if it is unknown.',
-      parameters: inQuery(LOG_QUERY),
+      parameters: inQuery(EXTEND_QUERY),
       requestBody: bodyOf('Extensions', true),
     }),
     [`${GROUP_PATH}/retry-dead`]: post(RETRY_DEAD, ok('How many.', 'Retried'), {
       operationId: 'retryDeadLetters',
-      summary: 'Give new attempts to the dead letters that no earlier request has brought back',
-      parameters: inQuery(RETRY_QUERY),
+      summary: 'Give new attempts to the dead letters that wait',
+      parameters: inQuery(DEAD_QUERY),
     }),
+    [`${GROUP_PATH}/discard-dead`]: post(DISCARD_DEAD, ok('How many.', 'Discarded'), {
+      operationId: 'discardDeadLetters',
+      summary: 'Give up the dead letters that wait. They stay in their log, and cannot be retried',
+      parameters: inQuery(DEAD_QUERY),
+    }),
+    [`${GROUP_PATH}/purge`]: post(PURGE, ok('How many.', 'Purged'), {
+      operationId: 'purgeGroup',
+      summary: 'Cancel every job of the backlog. The log and the dead letters stay',
+      parameters: inQuery(LOG_QUERY),
+    }),
+    [`${GROUP_PATH}/jobs`]: { methods: JOBS, document: JOBS_DOCUMENT },
+    [JOB_PATH]: { methods: JOB, document: JOB_DOCUMENT },
+    ...changeOfJob('run', 'End the delay of a job'),
+    ...changeOfJob('cancel', 'Hand a job out no more'),
+    ...changeOfJob('retry', 'Give one dead job new attempts'),
+    ...changeOfJob('discard', 'Give up one dead job. Its letter stays in the dead-letter log'),
   },
 };

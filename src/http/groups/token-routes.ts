@@ -15,13 +15,17 @@ import { HttpError, quoted } from '../http-error.ts';
 import { jsonOf } from '../json-body.ts';
 import { LOG_QUERY } from '../logs/log-routes.ts';
 import { afterByteOrderMark } from '../new-batch.ts';
+import { leaseField, WORKER_NAME } from './claim-routes.ts';
 import { groupOf } from './group-routes.ts';
 
 /** Room for a full list whose error texts have the size that is kept. */
 const BODY_SIZE_MAX = 2 * CLAIM_RECORDS_MAX * ERROR_SIZE_MAX;
 
 const ERROR_TEXT: Field<string> = {
-  schema: { type: 'string', description: 'With again and dead: why. Its start goes into the dead letter.' },
+  schema: {
+    type: 'string',
+    description: 'With again and dead: why. Its beginning and its end go into the dead letter.',
+  },
   expected: 'a string',
   read: (value) => (typeof value === 'string' ? shortError(value) : undefined),
 };
@@ -39,11 +43,22 @@ export const SETTLEMENT_FIELDS = {
   ...EXTENSION_FIELDS,
   action: oneOf(
     'done (default); again: it failed, and comes again after a delay; release: it was never started, and ' +
-      'the attempt does not count; dead: it becomes a dead letter now.',
+      'the attempt does not count; dead: it becomes a dead letter now; snooze: it comes again after a ' +
+      'delay, and the attempt does not count.',
     Object.keys(ACTIONS) as SettleAction[],
   ),
-  delayMs: whole("With again: how long the record waits. By default the group's delay.", 0, DELAY_MS_MAX),
+  delayMs: whole(
+    "With again and snooze: how long the record waits. By default the group's delay.",
+    0,
+    DELAY_MS_MAX,
+  ),
   error: ERROR_TEXT,
+};
+
+export const EXTEND_QUERY = {
+  lease: leaseField('Another length for these leases, from now on.'),
+  worker: WORKER_NAME,
+  ...LOG_QUERY,
 };
 
 export const SETTLE: Methods = { POST: settle };
@@ -59,17 +74,22 @@ async function settle(call: Call): Promise<void> {
 }
 
 async function extend(call: Call): Promise<void> {
-  const ref = { log: call.log, ...queryOf(call, LOG_QUERY) };
+  const { lease, worker, logUid } = queryOf(call, EXTEND_QUERY);
+  const ref = { log: call.log, logUid };
+  const extension = { leaseMs: lease, workerName: worker };
   const { items, isList } = await itemsOf(call, EXTENSION_FIELDS);
   const tokens = items.map(({ token }) => token!);
-  const outcomes = items.length === 0 ? [] : await call.logs.groups.extend(ref, groupOf(call), tokens);
+  const outcomes =
+    items.length === 0 ? [] : await call.logs.groups.extend(ref, groupOf(call), tokens, extension);
   answerOutcomes(call, outcomes, isList);
 }
 
 function settlementOf(item: Values<typeof SETTLEMENT_FIELDS>): Settlement {
   const { token, action = 'done', delayMs = NONE, error = '' } = item;
   // Else a forgotten action would mark a failed job as done.
-  if (delayMs !== NONE && action !== 'again') throw new HttpError(400, 'delayMs needs "action":"again"');
+  if (delayMs !== NONE && action !== 'again' && action !== 'snooze') {
+    throw new HttpError(400, 'delayMs needs "action":"again" or "action":"snooze"');
+  }
   if (error !== '' && action !== 'again' && action !== 'dead') {
     throw new HttpError(400, 'error needs "action":"again" or "action":"dead"');
   }

@@ -1,7 +1,7 @@
 // The jobs of `sidelog work`: runs the command for each, judges how it ended, and handles the worker's signals.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Job, LogRecord } from '../../client/client.ts';
-import { JobError } from '../../client/client.ts';
+import { ErrorCode, JobError, SidelogError } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
 import { exactDuration } from '../../text/units.ts';
 import { CliError } from '../command.ts';
@@ -26,12 +26,14 @@ export interface Plan {
   readonly isJson: boolean;
   readonly timeoutMs: number | undefined;
   readonly deadCode: number | undefined;
+  readonly snoozeCode: number | undefined;
+  readonly snoozeMs: number | undefined;
   readonly env: NodeJS.ProcessEnv;
   /** The worker has several logs, so an offset alone names no record. */
   readonly namesLog: boolean;
 }
 
-export class Jobs {
+export class Runner {
   /** The command could not be started, or has nowhere to write. */
   failure: CliError | null = null;
   /** A second signal has ended the commands. */
@@ -80,7 +82,7 @@ export class Jobs {
   }
 
   async run(record: LogRecord, job: Job): Promise<void> {
-    const { timeoutMs, deadCode } = this.#plan;
+    const { timeoutMs, deadCode, snoozeCode, snoozeMs } = this.#plan;
     const room = roomInStderr(this.stopped);
     if (room !== null) {
       await room;
@@ -99,6 +101,7 @@ export class Jobs {
       this.#giveUp('stdout is closed, so the command cannot write');
       throw new JobError('stdout is closed', { action: 'release' });
     }
+    if (ending.code === snoozeCode) throw new JobError('not now', { action: 'snooze', delayMs: snoozeMs });
     if (ending.code === deadCode) throw new CommandFailure(ending, 'dead');
     if (await this.#wasStoppedWithWorker(ending)) throw new JobError('it was stopped', { action: 'release' });
     throw new CommandFailure(ending, 'again');
@@ -149,7 +152,8 @@ export class Jobs {
     if (error instanceof JobError && error.action === 'release') return;
     const message = error instanceof CommandFailure ? error.how : (error as Error).message;
     if (record === undefined || job === undefined) {
-      say(`${message}; still trying`);
+      const isSnooze = hasCode(error, ErrorCode.UNSUPPORTED_FEATURE);
+      say(`${message}; ${isSnooze ? 'until then a snooze counts as a failed attempt' : 'still trying'}`);
       return;
     }
     const which = `${this.#plan.namesLog ? `log ${job.log}, ` : ''}offset ${record.offset}`;
@@ -166,9 +170,13 @@ const START_FAILURES: Readonly<Record<string, string>> = {
   ENFILE: TOO_MANY,
 };
 
+function hasCode(error: unknown, code: ErrorCode): boolean {
+  return error instanceof SidelogError && error.code === code;
+}
+
 function fateOf(error: unknown, { attempt, maxAttempts }: Job): string {
-  if (!(error instanceof JobError)) return '; another worker may get the record';
-  return error.action === 'dead' || attempt >= maxAttempts
+  if (hasCode(error, ErrorCode.LEASE_LOST)) return '; another worker may get the record';
+  return (error instanceof JobError && error.action === 'dead') || attempt >= maxAttempts
     ? '; it becomes a dead letter'
     : '; it comes again';
 }

@@ -1,0 +1,143 @@
+// `sidelog job …`: list the jobs of a group, look at one, and run, cancel, retry or discard single ones.
+import type { Client, JobDescription, JobQuery } from '../../client/client.ts';
+import { ErrorCode, SidelogError } from '../../client/client.ts';
+import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/jobs.ts';
+import type { Command, CommandInput, ExitCode } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
+import { choiceOption, numberOption } from '../connection.ts';
+import { printResult, printRows, wantsJson } from '../output.ts';
+import { printJson, writeStderr, writeStdout } from '../stdout.ts';
+import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup } from './arguments.ts';
+import { describeJob, JOB_COLUMNS, number } from './describe.ts';
+
+type State = JobQuery['state'];
+
+const STATES: readonly State[] = ['held', 'delayed', 'waiting', 'dying', 'dead'];
+/** The rows are kept until they are printed. */
+const LIMIT_MAX = 100_000;
+
+const CHANGES = [
+  {
+    verb: 'run',
+    method: 'runJob',
+    done: 'is due now',
+    summary: 'end the delay of jobs, so that they run now',
+  },
+  { verb: 'cancel', method: 'cancelJob', done: 'is canceled', summary: 'hand jobs out no more' },
+  {
+    verb: 'retry',
+    method: 'retryJob',
+    done: 'gets new attempts',
+    summary: 'give single dead jobs new attempts',
+  },
+  { verb: 'discard', method: 'discardJob', done: 'is discarded', summary: 'give up single dead jobs' },
+] as const;
+
+export const jobCommands: readonly Command[] = [
+  {
+    name: 'job list',
+    ...OF_ONE_GROUP,
+    summary: 'list the open and dead jobs of a group, with their errors',
+    options: {
+      state: { type: 'string', hint: 'STATE', choices: STATES, help: `only one of: ${STATES.join(', ')}` },
+      limit: { type: 'string', hint: 'N', help: `of each state (default ${JOBS_LISTED_DEFAULT})` },
+      ...COMMON_OPTIONS,
+    },
+    details: `held means in work. Records that the group has not reached yet are in its backlog, and not listed.
+  sidelog job list jobs mail --state dead`,
+    run: list,
+  },
+  {
+    name: 'job show',
+    operands: 'LOG GROUP OFFSET',
+    arity: [3, 3],
+    summary: 'show the state, attempts and last error of one job',
+    options: COMMON_OPTIONS,
+    run: show,
+  },
+  ...CHANGES.map(
+    (change): Command => ({
+      name: `job ${change.verb}`,
+      operands: 'LOG GROUP OFFSET…',
+      arity: [3, Number.POSITIVE_INFINITY],
+      summary: change.summary,
+      options: COMMON_OPTIONS,
+      details:
+        'A job whose state does not allow it is named on stderr, the others are changed, and the exit code is 1.',
+      run: (input) => changeEach(input, change),
+    }),
+  ),
+];
+
+function list(input: CommandInput): Promise<ExitCode> {
+  const { values } = input;
+  const only = values['state'] === undefined ? null : choiceOption(values, 'state', STATES, 'dead');
+  const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? JOBS_LISTED_DEFAULT;
+  return withGroup(input, async (client, log, group) => {
+    const states = only === null ? STATES : [only];
+    const lists = await Promise.all(states.map((state) => jobsIn(client, log, group, state, limit + 1)));
+    const rows = lists.flatMap((jobs) => jobs.slice(0, limit));
+    printRows(values, rows, JOB_COLUMNS, `Group ${group} has no ${only ?? 'open or dead'} jobs.`);
+    const cut = states.filter((_, i) => lists[i]!.length > limit).join(' and ');
+    if (cut !== '')
+      writeStderr(`sidelog: more than ${number(limit)} jobs are ${cut}; raise --limit to see them\n`);
+  });
+}
+
+async function jobsIn(
+  client: Client,
+  log: string,
+  group: string,
+  state: State,
+  count: number,
+): Promise<JobDescription[]> {
+  const jobs: JobDescription[] = [];
+  for (let from: number | null = 0; from !== null && jobs.length < count; ) {
+    const limit = Math.min(count - jobs.length, JOBS_LISTED_MAX);
+    const page = await client.groups.listJobs(log, group, { state, from, limit });
+    jobs.push(...page.jobs);
+    from = page.next;
+  }
+  return jobs;
+}
+
+function show(input: CommandInput): Promise<ExitCode> {
+  const [offset] = offsetsOf(input);
+  return withGroup(input, async (client, log, group) => {
+    const job = await client.groups.describeJob(log, group, offset!);
+    if (wantsJson(input.values)) printJson(job);
+    else void writeStdout(describeJob(log, group, job));
+  });
+}
+
+async function changeEach(
+  input: CommandInput,
+  { verb, method, done }: (typeof CHANGES)[number],
+): Promise<ExitCode> {
+  const offsets = offsetsOf(input);
+  let code: ExitCode = Exit.ok;
+  await withGroup(input, async (client, log, group) => {
+    for (const offset of offsets) {
+      try {
+        await client.groups[method](log, group, offset);
+        printResult(input.values, { log, group, offset, action: verb }, `Job ${offset} ${done}.`);
+      } catch (error) {
+        if (!(error instanceof SidelogError) || error.code !== ErrorCode.WRONG_STATE) throw error;
+        writeStderr(`sidelog: ${error.code}: ${error.message}\n`);
+        code = Exit.failed;
+      }
+    }
+  });
+  return code;
+}
+
+/** Throws CliError (usage). */
+function offsetsOf({ operands }: CommandInput): number[] {
+  return operands.slice(2).map((text) => {
+    if (/^\d{1,15}$/.test(text)) return Number(text);
+    throw new CliError(
+      `OFFSET: "${text}" is not accepted; expected the offset of a record, as job list shows it`,
+      Exit.usage,
+    );
+  });
+}
