@@ -213,6 +213,18 @@ groups:
             Records stay in {{ $labels.log }}, and writes continue until its budget or the disk is full.
             `sidelog forward list` says why, and what to do.
 
+      # A series begins with its first refusal. A 503 is sent again, and has the alerts of disks and budgets.
+      - alert: SidelogSpoolRefuses
+        expr: >-
+          increase(sidelog_spool_refused_requests_total{status!="503"}[15m]) > 0
+          or (sidelog_spool_refused_requests_total{status!="503"} unless sidelog_spool_refused_requests_total offset 15m)
+        labels: { severity: warning }
+        annotations:
+          summary: "The spool has refused requests with {{ $labels.status }}"
+          description: >-
+            They are not stored, and most senders drop them. Other writes continue. The server's log has the
+            reason under "spool refused a request"; for 413, raise --max-batch.
+
       - alert: SidelogForwardDeadLetters
         expr: increase(sidelog_forward_dead_records_total[15m]) > 0
         labels: { severity: warning }

@@ -16,6 +16,7 @@ import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
 import { ROUTE_TABLES } from './features.ts';
 import { refuseLoop } from './forwards/loop.ts';
+import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
 import { LOG, LOGS } from './logs/log-routes.ts';
 import { openApiDocument } from './openapi/document.ts';
@@ -62,14 +63,17 @@ function routeOf(path: string): Route {
 }
 
 export class Api {
+  readonly spool: SpoolWatch;
   readonly #shared: Shared;
   readonly #calls = new Set<Call>();
   readonly #callsMax = Math.floor(oldSpaceSize() / REQUEST_HEAP_SIZE);
   #drained: (() => void) | null = null;
 
   constructor(ports: ApiPorts) {
+    this.spool = new SpoolWatch(ports.forwards?.configured ?? [], ports.logger);
     this.#shared = {
       ports,
+      spool: this.spool,
       incoming: new Budget(Math.max(INCOMING_SIZE_MIN, 4 * ports.maxBatch)),
       outgoing: new Budget(Math.max(OUTGOING_SIZE_MIN, 4 * ports.maxBatch)),
       waiting: 0,
@@ -100,9 +104,10 @@ export class Api {
       await serve(call);
     } catch (error) {
       const isRead = method === 'GET' || method === 'HEAD';
-      if (error instanceof ProtocolError) refuse(request, response, httpErrorOf(error, isRead));
-      else if (error instanceof HttpError) refuse(request, response, error);
-      else throw error;
+      const refusal = error instanceof ProtocolError ? httpErrorOf(error, isRead) : error;
+      if (!(refusal instanceof HttpError)) throw error;
+      this.spool.refused(url, refusal);
+      refuse(request, response, refusal);
     } finally {
       if (call !== null) this.#end(call);
     }

@@ -12,6 +12,7 @@ import type { Receiver } from './body.ts';
 import type { Budget } from './budget.ts';
 import { scan, weightOf } from './chunk.ts';
 import type { Chunk, ScannedRecord } from './chunk.ts';
+import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, notNow, quoted, unauthorized } from './http-error.ts';
 import type { Headers } from './http-error.ts';
 
@@ -38,6 +39,7 @@ export interface ApiPorts {
 /** What all requests share. */
 export interface Shared {
   readonly ports: ApiPorts;
+  readonly spool: SpoolWatch;
   /** Bodies, and the batches made of them. */
   readonly incoming: Budget;
   /** Answers that their clients have not taken yet. */
@@ -90,6 +92,10 @@ export class Call implements Receiver {
   /** '' = the path names none. */
   get log(): string {
     return this.names.log ?? '';
+  }
+
+  get spool(): SpoolWatch {
+    return this.#shared.spool;
   }
 
   get position(): string {

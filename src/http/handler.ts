@@ -62,7 +62,7 @@ export interface HttpPorts extends AccessRules, ProbePorts {
   /** Serve /metrics and /status over plaintext from other hosts too. */
   readonly open: boolean;
   /** Logs over HTTP; null while the node has none. */
-  readonly streams: Pick<Api, 'handle'> | null;
+  readonly streams: (Pick<Api, 'handle'> & Partial<Pick<Api, 'spool'>>) | null;
   /** The events of the page; missing before there is a node. */
   readonly live?: Pick<Live, 'watch'>;
   /** Take plaintext from other hosts for streams, as for every client. */
@@ -182,7 +182,11 @@ function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerR
   const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
   // No other origin may administer, whatever --http-origin says.
   const refusal = isTrusted ? refusalOf(request, ports, !isAdmin) : UNTRUSTED;
-  if (refusal !== null) return refuse(request, response, new HttpError(refusal.status, refusal.message));
+  if (refusal !== null) {
+    const error = new HttpError(refusal.status, refusal.message);
+    ports.streams?.spool?.refused(request.url!, error);
+    return refuse(request, response, error);
+  }
   if (!isAdmin) welcomeOrigin(request, response, ports);
   if (ports.streams === null) return refuse(request, response, notNow(`not ready: ${ports.notReady()}`));
   void ports.streams.handle(request, response);

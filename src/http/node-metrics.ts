@@ -29,6 +29,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   addRequests(text, facts);
   addLogs(text, facts);
   addWork(text, facts.work);
+  facts.spool.addMetrics(text);
   addRoom(text, facts);
   addPeers(text, facts);
   addMembers(text, facts);

@@ -81,11 +81,13 @@ export async function resolveAddress(address: string): Promise<string[]> {
 }
 
 /** The addresses of a host; none when its name is not known. */
-export async function resolveHost(host: string): Promise<string[]> {
+export async function resolveHost(
+  host: string, newResolver = (): Resolver => new Resolver({ timeout: RESOLVE_MS, tries: 2 }),
+): Promise<string[]> {
   if (isIP(host) !== 0) return [host];
   const fixed = fixedAddresses(host);
   if (fixed.length > 0) return fixed;
-  const resolver = new Resolver({ timeout: RESOLVE_MS, tries: 2 });
+  const resolver = newResolver();
   for (const name of fullNames(host)) {
     const answers = await Promise.all([resolver.resolve4(name).catch(() => []), resolver.resolve6(name).catch(() => [])]);
     const found = answers.flat();

@@ -3,8 +3,9 @@ import { isUtf8 } from 'node:buffer';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { SourceRecord } from '../forward/upstream.ts';
 import { JsonError, readJson } from '../text/json.ts';
-import { PATH_HEADER, QUERY_HEADER } from '../wire/spooled.ts';
-import { headOf, Unsendable } from './http-request.ts';
+import { METHOD_HEADER } from '../wire/spooled.ts';
+import { APPEND_TIME_HEADER } from '../wire/stamps.ts';
+import { type Head, ownKeyOf, Unsendable } from './http-request.ts';
 
 /** A line each; the elements of a JSON array; or the bytes in a row, which merges protobuf messages. */
 export const JOIN_FORMATS = ['lines', 'array', 'concat'] as const;
@@ -15,16 +16,49 @@ export const UNPACKED_SIZE_MAX = 16 * 1024 * 1024;
 
 const EMPTY = Buffer.alloc(0);
 const NEWLINE = Buffer.from('\n');
+const GZIP_MARK = Buffer.from([0x1f, 0x8b]);
 const COMMA = Buffer.from(',');
-const SAME_IN_A_REQUEST = [PATH_HEADER, QUERY_HEADER, 'content-type', 'content-encoding'];
+const TRACE_HEADERS = /^(traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id)$/;
+const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i;
+const JSON_LINES_TYPE = /^application\/([\w.-]+\+)?(x-)?(ndjson|jsonl|jsonlines)\s*(;|$)/i;
+const PROTOBUF_TYPE = /protobuf/i;
+/** Two such bodies in a row are not one. */
+const DOCUMENT_TYPE = /^(multipart\/|[\w.-]+\/([\w.-]+\+)?(json|xml|x-www-form-urlencoded)\s*(;|$))/i;
 
-export function canJoin(first: SourceRecord, next: SourceRecord): boolean {
-  if (first.headers.length === 0 && next.headers.length === 0) return true;
-  const [one, other] = [headOf(first), headOf(next)];
-  // The attributes of a CloudEvent describe one body.
-  const isEvent = [...one.keys(), ...other.keys()].some((name) => name.startsWith('ce-'));
-  if (isEvent || encodingOf(one.get('content-encoding')) === 'other') return false;
-  return SAME_IN_A_REQUEST.every((name) => one.get(name) === other.get(name));
+/** How a forward joins. */
+export interface Joining {
+  readonly format: JoinFormat;
+  /** For records that name none. */
+  readonly contentType: string | null;
+}
+
+/** Whether a record may share its request at all. */
+export function isJoinable(head: Head, value: Buffer | null, { format, contentType }: Joining): boolean {
+  // A receiver would take the key of one request for that of its neighbours.
+  if (ownKeyOf(head) !== undefined || goesAsItIs(head, format)) return false;
+  return format !== 'concat' || canConcat(value ?? EMPTY, head.get('content-type') ?? contentType ?? '');
+}
+
+/** A receiver of JSON values in a row may read the first, answer 200, and drop the others. */
+function canConcat(value: Buffer, type: string): boolean {
+  if (PROTOBUF_TYPE.test(type)) return true;
+  if (JSON_LINES_TYPE.test(type)) return value.at(-1) === 0x0a || value.subarray(0, 2).equals(GZIP_MARK);
+  return !DOCUMENT_TYPE.test(type) && !/^[ \t\r\n]*[{[]/.test(value.toString('latin1', 0, 16));
+}
+
+/** A PUT replaces one thing, a CloudEvent's attributes describe one body, and protobuf has no lines. */
+function goesAsItIs(head: Head, format: JoinFormat): boolean {
+  if (head.size === 0) return false;
+  if (head.get(METHOD_HEADER) === 'PUT' || encodingOf(head.get('content-encoding')) === 'other') return true;
+  if (format === 'lines' && PROTOBUF_TYPE.test(head.get('content-type') ?? '')) return true;
+  return [...head.keys()].some((name) => name.startsWith('ce-'));
+}
+
+/** Whether one request can speak for both. */
+export function haveSameHead(one: Head, other: Head): boolean {
+  const agree = (name: string): boolean =>
+    one.get(name) === other.get(name) || TRACE_HEADERS.test(name) || name === APPEND_TIME_HEADER;
+  return [...one.keys(), ...other.keys()].every(agree);
 }
 
 function encodingOf(name = ''): 'none' | 'gzip' | 'other' {
@@ -32,21 +66,20 @@ function encodingOf(name = ''): 'none' | 'gzip' | 'other' {
   return /^(x-)?gzip$/i.test(name) ? 'gzip' : 'other';
 }
 
-/** `headers` are the first record's, and are changed to fit the body. Throws Unsendable. */
+/** `head` and `headers` are the first record's. The latter are changed to fit the body. Throws Unsendable. */
 export function bodyOf(
   records: readonly SourceRecord[],
   format: JoinFormat | null,
+  head: Head,
   headers: Record<string, string>,
 ): Buffer {
   const values = records.map(({ value }) => value ?? EMPTY);
-  const encoding = encodingOf(headers['content-encoding']);
-  const isEvent = Object.keys(headers).some((name) => name.startsWith('ce-'));
-  const goesAsItIs = format === null || isEvent || encoding === 'other';
-  if (goesAsItIs || (format === 'concat' && values.length === 1)) return values[0]!;
+  if (format === null || goesAsItIs(head, format)) return values[0]!;
+  if (format === 'concat' && values.length === 1) return values[0]!;
   if (values.length > 1) {
-    delete headers.traceparent;
-    delete headers.tracestate;
+    for (const name of head.keys()) if (TRACE_HEADERS.test(name)) delete headers[name];
   }
+  const encoding = encodingOf(headers['content-encoding']);
   // Some servers read only the first of several gzip members, and would lose the rest in silence.
   const body = joined(encoding === 'gzip' ? unpacked(values) : values, format, headers);
   return encoding === 'gzip' ? gzipSync(body, { level: 1 }) : body;
@@ -55,7 +88,7 @@ export function bodyOf(
 function joined(values: readonly Buffer[], format: JoinFormat, headers: Record<string, string>): Buffer {
   if (format === 'concat') return Buffer.concat(values);
   const type = headers['content-type'];
-  const isJson = type !== undefined && /^application\/([\w.-]+\+)?json\s*(;|$)/i.test(type);
+  const isJson = type !== undefined && JSON_TYPE.test(type);
   if (format === 'lines') {
     if (isJson || type === undefined) headers['content-type'] = 'application/x-ndjson';
     const lines = isJson ? values.map(onOneLine) : values;

@@ -1,29 +1,37 @@
 // A forward's HTTP target: builds, signs and sends requests over connections that stay open.
 //
 // Invariant: nothing that leaves this class, as an answer or as an error, holds a secret.
-import { Agent, request } from 'node:http';
-import type { ClientRequest, RequestOptions } from 'node:http';
-import { Agent as SecureAgent } from 'node:https';
-import { isIP } from 'node:net';
-import { createSecureContext } from 'node:tls';
-import type { TlsOptions } from '../client/types.ts';
-import { UNSENDABLE } from '../forward/upstream.ts';
+import type { RequestOptions } from 'node:http';
+import { FORWARD_DEFAULTS } from '../forward/settings.ts';
+import { UNSENDABLE, UpstreamTimeout } from '../forward/upstream.ts';
 import type { Delivery, HttpAnswer, HttpUpstream, SourceRecord } from '../forward/upstream.ts';
 import { printable } from '../text/printable.ts';
-import { SOURCE_HEADER } from '../wire/spooled.ts';
-import { bodyOf, canJoin } from './http-body.ts';
-import type { JoinFormat } from './http-body.ts';
-import { exchange, explain, lookupOffThePool, retryAfterMs } from './http-exchange.ts';
-import type { RawAnswer } from './http-exchange.ts';
-import { headersOf, headOf, idempotencyKey, pathOf, signatureOf, Unsendable } from './http-request.ts';
+import { DEFAULT_SPOOL, SOURCE_HEADER, type SpoolSettings } from '../wire/spooled.ts';
+import { bodyOf, haveSameHead, isJoinable, type JoinFormat } from './http-body.ts';
+import { Connections, type Route } from './http-connections.ts';
+import { ANSWER_BODY_MS, Exchange, explain, type RawAnswer, retryAfterMs } from './http-exchange.ts';
+import {
+  addStamp,
+  type Head,
+  headersOf,
+  headOf,
+  idempotencyKey,
+  methodOf,
+  ownKeyOf,
+  pathOf,
+  signatureOf,
+  Unsendable,
+} from './http-request.ts';
+import { proxyHeadersOf } from './proxy.ts';
 import { redact, secretsOfUrl } from './redact.ts';
+import { plainBodyOf, type RejectionReader, rejectionReaderFor } from './rejections.ts';
 
 declare const __SIDELOG_VERSION__: string;
 
 /** Bytes of an answer that status and dead letters show. */
 const TEXT_SIZE_MAX = 1024;
-/** Below the 60 s after which common load balancers drop a silent connection. */
-const IDLE_MS = 30_000;
+/** Leaves room for a note in the line that status shows. */
+const REASON_SIZE_MAX = 450;
 
 export interface HttpCredentials {
   /** By their names in lower case. They replace those of a record. */
@@ -33,40 +41,59 @@ export interface HttpCredentials {
   readonly secrets: readonly string[];
 }
 
-export interface HttpTarget {
-  readonly url: URL;
+export interface HttpTarget extends Route {
   readonly timeoutMs: number;
   readonly join: JoinFormat | null;
   /** For records that name none. */
   readonly contentType: string | null;
-  /** Asked before each request, like `tls`. Both may throw an error that holds no secret. */
+  readonly spool?: SpoolSettings | undefined;
+  /** The name of this node, if requests are stamped with it. */
+  readonly stamp?: string | undefined;
+  /** The statuses that are about a record, and so no failure of the connection. */
+  readonly deadStatuses?: readonly number[] | undefined;
+  /** Follows the reason when no connection comes about. */
+  readonly connectNote?: string;
+  /** Asked before each request. May throw an error that holds no secret. */
   credentials(): HttpCredentials;
-  /** The same object while the files are unchanged. */
-  tls(): TlsOptions;
 }
 
 export interface Outgoing {
+  readonly method: 'POST' | 'PUT';
   readonly path: string;
   readonly headers: Record<string, string>;
   readonly body: Buffer;
+  /** Null where the status of the answer says it all. */
+  readonly readRejection: RejectionReader | null;
 }
 
 export class NodeHttpUpstream implements HttpUpstream {
   readonly kind = 'http';
   readonly #target: HttpTarget;
-  readonly #host: string;
-  readonly #open = new Map<ClientRequest, Delivery>();
-  #agent: Agent | null = null;
-  #agentTls: TlsOptions | null = null;
+  readonly #spool: SpoolSettings;
+  readonly #connections: Connections;
+  readonly #open = new Map<Exchange, Delivery>();
   #isClosed = false;
 
   constructor(target: HttpTarget) {
     this.#target = target;
-    this.#host = target.url.hostname.replace(/^\[|\]$/g, '');
+    this.#spool = target.spool ?? DEFAULT_SPOOL;
+    this.#connections = new Connections(target);
   }
 
   canJoin(first: SourceRecord, next: SourceRecord): boolean {
-    return this.#target.join !== null && canJoin(first, next);
+    const { join: format, contentType } = this.#target;
+    if (format === null) return false;
+    const [one, other] = [this.#headOf(first), this.#headOf(next)];
+    const joining = { format, contentType };
+    return (
+      haveSameHead(one, other) &&
+      isJoinable(one, first.value, joining) &&
+      isJoinable(other, next.value, joining)
+    );
+  }
+
+  keyOf(delivery: Delivery): string {
+    return keyOf(delivery, this.#headOf(delivery.records[0]!));
   }
 
   async send(delivery: Delivery): Promise<HttpAnswer> {
@@ -78,86 +105,119 @@ export class NodeHttpUpstream implements HttpUpstream {
       if (!(error instanceof Unsendable)) throw error;
       return { status: UNSENDABLE, retryAfterMs: 0, text: error.message };
     }
-    const { status, headers, body } = await this.exchange(outgoing, delivery);
-    if (status >= 200 && status < 300) return { status, retryAfterMs: 0, text: '' };
+    const answer = await this.exchange(outgoing, delivery);
+    const { status, headers } = answer;
+    if (isSuccess(status)) {
+      const rejection = outgoing.readRejection?.(plainBodyOf(answer)) ?? null;
+      if (rejection === null) return { status, retryAfterMs: 0, text: '' };
+      const text = this.#shown(Buffer.from(rejection), credentials);
+      return { status, retryAfterMs: 0, text, isPartial: true };
+    }
     // A status line may say 000, which must not be taken for UNSENDABLE.
     if (status < 100) throw new Error(`the answer is not HTTP (status ${status})`);
-    const secrets = [...credentials.secrets, ...secretsOfUrl(this.#target.url)];
     // The body of a redirect repeats its Location, which may be signed.
-    const text = status >= 300 && status < 400 ? '' : shownText(body, secrets);
+    const text = status >= 300 && status < 400 ? '' : this.#shown(plainBodyOf(answer), credentials);
     return { status, retryAfterMs: retryAfterMs(headers), text };
   }
 
   abort(delivery: Delivery): void {
     for (const [open, carried] of this.#open) {
-      if (carried === delivery) open.destroy(new Error('the request was given up'));
+      if (carried === delivery) open.end(new Error('the request was given up'));
     }
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const open of this.#open.keys()) open.destroy(new Error('the node is shutting down'));
-    this.#agent?.destroy();
+    for (const open of this.#open.keys()) open.end(new Error('the node is shutting down'));
+    this.#connections.close();
+  }
+
+  #headOf(record: SourceRecord): Head {
+    return headOf(record, this.#spool, this.#target.stamp !== undefined);
+  }
+
+  #shown(body: Buffer, credentials: HttpCredentials): string {
+    const { url, proxy } = this.#target;
+    const secrets = [...credentials.secrets, ...secretsOfUrl(url), ...(proxy ? secretsOfUrl(proxy) : [])];
+    return shownText(body, secrets);
   }
 
   #build(delivery: Delivery, { headers: own, signingKeys }: HttpCredentials): Outgoing {
-    const { url, join, contentType } = this.#target;
-    const head = headOf(delivery.records[0]!);
+    const { url, join, contentType, stamp } = this.#target;
+    const first = delivery.records[0]!;
+    const head = this.#headOf(first);
+    const method = methodOf(head, this.#spool);
     const path = pathOf(url, head);
     const headers = headersOf(head);
-    const body = bodyOf(delivery.records, join, headers);
+    const body = bodyOf(delivery.records, join, head, headers);
     if (contentType !== null && !head.has('content-type')) headers['content-type'] = contentType;
     headers['content-type'] ??= 'application/octet-stream';
-    headers['user-agent'] = `sidelog/${__SIDELOG_VERSION__}`;
+    headers['user-agent'] ??= `sidelog/${__SIDELOG_VERSION__}`;
+    headers.host = url.host;
     Object.assign(headers, own);
-    const id = idempotencyKey(delivery);
-    const seconds = Math.floor(Date.now() / 1000);
+    if (stamp !== undefined) addStamp(headers, stamp, first);
     headers['content-length'] = String(body.length);
     headers[SOURCE_HEADER] = delivery.logUid;
-    headers['idempotency-key'] = id;
-    headers['webhook-id'] = id;
-    headers['webhook-timestamp'] = String(seconds);
-    if (signingKeys.length > 0) headers['webhook-signature'] = signatureOf(signingKeys, id, seconds, body);
-    return { path, headers, body };
+    identify(headers, keyOf(delivery, head), signingKeys, body);
+    return { method, path, headers, body, readRejection: rejectionReaderFor(path) };
   }
 
   /** All that touches a socket. The simulator overrides it. */
-  protected async exchange({ path, headers, body }: Outgoing, delivery: Delivery): Promise<RawAnswer> {
+  protected async exchange(outgoing: Outgoing, delivery: Delivery): Promise<RawAnswer> {
     if (this.#isClosed) throw new Error('the node is shutting down');
-    const { url, timeoutMs } = this.#target;
-    const where: RequestOptions = { protocol: url.protocol, host: this.#host, port: url.port || undefined };
-    const sent = request({ ...where, agent: this.#currentAgent(), method: 'POST', path, headers });
-    this.#open.set(sent, delivery);
+    const { timeoutMs, deadStatuses = FORWARD_DEFAULTS.deadStatuses } = this.#target;
+    const answerBodyMs = outgoing.readRejection === null ? Math.min(timeoutMs, ANSWER_BODY_MS) : timeoutMs;
+    const pool = this.#connections.pool();
+    const options = { ...this.#requestOptions(outgoing), agent: pool };
+    const exchange = new Exchange(options, outgoing.body, { timeoutMs, answerBodyMs });
+    this.#open.set(exchange, delivery);
     try {
-      return await exchange(sent, body, timeoutMs);
+      const answer = await exchange.answer;
+      const { status } = answer;
+      if (!isSuccess(status) && !deadStatuses.some((dead) => dead === status)) pool.retire();
+      return answer;
     } catch (error) {
-      throw new Error(printable(explain(error as Error)).slice(0, TEXT_SIZE_MAX));
+      pool.retire();
+      throw error instanceof UpstreamTimeout ? error : this.#explained(error as Error, exchange);
     } finally {
-      this.#open.delete(sent);
+      this.#open.delete(exchange);
     }
   }
 
-  /** New certificates get new connections. Those of the former ones end when they are idle. */
-  #currentAgent(): Agent {
-    const tls = this.#target.tls();
-    if (this.#agent !== null && tls === this.#agentTls) return this.#agent;
-    const shared = { keepAlive: true, timeout: IDLE_MS, noDelay: true, lookup: lookupOffThePool };
-    const isSecure = this.#target.url.protocol === 'https:';
-    this.#agent = isSecure ? new SecureAgent({ ...shared, ...this.#trust(tls) }) : new Agent(shared);
-    this.#agentTls = tls;
-    return this.#agent;
+  #requestOptions({ method, path, headers }: Outgoing): RequestOptions {
+    const { url, proxy } = this.#target;
+    if (proxy === undefined || url.protocol === 'https:') return { method, path, headers };
+    // Most proxies make tunnels only to port 443. Plain HTTP is handed to them with its whole URL.
+    return { method, path: url.origin + path, headers: { ...headers, ...proxyHeadersOf(proxy) } };
   }
 
-  #trust({ ca, cert, key, servername }: TlsOptions): object {
-    // As in the client library, an intermediate is trusted without its root.
-    const allowPartialTrustChain = ca !== undefined;
-    return {
-      secureContext: createSecureContext({ ca, cert, key, allowPartialTrustChain, minVersion: 'TLSv1.2' }),
-      // An IP address is verified too, but must not be sent as a server name.
-      servername: servername ?? (isIP(this.#host) === 0 ? this.#host : ''),
-      rejectUnauthorized: true,
-    };
+  #explained(error: Error, { isConnected }: Exchange): Error {
+    const { connectNote = '' } = this.#target;
+    const reason = printable(explain(error)).slice(0, REASON_SIZE_MAX);
+    return new Error(isConnected || connectNote === '' ? reason : `${reason}; ${connectNote}`);
   }
+}
+
+function isSuccess(status: number): boolean {
+  return status >= 200 && status < 300;
+}
+
+function keyOf(delivery: Delivery, head: Head): string {
+  return ownKeyOf(head) ?? delivery.key ?? idempotencyKey(delivery);
+}
+
+/** Sets the headers of Standard Webhooks. Without signing keys, those that the record has kept stay. */
+function identify(headers: Record<string, string>, key: string, keys: readonly Buffer[], body: Buffer): void {
+  const id = headers['webhook-id']?.trim() || key;
+  const seconds = Math.floor(Date.now() / 1000);
+  headers['idempotency-key'] = key;
+  headers['webhook-id'] = id;
+  if (keys.length === 0) {
+    headers['webhook-timestamp'] ??= String(seconds);
+    return;
+  }
+  headers['webhook-timestamp'] = String(seconds);
+  headers['webhook-signature'] = signatureOf(keys, id, seconds, body);
 }
 
 /** One printable line. Secrets go first, so that the cut cannot leave a piece of one. */

@@ -1,18 +1,20 @@
 // The way to another sidelog (forward/upstream.ts), over the project's client. After any failure the
-// connection is given up, so the next try looks up the name and reads token and certificates again.
-import { isIP } from 'node:net';
+// connection is given up, so the next try looks up the name and reads token and certificates again. So is
+// one that has grown old.
 import { parseAddresses, type Target } from '../client/address.ts';
 import { Client } from '../client/client.ts';
 import type { ConnectOptions } from '../client/types.ts';
 import type { CursorAnswer, CursorAppend, SidelogUpstream, UpstreamCursor } from '../forward/upstream.ts';
 import { formatAddress } from '../text/units.ts';
-import { resolveHost } from '../tls/dial.ts';
 import { batchCompression } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Compression } from '../wire/ops.ts';
+import { lookUp, rotated, serverNameOf } from './dial.ts';
+import { CONNECTION_AGE_MS_MAX } from './http-connections.ts';
 import { whyNotConnected } from './sidelog-advice.ts';
 
-const CONNECT_MS_MAX = 10_000;
+/** For one address. It doubles with each round in which none answers, up to the forward's timeout. */
+const CONNECT_MS = 5_000;
 const WHO_SENDS = "allow it in the upstream's policy, or check the forward's tokenFile or tlsDir";
 
 export interface SidelogTarget {
@@ -22,6 +24,8 @@ export interface SidelogTarget {
   readonly timeoutMs: number;
   /** Called for each new connection. May throw an Error whose message holds no secret. */
   readonly connect: () => ConnectOptions;
+  /** Follows the reasons when no connection comes about. */
+  readonly connectNote?: string;
 }
 
 /** A client that does not dial again: the forward has pauses of its own, and shows why it waits. */
@@ -29,16 +33,24 @@ class Attempt {
   readonly client: Client;
   /** Why it has ended. */
   failure: Error | null = null;
+  /** Requests under way. */
+  uses = 0;
+  readonly #sinceMs = performance.now();
 
-  constructor(options: ConnectOptions & { address: readonly string[] }, timeoutMs: number) {
+  constructor(options: ConnectOptions, connectTimeoutMs: number, requestTimeoutMs: number) {
     this.client = new Client({
       ...options,
-      connectTimeoutMs: Math.min(timeoutMs, CONNECT_MS_MAX),
-      requestTimeoutMs: timeoutMs,
+      connectTimeoutMs,
+      requestTimeoutMs,
       onState: (state) => {
-        if (state.event === 'failed' && state.attempt >= options.address.length) this.end(state.error);
+        if (state.event === 'failed') this.end(state.error);
       },
     });
+  }
+
+  endIfOld(): void {
+    const isOld = performance.now() - this.#sinceMs >= CONNECTION_AGE_MS_MAX;
+    if (isOld && this.uses === 0) this.end(new Error('the connection is renewed'));
   }
 
   end(why: Error): void {
@@ -56,6 +68,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
   #logUid: string | undefined;
   /** Each connection begins at another address, so that one bad node cannot stop the forward. */
   #turn = 0;
+  #connectMs = CONNECT_MS;
   #isClosed = false;
 
   constructor(target: SidelogTarget) {
@@ -99,12 +112,16 @@ export class SidelogClientUpstream implements SidelogUpstream {
   }
 
   async #use<T>(work: (client: Client) => Promise<T>): Promise<T> {
+    this.#attempt?.endIfOld();
     const attempt = await this.#connected();
+    attempt.uses++;
     try {
       return await work(attempt.client);
     } catch (error) {
       attempt.end(error as Error);
       throw new Error(explain(attempt.failure!, this.#target.log));
+    } finally {
+      attempt.uses--;
     }
   }
 
@@ -120,19 +137,32 @@ export class SidelogClientUpstream implements SidelogUpstream {
     const options = this.#target.connect();
     const turn = this.#turn++;
     const reasons = new Set<string>();
-    for (const target of rotated(parseAddresses(options.address), turn)) {
-      try {
-        return await this.#open(await aimedAt(target, options, turn));
-      } catch (error) {
-        reasons.add(whyNotConnected(error as Error));
+    const noteReason = (error: Error): [] => {
+      reasons.add(whyNotConnected(error));
+      return [];
+    };
+    const targets = parseAddresses(options.address);
+    // A host's addresses take turns each time that all hosts have had theirs.
+    const round = Math.floor(turn / targets.length);
+    for (const target of rotated(targets, turn)) {
+      for (const way of await waysTo(target, options, round).catch(noteReason)) {
+        try {
+          return await this.#open(way);
+        } catch (error) {
+          noteReason(error as Error);
+        }
       }
     }
+    const { timeoutMs, connectNote = '' } = this.#target;
+    this.#connectMs = Math.min(timeoutMs, 2 * this.#connectMs);
+    if (connectNote !== '') reasons.add(connectNote);
     throw new Error(`no connection to the upstream: ${[...reasons].join('; ')}`);
   }
 
-  async #open(options: ConnectOptions & { address: readonly string[] }): Promise<Attempt> {
+  async #open(options: ConnectOptions): Promise<Attempt> {
     if (this.#isClosed) throw stopping();
-    const attempt = new Attempt(options, this.#target.timeoutMs);
+    const { timeoutMs } = this.#target;
+    const attempt = new Attempt(options, Math.min(timeoutMs, this.#connectMs), timeoutMs);
     this.#attempt = attempt;
     try {
       await attempt.client.opened();
@@ -144,25 +174,17 @@ export class SidelogClientUpstream implements SidelogUpstream {
   }
 }
 
-/** The name is looked up here: the client would use the thread pool, where a hung resolver delays syncs. */
-async function aimedAt(
-  target: Target,
-  options: ConnectOptions,
-  turn: number,
-): Promise<ConnectOptions & { address: readonly string[] }> {
-  if (target.kind === 'unix') return { ...options, address: [`unix:${target.path}`] };
+/**
+ * One for each address of the target. The client would look the name up on the thread pool, where a hung
+ * resolver delays syncs, and would give each of several addresses too little time for a slow link.
+ */
+async function waysTo(target: Target, options: ConnectOptions, turn: number): Promise<ConnectOptions[]> {
+  if (target.kind === 'unix') return [{ ...options, address: `unix:${target.path}` }];
   const { host, port } = target;
-  const found = [...new Set(await resolveHost(host))];
-  if (found.length === 0) throw new Error(`the name ${host} is not known`);
-  const address = rotated(found, turn).map((ip) => formatAddress({ host: ip, port }));
-  if (options.tls === undefined || isIP(host) !== 0) return { ...options, address };
   const given = options.tls === true ? {} : options.tls;
-  return { ...options, address, tls: { ...given, servername: given.servername ?? host } };
-}
-
-function rotated<T>(items: readonly T[], turn: number): T[] {
-  const first = turn % items.length;
-  return [...items.slice(first), ...items.slice(0, first)];
+  const tls = given && { ...given, servername: serverNameOf(given.servername ?? host) || undefined };
+  const addresses = rotated(await lookUp(host), turn);
+  return addresses.map((ip) => ({ ...options, tls, address: formatAddress({ host: ip, port }) }));
 }
 
 /** A log that refuses uncompressed batches would refuse every record, which says nothing about these. */

@@ -66,6 +66,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ [forwardIn('held')]: '1x60' }, 'ForwardStopped'],
   [{ [forwardIn('unconfigured')]: '1x60' }, 'ForwardStopped'],
   [{ sidelog_forward_dead: '0x55 1x5' }, 'ForwardDeadLetters'],
+  [{ sidelog_spool_refused: '_x55 1x5' }, 'SpoolRefuses'],
+  [{ sidelog_spool_refused: '7x55 8x5' }, 'SpoolRefuses'],
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
@@ -101,11 +103,12 @@ async function samplesOfWork(): Promise<string> {
   const { address } = await serve({ args: ['--forward', `out=http://127.0.0.1:${await freePort()}`] });
   const create = ['group', 'create', 'out', 'mail', '--to', address];
   await until(async () => (await run(create)).code === 0, 60_000);
+  await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
   const text = await until(async () => {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(forward_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(forward_|spool_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

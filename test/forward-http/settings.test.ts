@@ -104,6 +104,21 @@ const MISTAKES = [
   [{ a: { url: 'sidelog://hub', join: 'lines' } }, /HTTP targets only/],
   [{ a: { url: 'sidelog://hub', allowPlaintext: true, tokenFile: 't' } }, /only over TLS/],
   [{ a: { url: 'http://localhost:1', tlsCa: 'ca.pem' } }, /https:\/\//],
+  [{ a: { url: HTTPS, rate: '5/s' } }, /requests a second/],
+  [{ a: { url: HTTPS, deadStatuses: [400, 200] } }, /from 400 to 599/],
+  [{ a: { url: HTTPS, onRefusals: 'stop' } }, /dead-letter or hold/],
+  [{ a: { url: HTTPS, spoolStatus: 500 } }, /one of 200, 201, 202, 204/],
+  [
+    { a: { url: HTTPS, spoolStatus: 204 }, b: { url: HTTPS, log: 'a', spoolStatus: 202 } },
+    /another spoolStatus/,
+  ],
+  [{ a: { url: HTTPS, keepHeaders: 'X-A,Authorization' } }, /authorization is never kept/],
+  [{ a: { url: HTTPS, keepHeaders: `X-Key: ${SECRET}` } }, /names of headers/],
+  [{ a: { url: HTTPS, keepHeaders: '*' } }, /names of headers/],
+  [{ a: { url: HTTPS, proxy: `socks5://u:${SECRET}@p.example:1080` } }, /expected env, or http:/],
+  [{ a: { url: HTTPS, proxy: true } }, /expected env, or http:/],
+  [{ a: { url: 'http://localhost:1', proxy: 'http://p.example:3128' } }, /to the proxy unencrypted/],
+  [{ a: { url: 'sidelog://hub', proxy: 'env' } }, /HTTP targets only/],
   [{ a: { url: HTTPS, tlsCert: 'c.pem' } }, /go together/],
   [{ a: { url: HTTPS, deadLetterLog: 'a' } }, /choose another/],
   [{ a: HTTPS, b: { url: HTTPS, deadLetterLog: 'a.dead' } }, /same deadLetterLog/],
@@ -175,6 +190,36 @@ test('files with secrets are read as editors save them', () => {
   const ofVendor = 'export OTEL_EXPORTER_OTLP_HEADERS="Authorization=Basic%20eDp5==,x-team=a"';
   assert.equal(parseHeaders(ofVendor), { authorization: 'Basic eDp5==', 'x-team': 'a' });
   assert.throws(() => parseHeaders('a=b%0D%0Ac'), /line 1: .*invisible/);
+});
+
+test('a list may be written in each way, and what an older leader would leave out needs version 3', () => {
+  const flags = ['a.keepHeaders=X-A, X-B-*,a.deadStatuses=400,409', 'a.rate=0.5', 'a.onRefusals=hold'];
+  const file = `forward:
+  a:
+    url: ${HTTPS}
+    keepHeaders:
+      - X-A
+      - X-B-*
+    deadStatuses: [400, 409]
+    rate: 0.5
+    onRefusals: hold
+`;
+  for (const given of [
+    loadSettings({ forward: [`a=${HTTPS}`], 'forward-option': flags }, {}),
+    inFile(file),
+  ]) {
+    const { spool, deadStatuses, rate, onRefusals, needs } = checkedForward(given.forward[0]).settings;
+    assert.equal(
+      [spool.keptHeaders, deadStatuses, rate, onRefusals],
+      [['x-a', 'x-b-*'], [400, 409], 0.5, 'hold'],
+    );
+    assert.equal(needs, { version: 3, what: 'keepHeaders of the forward a' });
+  }
+  const versionFor = (more) =>
+    checkedForward(settingsOf({ forward: { a: { url: HTTPS, ...more } } }).forward[0]).settings.needs
+      ?.version;
+  const others = [{ allowPut: true }, { stamp: 'yes' }, { allowPut: false, spoolStatus: 204, proxy: 'env' }];
+  assert.equal(others.map(versionFor), [3, 3, undefined]);
 });
 
 test('the other variables of an app never become headers', () => {

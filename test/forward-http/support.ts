@@ -7,20 +7,20 @@ import { join } from 'node:path';
 import { temporaryFolder } from '../support/sidecar.ts';
 
 export class Receiver {
-  /** Every whole request: `{ url, headers, body, socket }`. */
+  /** Every whole request: `{ method, url, headers, body, socket }`. */
   requests = [];
   /** Replace it to misbehave. */
   answer = (_request, response) => response.end();
   url = '';
   #server = null;
 
-  static async start(tls = null) {
+  static async start(tls = null, host = '127.0.0.1', port = 0) {
     const receiver = new Receiver();
     const handle = (incoming, response) => receiver.#take(incoming, response);
     const server = tls === null ? createServer(handle) : createSecureServer(tls, handle);
-    await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+    await once(server.listen(port, host).unref(), 'listening');
     receiver.#server = server;
-    receiver.url = `${tls === null ? 'http' : 'https'}://127.0.0.1:${server.address().port}`;
+    receiver.url = `${tls === null ? 'http' : 'https'}://${host}:${server.address().port}`;
     return receiver;
   }
 
@@ -29,8 +29,8 @@ export class Receiver {
     incoming.on('error', () => undefined);
     incoming.on('data', (chunk) => chunks.push(chunk));
     incoming.on('end', () => {
-      const { url, headers, socket } = incoming;
-      const whole = { url, headers, socket, body: Buffer.concat(chunks) };
+      const { method, url, headers, socket } = incoming;
+      const whole = { method, url, headers, socket, body: Buffer.concat(chunks) };
       this.requests.push(whole);
       this.answer(whole, response);
     });

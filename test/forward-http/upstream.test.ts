@@ -5,42 +5,14 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UNSENDABLE } from '../../src/forward/upstream.ts';
-import { settingsOf } from '../../src/start/config.ts';
-import { forwardsOf } from '../../src/start/forwards/build.ts';
 import { CLIENT, AUTHORITY, Pki, SERVER } from '../support/authority.ts';
 import { hasProgram, skipUnless, until } from '../support/sidecar.ts';
 import { answerWithoutEnd, fileWith, Receiver } from './support.ts';
+import { closeOpened, delivery, faultOf, opened, record, setUp, upstreamTo } from './upstreams.ts';
 
 const test = suite('forward-http/upstream');
 
-const opened = [];
-test.after.each(() => {
-  for (const one of opened.splice(0)) one.close();
-});
-
-function upstreamTo(url, options = {}) {
-  const [{ upstream }] = forwardsOf(settingsOf({ forward: { a: { url, ...options } } }));
-  opened.push(upstream);
-  return upstream;
-}
-
-async function setUp(path = '', options = {}) {
-  const receiver = await Receiver.start();
-  opened.push(receiver);
-  return { receiver, upstream: upstreamTo(receiver.url + path, options) };
-}
-
-function record(value, headers = {}, offset = 0) {
-  const pairs = Object.entries(headers).map(([name, text]) => [name, Buffer.from(text)]);
-  return { offset, appendTime: 5, clientTime: 0, key: null, value: Buffer.from(value), headers: pairs };
-}
-
-const delivery = (...records) => ({ forward: 'a', logUid: 'ab'.repeat(16), records });
-const faultOf = (sending) =>
-  sending.then(
-    () => 'it was answered',
-    ({ message }) => message,
-  );
+test.after.each(closeOpened);
 
 test("a record's path stays below the target's, and its query cannot change the target's", async () => {
   const { receiver, upstream } = await setUp('/base/?tenant=1');
@@ -63,6 +35,7 @@ test("a record's path stays below the target's, and its query cannot change the 
   assert.is(receiver.requests.length, 0);
   const sent = [
     [{}, '/base/?tenant=1'],
+    [{ 'http-path': '/%E0%A4%AE/%E1%BA%A1' }, '/base/%E0%A4%AE/%E1%BA%A1?tenant=1'],
     [{ 'http-path': '//v1/a..b/ü x' }, '/base/v1/a..b/%C3%BC%20x?tenant=1'],
     [{ 'HTTP-Query': 'x=1\r\n#&%54enant=2&y;tenant=3' }, '/base/?tenant=1&x=1%0D%0A%23'],
   ];
@@ -79,7 +52,7 @@ test('only known headers are sent on, and each value stays one text', async () =
     authorization: 'x',
     cookie: 'x',
     host: 'x',
-    'webhook-id': 'x',
+    'webhook-signature': 'x',
     'ce-a\n': 'x',
     traceparent: 'x',
   };
@@ -133,14 +106,15 @@ test('records are joined as lines, as an array, or in a row, and gzip stays one 
     (await upstreamTo(receiver.url, { join: 'array' }).send(delivery(record('1,2')))).status,
     UNSENDABLE,
   );
-  assert.ok(upstream.canJoin(record('', json), record('', { ...json, other: '1' })));
+  const asLines = upstreamTo(receiver.url, { join: 'lines' });
+  assert.ok(asLines.canJoin(record('', json), record('', { ...json, other: '1' })));
   for (const other of [
     {},
     { ...json, 'http-path': '/a' },
     { ...json, ...packed },
     { ...json, 'ce-id': '1' },
   ]) {
-    assert.not.ok(upstream.canJoin(record('', json), record('', other)));
+    assert.not.ok(asLines.canJoin(record('', json), record('', other)));
   }
 });
 

@@ -1,13 +1,20 @@
-// POST /v1/spool/LOG/PATH: stores a request as one record, for a forward to send on. An app changes one URL,
+// POST or PUT /v1/spool/LOG/PATH: stores a request as one record, for a forward to send on. An app changes one URL,
 // and needs to know nothing of sidelog.
 //
-// Invariant: 200 follows the sync, and a refusal that time may mend is 503 with Retry-After. Exporters drop
+// Invariant: success follows the sync, and a refusal that time may mend is 503 with Retry-After. Exporters drop
 // their data after most other statuses, 500 and 507 among them.
-import type { IncomingMessage } from 'node:http';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
-import { isPassedOn, PATH_HEADER, pathFault, QUERY_HEADER } from '../../wire/spooled.ts';
+import {
+  DEFAULT_SPOOL,
+  isKept,
+  METHOD_HEADER,
+  PATH_HEADER,
+  pathFault,
+  QUERY_HEADER,
+  type SpoolSettings,
+} from '../../wire/spooled.ts';
 import { NO_NOTE, Outcome } from '../../wire/stream.ts';
 import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
@@ -18,18 +25,23 @@ import { refusalOf } from '../stream-write.ts';
 
 const PROTOBUF_TYPE = 'application/x-protobuf';
 
-export const SPOOL: Methods = { POST: spool };
+export const SPOOL: Methods = { POST: spool, PUT: spool };
 
 async function spool(call: Call): Promise<void> {
-  const { request, response, ports, log, rest } = call;
+  const { request, ports, log, rest } = call;
   await call.logs.permitAppend(log);
   const fault = rest === '' ? null : pathFault(rest);
   if (fault !== null) throw new HttpError(400, `the path after the log's name is not accepted: ${fault}`);
+  const forwarded = call.spool.settingsOf(log);
+  const settings = forwarded ?? DEFAULT_SPOOL;
+  if (request.method === 'PUT' && !settings.allowsPut) {
+    throw new HttpError(409, `log ${log} takes no PUT: send a POST, or set its forward's allowPut`);
+  }
   const value = await call.bodyAsSent();
-  const headers = storedHeaders(request, rest);
+  const headers = storedHeaders(call, settings);
   const record = headers.length === 0 ? { value } : { value, headers };
   const batch = call.keep(batchOf((add) => add(record), NO_NOTE, undefined, ports.maxBatch));
-  const isForwarded = ports.forwards?.configured.some((forward) => forward.log === log) === true;
+  const isForwarded = forwarded !== undefined;
   try {
     await (isForwarded ? ports.forwards!.ensurePositions(log) : refuseUnsynced(call));
     const acked = await call.logs.append({ log }, { batch, note: NO_NOTE, expectedOffset: NONE });
@@ -37,19 +49,31 @@ async function spool(call: Call): Promise<void> {
   } catch (error) {
     throw error instanceof ProtocolError ? spoolErrorOf(error, log, isForwarded) : error;
   }
+  answerStored(call, settings.status ?? 200);
+}
+
+function answerStored({ request, response }: Call, status: number): void {
   // OTLP wants an empty message in the encoding of the request.
   const isProtobuf = mediaTypeOf(request.headers['content-type'] ?? '').endsWith('protobuf');
-  answer(response, 200, { 'Content-Type': isProtobuf ? PROTOBUF_TYPE : JSON_TYPE }, isProtobuf ? '' : '{}');
+  if (status === 204) answer(response, status);
+  else if (isProtobuf) answer(response, status, { 'Content-Type': PROTOBUF_TYPE }, '');
+  else answer(response, status, { 'Content-Type': JSON_TYPE }, '{}');
 }
 
 /** Only what is listed is stored, so `Authorization` and cookies never are. */
-function storedHeaders({ url = '', headers }: IncomingMessage, path: string): [string, Buffer][] {
+function storedHeaders(
+  { request, log, rest: path, spool }: Call,
+  settings: SpoolSettings,
+): [string, Buffer][] {
+  const { url = '', method, headers } = request;
   const queryAt = url.indexOf('?');
   const texts: [string, string][] = [];
+  if (method === 'PUT') texts.push([METHOD_HEADER, method]);
   if (path !== '') texts.push([PATH_HEADER, path]);
   if (queryAt >= 0 && queryAt < url.length - 1) texts.push([QUERY_HEADER, url.slice(queryAt + 1)]);
   for (const name in headers) {
-    if (isPassedOn(name)) texts.push([name, String(headers[name])]);
+    if (isKept(name, settings)) texts.push([name, String(headers[name])]);
+    else spool.dropped(log, name);
   }
   return texts.map(([name, text]) => [name, Buffer.from(text, 'latin1')]);
 }

@@ -46,16 +46,26 @@ function spoolRoute(operationId: string, summary: string, ...parameters: object[
     description: 'It is synced to disk. The body is empty for a request in protobuf, and else {}.',
     content: { ...json({ type: 'object' }), 'application/x-protobuf': {} },
   };
+  const chosen = { description: "The same, if the forward's spoolStatus says so." };
   const post = {
     operationId,
     summary,
     description:
       'The body is stored as it came, with the query, Content-Type, Content-Encoding, traceparent, ' +
-      'tracestate and ce-* headers. Whatever time may mend, a full log or disk too, answers 503.',
+      "tracestate, ce-*, Idempotency-Key and webhook-id headers, and those in the forward's keepHeaders. " +
+      'Whatever time may mend, a full log or disk too, answers 503.',
     requestBody: { required: false, content: { ...json({}), '*/*': {} } },
-    responses: responses({ 200: stored }, [404, 408, 409, 413]),
+    responses: responses({ 200: stored, 201: chosen, 202: chosen, 204: chosen }, [404, 408, 409, 413]),
   };
-  return { methods: SPOOL, document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters], post } };
+  const put = {
+    ...post,
+    operationId: `${operationId}ByPut`,
+    summary: "The same as a PUT, with the forward's allowPut",
+  };
+  return {
+    methods: SPOOL,
+    document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters], post, put },
+  };
 }
 
 function forwardRoute(methods: RouteEntry['methods'], operations: object): RouteEntry {

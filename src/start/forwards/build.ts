@@ -2,37 +2,61 @@
 // the server at an address. Nothing is connected yet.
 import type { Forward, Upstream } from '../../forward/upstream.ts';
 import { type Address, formatAddress, isLoopback } from '../../text/units.ts';
+import { hostOf } from '../../upstream/dial.ts';
 import { NodeHttpUpstream } from '../../upstream/http.ts';
+import type { Environment } from '../../upstream/proxy.ts';
 import { SidelogClientUpstream } from '../../upstream/sidelog.ts';
 import { SettingError, type Settings } from '../config.ts';
 import { httpCredentialsOf, tlsOf, tokenOf } from './credentials.ts';
 import { checkedForward, type ForwardOptions } from './options.ts';
+import { chooseProxy } from './proxy.ts';
 
 /** Throws SettingError. */
-export function forwardsOf(settings: Settings): Forward[] {
+export function forwardsOf(settings: Settings, environment: Environment = process.env): Forward[] {
   const all = settings.forward.map(checkedForward);
   return all.map((options) => {
     try {
       checkDeadLetters(options, all);
+      checkSpoolStatus(options, all);
       checkLoop(options, all, settings);
-      return { settings: options.settings, upstream: upstreamOf(options) };
+      return { settings: options.settings, upstream: upstreamOf(options, settings.nodeName, environment) };
     } catch (error) {
       throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
     }
   });
 }
 
-function upstreamOf(options: ForwardOptions): Upstream {
-  const { target, timeoutMs, join, contentType, usesTls } = options;
+function upstreamOf(options: ForwardOptions, nodeName: string, environment: Environment): Upstream {
+  const { settings, target, timeoutMs, join, contentType, usesTls } = options;
   const tls = tlsOf(options);
+  const { proxy, connectNote } = chooseProxy(target, options.proxy, environment);
   if (target.kind === 'http') {
-    const credentials = httpCredentialsOf(options, target.url);
-    return new NodeHttpUpstream({ url: target.url, timeoutMs, join, contentType, credentials, tls });
+    if (proxy !== undefined && !usesTls && !options.allowsPlaintext && !isLoopback(hostOf(proxy))) {
+      throw new RangeError('records would go to the proxy unencrypted; use https://, or set allowPlaintext');
+    }
+    const { url } = target;
+    const { spool, deadStatuses } = settings;
+    const stamp = settings.stamps ? nodeName : undefined;
+    const credentials = httpCredentialsOf(options, url);
+    const route = { url, proxy, tls, connectNote, timeoutMs };
+    return new NodeHttpUpstream({ ...route, join, contentType, spool, stamp, deadStatuses, credentials });
   }
   const token = tokenOf(options);
   const address = target.addresses.map(formatAddress);
   const connect = () => ({ address, token: token(), tls: usesTls ? tls() : undefined });
-  return new SidelogClientUpstream({ log: target.log, timeoutMs, connect });
+  return new SidelogClientUpstream({ log: target.log, timeoutMs, connect, connectNote });
+}
+
+function checkSpoolStatus(
+  { settings: { log, spool } }: ForwardOptions,
+  all: readonly ForwardOptions[],
+): void {
+  if (spool?.status === undefined) return;
+  const other = all.find(
+    ({ settings }) => settings.log === log && (settings.spool?.status ?? spool.status) !== spool.status,
+  );
+  if (other === undefined) return;
+  throw new RangeError(`forward ${other.settings.name} has the same log and another spoolStatus; choose one`);
 }
 
 function checkDeadLetters({ settings }: ForwardOptions, all: readonly ForwardOptions[]): void {

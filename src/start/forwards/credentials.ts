@@ -5,7 +5,7 @@ import type { TlsOptions } from '../../client/types.ts';
 import { excerpt } from '../../text/lines.ts';
 import { findTlsFiles } from '../../tls/folder.ts';
 import type { HttpCredentials } from '../../upstream/http.ts';
-import { percentDecoded } from '../../upstream/redact.ts';
+import { basicLoginOf } from '../../upstream/proxy.ts';
 import type { FileKey, ForwardOptions } from './options.ts';
 import {
   parseCertificates,
@@ -63,8 +63,7 @@ export function httpCredentialsOf(options: ForwardOptions, url: URL): Reread<Htt
   const token = tokenOf(options);
   const fromFile = optional('headersFile', files.headersFile, parseHeaders);
   const keys = optional('signingKeyFile', files.signingKeyFile, parseSigningKeys);
-  const login = [url.username, url.password].map(percentDecoded).join(':');
-  const basic = login === ':' ? undefined : `Basic ${Buffer.from(login).toString('base64')}`;
+  const basic = basicLoginOf(url);
   return derived([token, fromFile, keys], () => {
     const headers = { ...fromFile() };
     const bearer = token() === undefined ? undefined : `Bearer ${token()}`;

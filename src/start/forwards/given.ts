@@ -25,8 +25,19 @@ export const FORWARD_KEYS = [
   'joinRecords',
   'joinBytes',
   'parallel',
+  'rate',
+  'deadStatuses',
+  'onRefusals',
+  'proxy',
+  'keepHeaders',
+  'allowPut',
+  'spoolStatus',
+  'stamp',
 ] as const;
 export type ForwardKey = (typeof FORWARD_KEYS)[number];
+
+/** A file may give these as lists. Elsewhere commas stand between their items. */
+const LIST_KEYS: readonly ForwardKey[] = ['deadStatuses', 'keepHeaders'];
 
 export const FORWARDS_MAX = 256;
 /** Leaves room in a log's name for `.dead`. */
@@ -141,7 +152,11 @@ function forwardOfMembers(name: string, members: readonly Member[], source: stri
     const key = keyOf(member.key, where);
     if (key in values) throw new RangeError(`${where}: ${key} is there twice`);
     if (member.raw == null) continue;
-    values[key] = { text: textOf(member.raw, `${where}: ${key}`).trim(), source: where };
+    const items = LIST_KEYS.includes(key) ? [member.raw].flat() : [member.raw];
+    values[key] = {
+      text: items.map((item) => textOf(item, `${where}: ${key}`).trim()).join(),
+      source: where,
+    };
   }
   return { name, source: `${source}: forward ${name}`, values };
 }

@@ -6,12 +6,16 @@ import {
   FORWARD_DEFAULTS,
   FORWARD_PARALLEL_MAX,
   type ForwardSettings,
+  REFUSAL_POLICIES,
 } from '../../forward/settings.ts';
-import { exactDuration, exactSize, isLoopback, parseDuration, parseSize } from '../../text/units.ts';
+import { JOBS_VERSION } from '../../node/active-version.ts';
+import { exactDuration, isLoopback, parseDuration } from '../../text/units.ts';
 import { JOIN_FORMATS, type JoinFormat } from '../../upstream/http-body.ts';
-import { FALSE_WORDS, SettingError, TRUE_WORDS } from '../config.ts';
-import type { ForwardKey, GivenForward } from './given.ts';
-import { LOG_NAME, parseTarget, type Target } from './target.ts';
+import { canBeKept, SPOOL_STATUSES, type SpoolSettings } from '../../wire/spooled.ts';
+import type { GivenForward } from './given.ts';
+import { PROXY_FROM_ENVIRONMENT, PROXY_URL, type ProxySetting, parseProxy } from './proxy.ts';
+import { parseTarget, type Target } from './target.ts';
+import { Values, within } from './values.ts';
 
 const MIB = 1024 * 1024;
 export const FORWARD_TIMEOUT_MS_DEFAULT = 30_000;
@@ -19,6 +23,9 @@ const TIMEOUT_MS_MAX = 600_000;
 const JOIN_RECORDS_DEFAULT = 100;
 const JOIN_RECORDS_MAX = 10_000;
 const JOIN_SIZE_MAX = 16 * MIB;
+const RATE_MIN = 0.001;
+const RATE_MAX = 1_000_000;
+const KEPT_HEADERS_MAX = 32;
 
 const FILE_KEYS = [
   'tokenFile',
@@ -38,6 +45,10 @@ const HTTP_KEYS = [
   'join',
   'joinRecords',
   'joinBytes',
+  'rate',
+  'deadStatuses',
+  'onRefusals',
+  'proxy',
 ] as const;
 
 export interface ForwardOptions {
@@ -50,64 +61,10 @@ export interface ForwardOptions {
   readonly timeoutMs: number;
   readonly join: JoinFormat | null;
   readonly contentType: string | null;
+  readonly proxy: ProxySetting | undefined;
+  /** Plain text may go to other hosts. */
+  readonly allowsPlaintext: boolean;
   readonly files: Partial<Record<FileKey, string>>;
-}
-
-/** Reads the values of a forward by their kind. Each method returns undefined for one that is not given. */
-class Values {
-  readonly given: GivenForward;
-
-  constructor(given: GivenForward) {
-    this.given = given;
-  }
-
-  has(key: ForwardKey): boolean {
-    return key in this.given.values;
-  }
-
-  fault(key: ForwardKey, message: string): SettingError {
-    return new SettingError(`${this.given.values[key]?.source ?? this.given.source}: ${message}`);
-  }
-
-  /** `parse` returns undefined or throws for what is not accepted. */
-  read<T>(key: ForwardKey, expected: string, parse: (text: string) => T | undefined): T | undefined {
-    const text = this.given.values[key]?.text;
-    if (text === undefined) return undefined;
-    try {
-      const value = parse(text);
-      if (value !== undefined) return value;
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-    }
-    throw this.fault(key, `${key} is not accepted; expected ${expected}`);
-  }
-
-  text(key: ForwardKey, expected: string, pattern: RegExp): string | undefined {
-    return this.read(key, expected, (text) => (pattern.test(text) ? text : undefined));
-  }
-
-  log(key: ForwardKey): string | undefined {
-    return this.text(key, 'the name of a log: 1 to 200 of the characters A-Z a-z 0-9 . _ -', LOG_NAME);
-  }
-
-  count(key: ForwardKey, max: number): number | undefined {
-    const parse = (text: string): number | undefined => within(/^\d+$/.test(text) ? Number(text) : 0, 1, max);
-    return this.read(key, `a whole number from 1 to ${max}`, parse);
-  }
-
-  size(key: ForwardKey, min: number, max = Number.MAX_SAFE_INTEGER): number | undefined {
-    const range = max === Number.MAX_SAFE_INTEGER ? 'or more' : `to ${exactSize(max)}`;
-    const expected = `a size with its unit, ${exactSize(min)} ${range}`;
-    return this.read(key, expected, (text) => within(parseSize(text), min, max));
-  }
-
-  choice<T extends string>(key: ForwardKey, expected: string, choices: readonly T[]): T | undefined {
-    return this.read(key, expected, (text) => choices.find((choice) => choice === text.toLowerCase()));
-  }
-}
-
-function within(value: number, min: number, max: number): number | undefined {
-  return value >= min && value <= max ? value : undefined;
 }
 
 export function checkedForward(given: GivenForward): ForwardOptions {
@@ -125,6 +82,8 @@ export function checkedForward(given: GivenForward): ForwardOptions {
       values.count('joinRecords', JOIN_RECORDS_MAX) ?? (format === null ? 1 : JOIN_RECORDS_DEFAULT),
     joinBytes: values.size('joinBytes', 1, JOIN_SIZE_MAX) ?? FORWARD_DEFAULTS.joinBytes,
     parallel: values.count('parallel', FORWARD_PARALLEL_MAX) ?? FORWARD_DEFAULTS.parallel,
+    ...rulesOfSending(values),
+    ...whatIsSent(values),
   };
   checkTogether(values, target, settings);
   const duration = `a duration with its unit, 100ms to ${exactDuration(TIMEOUT_MS_MAX)}`;
@@ -141,8 +100,60 @@ export function checkedForward(given: GivenForward): ForwardOptions {
     timeoutMs: timeoutMs ?? FORWARD_TIMEOUT_MS_DEFAULT,
     join: format,
     contentType: values.text('contentType', 'a media type, such as application/json', mediaType) ?? null,
+    proxy: values.read('proxy', `env, or ${PROXY_URL}`, (text) =>
+      text === PROXY_FROM_ENVIRONMENT ? text : parseProxy(text),
+    ),
+    allowsPlaintext: values.flag('allowPlaintext'),
     files: filesOf(values),
   };
+}
+
+function rulesOfSending(values: Values): Pick<ForwardSettings, 'rate' | 'deadStatuses' | 'onRefusals'> {
+  return {
+    rate: values.read('rate', `requests a second, from ${RATE_MIN} to ${RATE_MAX}`, (text) =>
+      within(/^\d*\.?\d+$/.test(text) ? Number(text) : 0, RATE_MIN, RATE_MAX),
+    ),
+    deadStatuses: values.list('deadStatuses', 'statuses from 400 to 599, such as 400,409,413,422', (item) =>
+      /^[45]\d\d$/.test(item) ? Number(item) : undefined,
+    ),
+    onRefusals: values.choice('onRefusals', REFUSAL_POLICIES.join(' or '), REFUSAL_POLICIES),
+  };
+}
+
+function whatIsSent(values: Values): Pick<ForwardSettings, 'spool' | 'stamps' | 'needs'> {
+  const spool: SpoolSettings = {
+    status: values.read('spoolStatus', `one of ${SPOOL_STATUSES.join(', ')}`, (text) =>
+      SPOOL_STATUSES.find((status) => String(status) === text),
+    ),
+    allowsPut: values.flag('allowPut'),
+    keptHeaders: keptHeadersOf(values),
+  };
+  const stamps = values.flag('stamp');
+  // A leader of an older build would send the records without these.
+  const used = { keepHeaders: spool.keptHeaders.length > 0, allowPut: spool.allowsPut, stamp: stamps };
+  const key = Object.entries(used).find(([, isUsed]) => isUsed)?.[0];
+  if (key === undefined) return { spool, stamps };
+  return {
+    spool,
+    stamps,
+    needs: { version: JOBS_VERSION, what: `${key} of the forward ${values.given.name}` },
+  };
+}
+
+function keptHeadersOf(values: Values): string[] {
+  const expected = 'names of headers, such as X-Hub-Signature-256,X-GitHub-*';
+  const parse = (item: string): string | undefined =>
+    /^[\w.-]{1,100}\*?$/.test(item) ? item.toLowerCase() : undefined;
+  const names = values.list('keepHeaders', expected, parse) ?? [];
+  if (names.length > KEPT_HEADERS_MAX) {
+    throw values.fault(
+      'keepHeaders',
+      `keepHeaders has more than ${KEPT_HEADERS_MAX} names; use a * at the end`,
+    );
+  }
+  const never = names.find((name) => !name.endsWith('*') && !canBeKept(name));
+  if (never === undefined) return names;
+  throw values.fault('keepHeaders', `the header ${never} is never kept; credentials belong into headersFile`);
 }
 
 function targetOf(values: Values): Target {
@@ -184,9 +195,7 @@ function checkTogether(values: Values, target: Target, settings: ForwardSettings
 
 /** Throws if plain text would go to another host without having been allowed. */
 function usesTls(values: Values, target: Target): boolean {
-  const word = values.choice('allowPlaintext', 'true or false', [...TRUE_WORDS, ...FALSE_WORDS]);
-  const mayBePlain =
-    TRUE_WORDS.includes(word ?? '') || target.addresses.every(({ host }) => isLoopback(host));
+  const mayBePlain = values.flag('allowPlaintext') || target.addresses.every(({ host }) => isLoopback(host));
   const tlsKey = TLS_KEYS.find((key) => values.has(key));
   if (target.kind === 'sidelog') {
     if (tlsKey !== undefined || !mayBePlain) return true;

@@ -1,6 +1,7 @@
 // The URL of a forward. No message repeats it, since it may hold a password or a key.
 import { isIP } from 'node:net';
 import { type Address, formatAddress } from '../../text/units.ts';
+import { hostOf, portOf } from '../../upstream/dial.ts';
 
 const SIDELOG_PORT = 8400;
 const SCHEMES = 'a URL that begins with https://, http:// or sidelog://';
@@ -39,11 +40,11 @@ function httpTarget(text: string, rest: string): Target {
     throw new RangeError('the URL is ambiguous; write / and ? in a password as %2F and %3F, other @ as %40');
   }
   const url = URL.canParse(text) && !rest.startsWith('/') ? new URL(text) : null;
-  const host = url?.hostname.replace(/^\[|\]$/g, '') ?? '';
+  const host = url === null ? '' : hostOf(url);
   if (url === null || !isHost(host) || url.port === '0') {
     throw new RangeError('the URL has no valid host and port; expected https://HOST[:PORT][/PATH]');
   }
-  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+  const port = portOf(url);
   // Many webhook URLs have their key in the path.
   const shown = url.pathname === '/' ? url.origin : `${url.origin}/…`;
   return { kind: 'http', url, addresses: [{ host, port }], shown };

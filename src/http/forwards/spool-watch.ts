@@ -1,0 +1,97 @@
+// Tells the operator what the spool has turned away or left out. The sender is seldom in a position to: an
+// exporter drops what is refused, and never learns which of its headers are gone.
+//
+// Invariant: memory and log lines are bounded whatever clients send. Only forwarded logs are told apart.
+import type { ForwardSettings } from '../../forward/settings.ts';
+import { excerpt } from '../../text/lines.ts';
+import type { Logger } from '../../text/logger.ts';
+import { type SpoolSettings, spoolSettingsOfAll } from '../../wire/spooled.ts';
+import type { HttpError } from '../http-error.ts';
+import type { MetricsText } from '../metrics.ts';
+
+const SPOOL_URL = /^\/v1\/spool\/([^/?]*)/;
+const LINE_EVERY_MS = 60_000;
+/** Headers whose loss is logged, over all logs. */
+const TOLD_HEADERS_MAX = 256;
+const LOOKS_NEEDED = /signature|hmac|-sig$|tenant|org(anization)?-?id$|(account|project)-?id$/;
+
+interface Refusals {
+  /** '' for all logs without a forward. */
+  readonly log: string;
+  readonly status: number;
+  count: number;
+  toldAtMs: number;
+}
+
+export class SpoolWatch {
+  readonly #logger: Logger;
+  readonly #clockMs: () => number;
+  readonly #settings = new Map<string, SpoolSettings>();
+  readonly #refusals = new Map<string, Refusals>();
+  readonly #toldHeaders = new Set<string>();
+
+  constructor(forwards: readonly ForwardSettings[], logger: Logger, clockMs = () => performance.now()) {
+    this.#logger = logger;
+    this.#clockMs = clockMs;
+    for (const { log } of forwards) {
+      const ofLog = forwards.filter((forward) => forward.log === log);
+      this.#settings.set(log, spoolSettingsOfAll(ofLog.map(({ spool }) => spool)));
+    }
+  }
+
+  /** Undefined for a log without a forward. */
+  settingsOf(log: string): SpoolSettings | undefined {
+    return this.#settings.get(log);
+  }
+
+  /** Takes the refusal of any request, and ignores those that were not for the spool. */
+  refused(url: string, { status, message }: HttpError): void {
+    const named = SPOOL_URL.exec(url)?.[1];
+    if (named === undefined) return;
+    const log = this.#settings.has(named) ? named : '';
+    const key = `${status} ${log}`;
+    const refusals = this.#refusals.get(key) ?? { log, status, count: 0, toldAtMs: -Infinity };
+    this.#refusals.set(key, refusals);
+    refusals.count++;
+    const nowMs = this.#clockMs();
+    if (nowMs - refusals.toldAtMs < LINE_EVERY_MS) return;
+    refusals.toldAtMs = nowMs;
+    this.#logger.log('warn', 'spool refused a request', {
+      log: excerpt(named),
+      status,
+      reason: message,
+      total: refusals.count,
+      effect: `it is not stored, and its sender may drop it${status === 503 ? ' after some tries' : ''}`,
+      remedy: 'act on the reason; sidelog_spool_refused_requests_total counts all of them',
+    });
+  }
+
+  /** A header, by its name in lower case, was not stored. */
+  dropped(log: string, header: string): void {
+    if (!LOOKS_NEEDED.test(header) || this.#toldHeaders.size === TOLD_HEADERS_MAX) return;
+    const shown = excerpt(header);
+    if (this.#toldHeaders.has(`${log} ${shown}`)) return;
+    this.#toldHeaders.add(`${log} ${shown}`);
+    const setting = this.#settings.has(log)
+      ? "add it to the forward's keepHeaders"
+      : "only the keepHeaders of this log's forward can keep it";
+    this.#logger.log('warn', 'spool dropped a header', {
+      log,
+      header: shown,
+      effect: 'requests are stored without it, and their receiver may refuse or misfile them',
+      remedy: `none if it is not needed, or the forward's headersFile sets it; else ${setting}`,
+    });
+  }
+
+  addMetrics(text: MetricsText): void {
+    const name = 'sidelog_spool_refused_requests_total';
+    text.metric(
+      name,
+      'counter',
+      'Requests that the spool has refused; log is empty for one without a forward.',
+    );
+    for (const { log, status, count } of this.#refusals.values()) {
+      text.sample(name, count, { log, status: String(status) });
+    }
+  }
+}
