@@ -492,6 +492,7 @@ class RunningSidecar implements Sidecar {
       settings, node, threadPool, listener: this.listener, peers: this.peers, gossip: this.#parts.gossip, indexBackend: disk.mapBackend, version: __SIDELOG_VERSION__,
       certificateExpiresMs: this.tls?.expiresMs ?? null,
       work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
+      spool: this.#streams.spool,
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,
     };
   }

@@ -5,6 +5,7 @@ import { readU32, Writer, writeU16, writeU32 } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import { Compression } from '../wire/ops.ts';
+import { stamped } from '../wire/stamps.ts';
 
 /** A compressed batch of this raw size travels as it is. Smaller ones are joined, which saves round trips. */
 const KEEP_COMPRESSED_SIZE = 32 * 1024;
@@ -94,6 +95,8 @@ export interface JoinLimits {
   /** A single record may exceed it. */
   readonly sizeMax: number;
   readonly keepsCompressed: boolean;
+  /** The node's name, if each record is to get its stamp. */
+  readonly stamp?: string | undefined;
 }
 
 /** Copies records byte for byte, so keys, headers and client times stay. Throws as `records` does. */
@@ -111,7 +114,8 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
     }
     const records = recordsUnless(last !== undefined, source, next);
     if (records === null) break;
-    const { bytes, count: available } = records;
+    const { bytes: own, count: available } = records;
+    const bytes = limits.stamp === undefined ? own : stamped(own, limits.stamp, source.appendTime);
     const countMax = BATCH_RECORDS_MAX - (next - from);
     const room = Math.max(limits.sizeMax - w.length, last === undefined ? 4 + readU32(bytes, 0) : 0);
     const fitsWhole = bytes.length <= room && available <= countMax;
@@ -125,8 +129,8 @@ export function joinBatches(runs: readonly Buffer[], from: number, limits: JoinL
   return finish(w, from, next, last!, Compression.NONE);
 }
 
-function travelsCompressed(source: SourceBatch, { sizeMax, keepsCompressed }: JoinLimits): boolean {
-  if (!keepsCompressed || source.compression === Compression.NONE) return false;
+function travelsCompressed(source: SourceBatch, { sizeMax, keepsCompressed, stamp }: JoinLimits): boolean {
+  if (!keepsCompressed || stamp !== undefined || source.compression === Compression.NONE) return false;
   const { body } = source;
   if (readU32(body, 0) < KEEP_COMPRESSED_SIZE || BATCH_HEADER_SIZE + body.length > sizeMax) return false;
   try {

@@ -1,5 +1,6 @@
 // What the engine needs to know about one forward. Addresses, certificates and secrets stay with its upstream
 // (upstream.ts), so the engine has nothing secret that it could show.
+import type { SpoolSettings } from '../wire/spooled.ts';
 
 export interface ForwardSettings {
   /** Unique in a node, and valid as a log's name. Part of the origin and of the idempotency key. */
@@ -24,6 +25,10 @@ export interface ForwardSettings {
   readonly onRefusals?: RefusalPolicy | undefined;
   /** HTTP only: requests a second, at most; 0 = no limit. It may be a fraction. */
   readonly rate?: number | undefined;
+  /** What the spool stores in its log, and answers. */
+  readonly spool?: SpoolSettings | undefined;
+  /** Records are stamped with this node's name and their append time (wire/stamps.ts). */
+  readonly stamps?: boolean | undefined;
   /** Set if a leader of an older build would send something else. Nothing is sent below that version. */
   readonly needs?: { readonly version: number; readonly what: string } | undefined;
 }

@@ -171,7 +171,8 @@ export class SidelogSender implements Sender {
 
   async #join(row: ForwardRow, from: number): Promise<Joined> {
     const { end } = originAt(row, from);
-    const limits = { end, sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed };
+    const stamp = this.#parts.settings.stamps ? this.#parts.replica.context.nodeName : undefined;
+    const limits = { end, sizeMax: this.#sizeMax, keepsCompressed: this.#keepsCompressed, stamp };
     return joinBatches(await readBatches(this.#parts.replica, from, limits.sizeMax), from, limits);
   }
 

@@ -12,6 +12,7 @@ import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import { ErrorCode } from '../wire/errors.ts';
+import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { busiest, localForwards, localGroups } from './work-status.ts';
 import type { Work } from './work-status.ts';
 
@@ -66,6 +67,7 @@ export interface SidecarFacts {
   readonly node: Node;
   readonly listener: Listener;
   readonly work: Work;
+  readonly spool: SpoolWatch;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;
