@@ -2,10 +2,12 @@
 // another node it asks the leader. To its connection it is like a FETCH that waits.
 //
 // Invariant: records that were claimed for it are either sent or given back.
+import type { LogReplica } from '../replica/replica.ts';
 import type { Client, Fetching } from '../serve/client.ts';
 import { Errand } from '../serve/client.ts';
 import { READ_OVERHEAD_SIZE } from '../serve/fetch.ts';
 import type { NodeService } from '../serve/service.ts';
+import { mayReadRecords } from '../serve/sources.ts';
 import type { Waiting } from '../serve/tasks.ts';
 import { NOT_QUEUED } from '../serve/tasks.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
@@ -23,6 +25,7 @@ import { NONE, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import type { Claimant, Dispatcher } from './dispatcher.ts';
 import type { GroupService } from './service.ts';
+import { workerRef } from './workers.ts';
 
 /**
  * How long a claim waits at another node before it is renewed. That node hears of neither a CANCEL nor a
@@ -40,8 +43,9 @@ abstract class Claim implements Fetching, Waiting {
   deadlineMs: number;
   /** It counts among the waiting requests of its connection. */
   waiting = false;
-  readonly worker: number;
   readonly maxBytes: number;
+  /** The id of its worker's connection. */
+  protected readonly connection: number;
   protected readonly groups: GroupService;
   protected readonly service: NodeService;
   protected readonly client: Client;
@@ -59,7 +63,7 @@ abstract class Claim implements Fetching, Waiting {
     this.client = client;
     this.id = id;
     this.request = request;
-    this.worker = groups.workerOf(client, request.log, request.worker);
+    this.connection = groups.workerOf(client, request.log, request.worker);
     const frameBytes = session.peerMaxFrame - READ_OVERHEAD_SIZE;
     this.maxBytes = Math.min(request.maxBytes || CLAIM_BYTES_MAX, CLAIM_BYTES_MAX, frameBytes);
     this.waitsUntilMs = service.clockMs + (session.draining ? 0 : Math.min(request.waitMs, TIMEOUT_MS_MAX));
@@ -69,6 +73,10 @@ abstract class Claim implements Fetching, Waiting {
 
   /** Its wait is over. */
   abstract expire(): void;
+
+  protected get mayRead(): boolean {
+    return this.service.parts.policy.allows(this.client.session.identity, 'consume', this.request.log);
+  }
 
   hurry(): void {
     this.expire();
@@ -96,7 +104,7 @@ abstract class Claim implements Fetching, Waiting {
     const { session, gone } = this.client;
     const { log } = this.request;
     // The policy may have changed during the wait.
-    if (!this.service.parts.policy.allows(session.identity, 'consume', log)) {
+    if (!this.mayRead) {
       this.fail(ErrorCode.FORBIDDEN, { message: `"${session.identity.name}" may no longer consume ${log}` });
       return false;
     }
@@ -134,20 +142,27 @@ abstract class Claim implements Fetching, Waiting {
 }
 
 export class LocalClaim extends Claim implements Claimant {
+  readonly worker = workerRef(this.connection, this.client.session.identity.name, this.request.workerName);
   readonly maxRecords = this.request.maxRecords || 1;
   readonly leaseMs = this.request.leaseMs;
   /** Null once it has left the queue. */
   #dispatcher: Dispatcher | null = null;
+  #replica!: LogReplica;
   #isOverdue = false;
   #bytes = 0;
 
-  begin(dispatcher: Dispatcher): void {
+  begin(dispatcher: Dispatcher, replica: LogReplica): void {
+    this.#replica = replica;
     this.#dispatcher = dispatcher;
     dispatcher.add(this);
     dispatcher.dispatch();
     if (this.#dispatcher === null) return;
     if (this.leftMs === 0 || this.client.gone) this.expire();
     else if (this.countAsWaiting()) this.wakeAt(this.waitsUntilMs);
+  }
+
+  protected override get mayRead(): boolean {
+    return mayReadRecords(this.service.parts.policy, this.client.session.identity, this.#replica);
   }
 
   get mayTake(): boolean {
@@ -230,7 +245,7 @@ export class ForwardedClaim extends Claim {
     const mayWait = groups.waitsElsewhere < WAITS_ELSEWHERE_MAX;
     const waitMs = mayWait ? Math.min(this.#waitMs, WAIT_ELSEWHERE_MS) : 0;
     const maxBytes = Math.min(this.maxBytes, Math.ceil(BYTES_ELSEWHERE_MAX / this.client.fetches.size));
-    const request = { ...this.request, waitMs, maxBytes, worker: this.worker };
+    const request = { ...this.request, waitMs, maxBytes, worker: this.connection };
     groups.waitsElsewhere++;
     const answer = await errand
       .ask(Op.CLAIM, (w) => claimRequest.write(w, request))

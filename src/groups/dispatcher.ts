@@ -13,7 +13,7 @@ import {
   CLAIMED_OVERHEAD_SIZE,
   CLAIMED_RETRIED,
   makeToken,
-  Settle,
+  RowState,
 } from '../wire/groups.ts';
 import { NONE } from '../wire/limits.ts';
 import { DeadLetters } from './dead-letters.ts';
@@ -23,6 +23,11 @@ import type { StoredRecord } from '../replica/records/chunk.ts';
 import { bytesOf } from '../replica/records/chunk.ts';
 import { keyHashOf } from './records.ts';
 import { Schedule } from './schedule.ts';
+import { Throttle } from './throttle.ts';
+import { UnseenClaims } from './unseen-claims.ts';
+import { WaitingLetters } from './waiting-letters.ts';
+import type { WorkerRef } from './workers.ts';
+import { Roster } from './workers.ts';
 
 /** A read that has failed is tried again after this time. */
 const READ_AGAIN_MS = 2_000;
@@ -32,7 +37,7 @@ const LETTER_PATIENCE_MS = 1_000;
 
 /** A claim, as the dispatcher sees it. */
 export interface Claimant {
-  readonly worker: number;
+  readonly worker: WorkerRef;
   readonly maxRecords: number;
   readonly maxBytes: number;
   /** 0 = the group's. */
@@ -57,13 +62,15 @@ export class Dispatcher {
   readonly group: GroupRows;
   readonly schedule: Schedule;
   readonly letters: DeadLetters;
+  readonly waitingLetters: WaitingLetters;
+  readonly roster: Roster;
   readonly #leader: Leader;
   readonly #dispatchSoon: () => void;
   readonly #claims = new Set<Claimant>();
   /** Those of `#claims` that wait no longer than it takes to look. */
   readonly #overdue = new Set<Claimant>();
-  /** Of claims that were never delivered. */
-  #toRelease: TokenParts[] = [];
+  readonly #throttle = new Throttle();
+  readonly #unseen: UnseenClaims;
   #reading: { readonly sinceMs: number; readonly isLetter: boolean } | null = null;
   #failure = { message: '', atMs: 0 };
   #scanAtMs = 0;
@@ -75,6 +82,15 @@ export class Dispatcher {
     this.#dispatchSoon = dispatchSoon;
     this.schedule = new Schedule(leader.table, group, leader.stage, leader.nowMs);
     this.letters = new DeadLetters(leader, this.schedule, dispatchSoon);
+    this.waitingLetters = new WaitingLetters(leader, this.schedule, this.letters, dispatchSoon);
+    this.roster = new Roster(leader.nowMs);
+    this.#unseen = new UnseenClaims(leader, this.schedule);
+    this.catchUp();
+  }
+
+  /** It needs ticks, and would forget something if its log were closed. */
+  get isBusy(): boolean {
+    return this.#claims.size > 0 || this.group.size > 0 || this.#throttle.isCounting;
   }
 
   get waitingClaims(): number {
@@ -86,7 +102,40 @@ export class Dispatcher {
     return this.#leader.nowMs - this.#failure.atMs < FAILURE_SHOWN_MS ? this.#failure.message : '';
   }
 
+  /** How many claims of each worker wait. */
+  claimsByWorker(): Map<number, number> {
+    const counts = new Map<number, number>();
+    for (const { worker } of this.#claims) counts.set(worker.id, (counts.get(worker.id) ?? 0) + 1);
+    return counts;
+  }
+
+  /** Those that hold a record, wait for one, or have asked lately. */
+  workerIds(): Set<number> {
+    return new Set([...this.#busyWorkers(), ...this.roster.present(this.#leader.nowMs)]);
+  }
+
+  forgetSilentWorkers(): void {
+    this.roster.forgetSilent(this.#busyWorkers(), this.#leader.nowMs);
+  }
+
+  #busyWorkers(): Set<number> {
+    return new Set([...this.schedule.slots.holdings.workers(), ...this.claimsByWorker().keys()]);
+  }
+
+  /** Tells the schedule of trims and of the time. Call it before anything else in a turn. */
+  catchUp(): void {
+    const { context, nowMs } = this.#leader;
+    this.schedule.noticeTrims();
+    this.schedule.noticeClock(context.dueClock.aheadMs(), nowMs);
+  }
+
+  releaseUnseen(term: number, tokens: readonly TokenParts[]): void {
+    this.#unseen.inherit(term, tokens);
+    this.#dispatchSoon();
+  }
+
   add(claim: Claimant): void {
+    this.roster.see(claim.worker, this.#leader.nowMs);
     this.#claims.add(claim);
   }
 
@@ -106,6 +155,7 @@ export class Dispatcher {
   /** The group is deleted, or this node leads no more. */
   end(): void {
     this.letters.end();
+    this.#unseen.passOn();
     const claims = [...this.#claims];
     this.#claims.clear();
     this.#overdue.clear();
@@ -118,7 +168,8 @@ export class Dispatcher {
       this.#readLettersAtMs = nowMs + READ_AGAIN_MS;
     }
     if (this.#leader.mayStage) {
-      this.schedule.noticeTrims();
+      this.#leader.upgrade();
+      this.catchUp();
       this.schedule.expire(nowMs);
     }
     this.dispatch();
@@ -128,8 +179,8 @@ export class Dispatcher {
   dispatch(): void {
     const { mayStage } = this.#leader;
     if (mayStage) {
-      this.schedule.noticeTrims();
-      this.#release();
+      this.catchUp();
+      this.#unseen.release();
       this.#serveClaims();
       this.letters.write();
       if (this.#reading !== null) return;
@@ -142,21 +193,32 @@ export class Dispatcher {
     }
   }
 
+  /** What there is, is shared among the claims, so that no worker idles while another has a burst to itself. */
   #serveClaims(): void {
+    const { group } = this;
+    const { slots } = this.schedule;
+    const { replica, nowMs } = this.#leader;
+    let room = this.#throttle.room(group.config.controls, group.counts[RowState.HELD]!, nowMs);
+    let claimsLeft = this.#claims.size;
     for (const claim of this.#claims) {
-      if (!claim.mayTake) continue;
-      const picked = this.#pickSuspect(claim) ?? this.#pickReady(claim);
+      if (room === 0) return;
+      const available = Math.min(room, slots.ready.size + replica.overlay.nextOffset - group.next);
+      const share = Math.max(1, Math.ceil(available / claimsLeft--));
+      const worker = claim.worker.id;
+      if (!claim.mayTake || !slots.holdings.admits(worker)) continue;
+      const picked = this.#pickSuspect(worker) ?? this.#pickReady(claim, Math.min(claim.maxRecords, share));
       if (picked.length > 0) {
+        room -= picked.length;
         this.remove(claim);
         this.#answer(claim, picked);
-      } else if (this.#reading !== null || !this.schedule.hasSuspects) {
-        // Only a suspect can be for one worker and not for another.
+      } else if (this.#reading !== null || slots.isolated.size === 0) {
+        // Only an isolated record can be for one worker and not for another.
         return;
       }
     }
   }
 
-  #pickSuspect({ worker }: Claimant): Picked[] | null {
+  #pickSuspect(worker: number): Picked[] | null {
     for (let row = this.schedule.nextSuspect(worker); row !== undefined; ) {
       const record = this.#recordOf(row);
       if (record === 'later') return [];
@@ -169,7 +231,7 @@ export class Dispatcher {
     return null;
   }
 
-  #pickReady({ worker, maxRecords, maxBytes }: Claimant): Picked[] {
+  #pickReady({ worker, maxBytes }: Claimant, maxRecords: number): Picked[] {
     const picked: Picked[] = [];
     let bytes = 0;
     while (picked.length < maxRecords) {
@@ -183,7 +245,7 @@ export class Dispatcher {
       if (record === 'never') continue;
       bytes += sizeOf(record);
       if (bytes > maxBytes && picked.length > 0) break;
-      this.schedule.pick(row, worker);
+      this.schedule.pick(row, worker.id);
       picked.push({ row, record });
     }
     return picked;
@@ -235,7 +297,7 @@ export class Dispatcher {
         break;
       }
       const key = group.settings.byKey ? keyHashOf(record) : NO_KEY;
-      if (key === NO_KEY || !(newKeys.has(key) || schedule.isKeyOpen(key))) free++;
+      if (key === NO_KEY || !(newKeys.has(key) || schedule.slots.isKeyOpen(key))) free++;
       if (key !== NO_KEY) newKeys.add(key);
       keys.push(key);
       bytes += sizeOf(record);
@@ -252,7 +314,7 @@ export class Dispatcher {
     const ended = (failure: string): void => {
       if (this.#reading === reading) this.#reading = null;
       if (failure !== '') this.#failure = { message: failure, atMs: this.#leader.nowMs };
-      if (this.#leader.table.get(this.group.name) === this.group) this.dispatch();
+      if (this.#leader.has(this.group)) this.dispatch();
     };
     load().then(
       () => ended(''),
@@ -267,14 +329,23 @@ export class Dispatcher {
   /** An empty answer says that there is nothing, which only a confirmed leader knows. */
   #answer(claim: Claimant, picked: readonly Picked[]): void {
     const { group, schedule } = this;
-    const { replica, service } = this.#leader;
+    const { replica, service, nowMs } = this.#leader;
     const { maxAttempts } = group.settings;
-    const leaseMs = claim.leaseMs || group.settings.leaseMs;
+    const { controls } = group.config;
+    const timeoutMs = controls.timeoutMs || undefined;
+    const leaseMs = Math.min(claim.leaseMs || group.settings.leaseMs, timeoutMs ?? Infinity);
     const rows = picked.map(({ row }) => row);
-    if (rows.length > 0) schedule.claim(rows, leaseMs);
+    if (rows.length > 0) {
+      schedule.claim(rows, leaseMs);
+      this.#throttle.began(controls, rows.length, nowMs);
+    }
+    this.roster.see(claim.worker, nowMs);
     const tokens = rows.map(({ offset, claim }) => ({ groupId: group.id, claim, offset }));
-    const records = picked.map((one, at) => claimedRecord(one, makeToken(replica.uid, tokens[at]!)));
-    const answer = { leaseMs, maxAttempts, backlog: group.backlog(replica.overlay.nextOffset), records };
+    const records = picked.map((one, at) => {
+      return claimedRecord(one, makeToken(replica.uid, tokens[at]!), controls.isolation);
+    });
+    const backlog = group.backlog(replica.overlay.nextOffset);
+    const answer = { leaseMs, maxAttempts, backlog, records, timeoutMs };
     claim.taken(picked.reduce((bytes, { record }) => bytes + sizeOf(record), 0));
     const { modules } = replica;
     (rows.length > 0 ? modules.committed(service.deadline()) : modules.confirmed(service.deadline())).then(
@@ -288,21 +359,9 @@ export class Dispatcher {
 
   #delivered(tokens: readonly TokenParts[], isTaken: boolean): void {
     if (isTaken) this.schedule.startLeases(tokens, this.#leader.nowMs);
-    else this.#toRelease.push(...tokens);
+    else this.#unseen.add(tokens);
     // Other claims of its connection may have waited for this one.
     if (!isTaken || this.#claims.size > 0) this.#dispatchSoon();
-  }
-
-  #release(): void {
-    if (this.#toRelease.length === 0) return;
-    const requests = this.#toRelease.map((token) => ({
-      token,
-      action: Settle.RELEASE,
-      delayMs: NONE,
-      error: '',
-    }));
-    this.#toRelease = [];
-    this.schedule.settle(requests, this.#leader.nowMs);
   }
 }
 
@@ -310,8 +369,9 @@ function sizeOf({ start, end }: StoredRecord): number {
   return CLAIMED_OVERHEAD_SIZE + end - start;
 }
 
-function claimedRecord({ row, record }: Picked, token: Buffer): ClaimedRecord {
-  const flags = (row.isSuspect ? CLAIMED_ALONE : 0) | (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED);
+function claimedRecord({ row, record }: Picked, token: Buffer, isolation: boolean): ClaimedRecord {
+  const isAlone = row.isSuspect && isolation;
+  const flags = (isAlone ? CLAIMED_ALONE : 0) | (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED);
   const { appendTime, term } = record;
   return {
     token,

@@ -1,68 +1,95 @@
-// The requests about groups (wire/groups.ts). Each is parsed here and carried out at the log's leader.
-import { GROUPS } from '../replica/modules/groups.ts';
+// The table of the requests about groups, and those that workers make. Each is parsed here and carried out at
+// the log's leader.
+import type { VersionNeed } from '../node/active-version.ts';
+import { JOBS_VERSION } from '../node/active-version.ts';
 import { RoomFor } from '../replica/context.ts';
 import { GroupChangeType } from '../replica/modules/group-changes.ts';
+import { GROUPS } from '../replica/modules/groups.ts';
 import type { Action } from '../serve/policy.ts';
 import type { Handlers } from '../serve/service.ts';
-import { lacksVersion } from '../serve/version.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
-import { asDefineGroup, newConfig } from '../wire/group-settings.ts';
+import { alterGroupRequest, asDefineGroup, defineGroupRequest } from '../wire/group-settings.ts';
 import * as wire from '../wire/groups.ts';
-import { Outcome, readToken } from '../wire/groups.ts';
-import type { Values } from '../wire/layout.ts';
+import { Outcome, readToken, Settle } from '../wire/groups.ts';
+import * as jobs from '../wire/jobs.ts';
 import { Op } from '../wire/ops.ts';
+import { alterGroup } from './alter.ts';
 import { ForwardedClaim, LocalClaim } from './claim.ts';
-import { checkBeforeUpgrade, createGroup } from './create.ts';
-import type { Leader } from './leader.ts';
-import type { LedGroup } from './log-groups.ts';
-import type { Reply } from './requests.ts';
+import { createGroup } from './create.ts';
+import { describeGroups } from './describe.ts';
+import { changeJob, describeJob, discardDead, listJobs, purgeGroup, retryDead } from './job-handlers.ts';
+import type { RequestOf } from './requests.ts';
 import { GroupRequest } from './requests.ts';
 import type { GroupService } from './service.ts';
+import { workerRef } from './workers.ts';
 
-type RequestOf<Layout> = GroupRequest<Values<Layout> & { log: string }>;
+const A_GROUP: VersionNeed = { version: GROUPS.activeVersion, what: 'a group', mayRaise: false };
 
-export function groupHandlers(groups: GroupService): Handlers {
-  return {
-    ...handler(groups, Op.CREATE_GROUP, wire.createGroupRequest, 'manage', create),
-    ...handler(groups, Op.DELETE_GROUP, wire.deleteGroupRequest, 'manage', remove),
-    ...handler(groups, Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, 'describe', describe),
-    ...handler(groups, Op.CLAIM, wire.claimRequest, 'consume', claim),
-    ...handler(groups, Op.SETTLE, wire.settleRequest, 'consume', settle),
-    ...handler(groups, Op.EXTEND, wire.extendRequest, 'consume', extend),
-    ...handler(groups, Op.RETRY_DEAD, wire.retryDeadRequest, 'manage', retryDead),
-    ...handler(groups, Op.WORKER_GONE, wire.workerGoneRequest, 'consume', workerGone),
-  };
+function later(what: string, mayRaise = false): VersionNeed {
+  return { version: JOBS_VERSION, what, mayRaise };
 }
 
-function handler<Fields extends { log: string }>(
-  groups: GroupService,
-  op: Op,
-  codec: Codec<Fields>,
-  action: Action,
-  handle: (request: GroupRequest<Fields>) => void,
-): Handlers {
-  const kind = { op, codec, action };
-  const handleOp: Handlers[Op] = (_service, client, id, payload) => {
-    // Tokens and the log_uid are views, and the payload is valid only during this call.
-    const fields = codec.read(new Reader(Buffer.from(payload.rest())));
-    const request = new GroupRequest(groups, client, id, kind, fields);
-    if (request.hasVersion()) handle(request);
-  };
-  return { [op]: handleOp };
+export function groupHandlers(groups: GroupService): Handlers {
+  const handlers: Handlers = {};
+
+  function add<Fields extends { log: string }>(
+    op: Op,
+    codec: Codec<Fields>,
+    action: Action,
+    handle: (request: GroupRequest<Fields>) => void,
+    needOf: (fields: Fields) => VersionNeed = () => A_GROUP,
+  ): void {
+    handlers[op] = (_service, client, id, payload) => {
+      // Tokens and the log_uid are views, and the payload is valid only during this call.
+      const fields = codec.read(new Reader(Buffer.from(payload.rest())));
+      const request = new GroupRequest(
+        groups,
+        client,
+        id,
+        { op, codec, action, need: needOf(fields) },
+        fields,
+      );
+      if (request.mayGoOn()) handle(request);
+    };
+  }
+
+  const raising = (what: string) => (): VersionNeed => later(what, true);
+  const looking = (): VersionNeed => later('a look at single jobs');
+  add(Op.CREATE_GROUP, wire.createGroupRequest, 'manage', create, () => ({ ...A_GROUP, mayRaise: true }));
+  add(Op.DEFINE_GROUP, defineGroupRequest, 'manage', define, raising('a group with these settings'));
+  add(Op.ALTER_GROUP, alterGroupRequest, 'manage', alterGroup, raising('changing a group'));
+  add(Op.DELETE_GROUP, wire.deleteGroupRequest, 'manage', remove);
+  add(Op.PURGE_GROUP, jobs.purgeGroupRequest, 'manage', purgeGroup, raising('purging a group'));
+  add(Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, 'describe', describeGroups);
+  add(Op.INSPECT_GROUPS, wire.describeGroupsRequest, 'describe', describeGroups);
+  add(Op.LIST_JOBS, jobs.listJobsRequest, 'describe', listJobs, looking);
+  add(Op.DESCRIBE_JOB, jobs.describeJobRequest, 'describe', describeJob, looking);
+  add(Op.CHANGE_JOB, jobs.changeJobRequest, 'manage', changeJob, raising('handling a single job'));
+  add(Op.RETRY_DEAD, wire.retryDeadRequest, 'manage', retryDead);
+  add(Op.DISCARD_DEAD, wire.retryDeadRequest, 'manage', discardDead, raising('discarding dead letters'));
+  add(Op.CLAIM, wire.claimRequest, 'consume', claim);
+  add(Op.SETTLE, wire.settleRequest, 'consume', settle, needOfSettle);
+  add(Op.EXTEND, wire.extendRequest, 'consume', extend, needOfExtend);
+  add(Op.WORKER_GONE, wire.workerGoneRequest, 'consume', workerGone);
+  add(Op.RELEASE_UNSEEN, wire.releaseUnseenRequest, 'consume', releaseUnseen);
+  return handlers;
+}
+
+function needOfSettle({ settlements }: wire.SettleRequest): VersionNeed {
+  return settlements.some(({ action }) => action === Settle.SNOOZE) ? later('snooze') : A_GROUP;
+}
+
+function needOfExtend({ leaseMs }: wire.ExtendRequest): VersionNeed {
+  return leaseMs === undefined ? A_GROUP : later('an extension with a length');
 }
 
 function create(request: RequestOf<typeof wire.createGroupRequest>): void {
-  const { settings } = newConfig(asDefineGroup(request.fields));
-  request.atLeader(null, async (replica) => {
-    if (lacksVersion(request.service, GROUPS.activeVersion)) {
-      await checkBeforeUpgrade(request, replica, settings);
-      request.repeatWithVersion();
-      return undefined;
-    }
-    const created = Number(await createGroup(request, replica, settings));
-    return (w) => wire.createGroupResponse.write(w, { created });
-  });
+  createGroup(request, asDefineGroup(request.fields));
+}
+
+function define(request: RequestOf<typeof defineGroupRequest>): void {
+  createGroup(request, request.fields);
 }
 
 function remove(request: RequestOf<typeof wire.deleteGroupRequest>): void {
@@ -75,31 +102,14 @@ function remove(request: RequestOf<typeof wire.deleteGroupRequest>): void {
   });
 }
 
-function describe(request: RequestOf<typeof wire.describeGroupsRequest>): void {
-  const { service, client, fields } = request;
-  const answer = async (replica: Leader['replica'], groups: LedGroup[]): Promise<Reply> => {
-    await Promise.all(groups.map(({ stats }) => stats.refresh()));
-    const mayConsume = service.parts.policy.allows(client.session.identity, 'consume', fields.log);
-    const infos = groups.map(({ stats }) => ({
-      ...stats.info(),
-      open: fields.group === '' ? [] : stats.open(mayConsume),
-    }));
-    await replica.modules.confirmed(service.deadline());
-    return (w) => wire.describeGroupsResponse.write(w, { logUid: replica.uid, groups: infos });
-  };
-  if (fields.group !== '')
-    request.atGroup(fields.group, null, (group, log) => answer(log.leader.replica, [group]));
-  else request.atLeader(null, (replica) => answer(replica, request.groups.of(replica)?.all() ?? []));
-}
-
 function claim(request: RequestOf<typeof wire.claimRequest>): void {
-  const { client, id, fields } = request;
+  const { groups, client, id, fields } = request;
   if (request.placeElsewhere() !== null) {
-    void new ForwardedClaim(request.groups, client, id, fields).run();
+    void new ForwardedClaim(groups, client, id, fields).run();
     return;
   }
-  request.atGroup(fields.group, RoomFor.MAINTENANCE, ({ dispatcher }) => {
-    new LocalClaim(request.groups, client, id, fields).begin(dispatcher);
+  request.atGroup(fields.group, RoomFor.MAINTENANCE, ({ dispatcher }, { leader: { replica } }) => {
+    new LocalClaim(groups, client, id, fields).begin(dispatcher, replica);
     return undefined;
   });
 }
@@ -122,35 +132,30 @@ function settle(request: RequestOf<typeof wire.settleRequest>): void {
 }
 
 function extend(request: RequestOf<typeof wire.extendRequest>): void {
-  const { service, client, op, id, fields } = request;
-  const workerOf = (): number => request.groups.workerOf(client, fields.log, fields.worker);
+  const { groups, service, client, op, id, fields } = request;
+  const { log, tokens, leaseMs, workerName } = fields;
   const place = request.placeElsewhere();
   if (place !== null) {
     const w = new Writer();
-    wire.extendRequest.write(w, { ...fields, worker: workerOf() });
+    wire.extendRequest.write(w, { ...fields, worker: groups.workerOf(client, log, fields.worker) });
     service.forwarder.pass(client, op, id, place, w.view());
     return;
   }
-  request.atGroup(
-    fields.group,
-    null,
-    async ({ dispatcher: { schedule } }, { leader: { replica, nowMs } }) => {
-      const worker = workerOf();
-      const outcomes = fields.tokens.map((token) =>
-        schedule.extend(readToken(token, replica.uid), worker, nowMs),
-      );
-      await replica.modules.confirmed(service.deadline());
-      return (w) => wire.outcomesResponse.write(w, { outcomes });
-    },
-  );
-}
-
-function retryDead(request: RequestOf<typeof wire.retryDeadRequest>): void {
-  const { group, maxRecords } = request.fields;
-  request.atGroup(group, RoomFor.MAINTENANCE, async ({ dispatcher }, { leader: { replica } }) => {
-    replica.pin();
-    const result = await dispatcher.letters.retry(maxRecords).finally(() => replica.unpin());
-    return (w) => wire.retryDeadResponse.write(w, result);
+  const isWritten = leaseMs !== undefined;
+  request.atGroup(fields.group, isWritten ? RoomFor.MAINTENANCE : null, async ({ dispatcher }, led) => {
+    const { replica, nowMs } = led.leader;
+    const { schedule, roster } = dispatcher;
+    const connection = groups.workerOf(client, log, fields.worker);
+    const worker = workerRef(connection, client.session.identity.name, workerName);
+    if (isWritten) led.dispatchSoon();
+    const outcomes = tokens.map((token) =>
+      schedule.extend(readToken(token, replica.uid), worker.id, nowMs, leaseMs),
+    );
+    if (schedule.slots.holdings.countOf(worker.id) > 0) roster.see(worker, nowMs);
+    const { modules } = replica;
+    const hasChanged = isWritten && outcomes.includes(Outcome.OK);
+    await (hasChanged ? modules.committed(service.deadline()) : modules.confirmed(service.deadline()));
+    return (w) => wire.outcomesResponse.write(w, { outcomes });
   });
 }
 
@@ -159,7 +164,17 @@ function workerGone(request: RequestOf<typeof wire.workerGoneRequest>): void {
   request.atLeader(null, (replica) => {
     for (const { dispatcher } of request.groups.of(replica)?.all() ?? []) {
       dispatcher.schedule.workerGone(fields.worker, service.clockMs);
+      dispatcher.roster.gone(fields.worker);
     }
+    return Promise.resolve(null);
+  });
+}
+
+function releaseUnseen(request: RequestOf<typeof wire.releaseUnseenRequest>): void {
+  const { group, term, tokens } = request.fields;
+  request.atGroup(group, RoomFor.MAINTENANCE, ({ dispatcher }, { leader: { replica } }) => {
+    const parts = tokens.flatMap((token) => readToken(token, replica.uid) ?? []);
+    dispatcher.releaseUnseen(term, parts);
     return Promise.resolve(null);
   });
 }

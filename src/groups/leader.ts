@@ -1,16 +1,20 @@
 // What the parts of a log's groups share while this node leads the log.
+import { JOBS_VERSION } from '../node/active-version.ts';
 import type { NodeContext } from '../node/context.ts';
 import { RoomFor } from '../replica/context.ts';
 import type { GroupChange } from '../replica/modules/group-changes.ts';
+import { GroupChangeType } from '../replica/modules/group-changes.ts';
+import type { GroupRows } from '../replica/modules/group-rows.ts';
 import type { GroupTable } from '../replica/modules/groups.ts';
 import { GROUPS } from '../replica/modules/groups.ts';
+import { LogRecords } from '../replica/records/log-records.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { writeErrorOptions } from '../replica/writes.ts';
 import type { NodeService } from '../serve/service.ts';
+import { lacksVersion } from '../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { OPEN_PER_GROUP_MAX, OPEN_PER_GROUP_MIN, OPEN_PER_LOG_MAX } from '../wire/groups.ts';
 import { Op } from '../wire/ops.ts';
-import { LogRecords } from '../replica/records/log-records.ts';
 
 /** Room on disk that is asked for before changes are staged. */
 const ENTRY_SIZE = 4_096;
@@ -22,6 +26,27 @@ export function refusalOf(replica: LogReplica, room: RoomFor | null): ProtocolEr
   return code === 0 ? null : new ProtocolError(code, writeErrorOptions(replica, code, 0, null));
 }
 
+/** A refusal that rests on the leader's view waits until that is committed and confirmed (I13). */
+export async function refuseByState(
+  service: NodeService,
+  replica: LogReplica,
+  refusal: ProtocolError,
+): Promise<never> {
+  await replica.modules.confirmed(service.deadline());
+  throw refusal;
+}
+
+/** The first change under active version 3 upgrades the log's groups. */
+export function stageChange(service: NodeService, replica: LogReplica, change: GroupChange): void {
+  upgrade(service, replica);
+  replica.modules.stage(GROUPS, change);
+}
+
+function upgrade(service: NodeService, { modules }: LogReplica): void {
+  if (modules.view(GROUPS).isUpgraded || lacksVersion(service, JOBS_VERSION)) return;
+  modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });
+}
+
 export class Leader {
   readonly service: NodeService;
   readonly context: NodeContext;
@@ -29,13 +54,18 @@ export class Leader {
   /** The leader's view: with all that is staged or uncommitted. */
   readonly table: GroupTable;
   readonly records: LogRecords;
+  readonly term: number;
+  /** Claims up to this number are of earlier leaders. */
+  readonly inheritedClaim: number;
   isStopped = false;
 
   constructor(service: NodeService, replica: LogReplica) {
     this.service = service;
     this.context = service.parts.context;
     this.replica = replica;
+    this.term = replica.group.term;
     this.table = replica.modules.view(GROUPS);
+    this.inheritedClaim = this.table.lastClaim;
     this.records = new LogRecords(replica, { seesUncommitted: true });
   }
 
@@ -62,7 +92,32 @@ export class Leader {
     return refusalOf(this.replica, RoomFor.MAINTENANCE) ?? new ProtocolError(ErrorCode.NO_LEADER);
   }
 
-  readonly stage = (change: GroupChange): void => this.replica.modules.stage(GROUPS, change);
+  /** False once the group is deleted. */
+  has(group: GroupRows): boolean {
+    return this.table.get(group.name) === group;
+  }
+
+  refuseByState(refusal: ProtocolError): Promise<never> {
+    return refuseByState(this.service, this.replica, refusal);
+  }
+
+  readonly stage = (change: GroupChange): void => {
+    if (change.type === GroupChangeType.DIE) this.#noteUid(change.groupId);
+    stageChange(this.service, this.replica, change);
+  };
+
+  /** For open records from before active version 3, which should not wait for a change to get its rules. */
+  upgrade(): void {
+    upgrade(this.service, this.replica);
+  }
+
+  /** Before each death: see `LetterLedger.hasHad`. */
+  #noteUid(groupId: number): void {
+    this.upgrade();
+    const logUid = this.replica.descriptor.uid;
+    if (!this.table.isUpgraded || this.table.byId(groupId)!.letters.logUid === logUid) return;
+    this.stage({ type: GroupChangeType.NOTE_UID, groupId, logUid });
+  }
 
   /** How many more rows a group that has `rows` may make. */
   roomFor(rows: number): number {

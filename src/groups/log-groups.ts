@@ -2,9 +2,10 @@
 // records are appended.
 import type { LeaderTask } from '../node/leader-work.ts';
 import type { GroupRows } from '../replica/modules/group-rows.ts';
-import type { GroupInfo } from '../wire/groups.ts';
+import type { GroupDetails } from '../wire/jobs.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { GroupStats } from './stats.ts';
+import { Jobs } from './jobs.ts';
 import type { Leader } from './leader.ts';
 
 const STATS_EVERY_MS = 1_000;
@@ -13,11 +14,12 @@ const STATS_EVERY_MS = 1_000;
 export interface LedGroup {
   readonly dispatcher: Dispatcher;
   readonly stats: GroupStats;
+  readonly jobs: Jobs;
 }
 
 export class LogGroups implements LeaderTask {
   readonly leader: Leader;
-  readonly #stopped: (last: GroupInfo[]) => void;
+  readonly #stopped: (last: GroupDetails[]) => void;
   readonly #groups = new Map<GroupRows, LedGroup>();
   /** How many lost records of each group the server's log has been told of. */
   readonly #lostTold = new WeakMap<GroupRows, number>();
@@ -26,13 +28,15 @@ export class LogGroups implements LeaderTask {
   #statsAtMs = 0;
 
   /** `before` is what the log's last task gave to `stopped`: a trim may have opened the log ahead of this one. */
-  constructor(leader: Leader, before: readonly GroupInfo[], stopped: (last: GroupInfo[]) => void) {
+  constructor(leader: Leader, before: readonly GroupDetails[], stopped: (last: GroupDetails[]) => void) {
     this.leader = leader;
     this.#stopped = stopped;
     for (const group of leader.table.groups()) this.#led(group);
-    for (const { group: name, lost } of before) {
+    for (const { group: name, lost, unattendedMs } of before) {
       const group = leader.table.get(name);
-      if (group !== undefined && lost < group.totals.lost) this.#lostTold.set(group, lost);
+      if (group === undefined) continue;
+      if (lost < group.totals.lost) this.#lostTold.set(group, lost);
+      this.#led(group).dispatcher.roster.attendedMs -= unattendedMs;
     }
     leader.replica.modules.onRecords = this.#onRecords;
   }
@@ -78,14 +82,17 @@ export class LogGroups implements LeaderTask {
   tick(nowMs: number): void {
     let isBusy = false;
     for (const { dispatcher } of this.#groups.values()) {
-      if (dispatcher.waitingClaims === 0 && dispatcher.group.size === 0) continue;
+      if (!dispatcher.isBusy) continue;
       isBusy = true;
       dispatcher.tick(nowMs);
     }
     this.#setPinned(isBusy);
     if (nowMs >= this.#statsAtMs) {
       this.#statsAtMs = nowMs + STATS_EVERY_MS;
-      for (const { stats } of this.#groups.values()) void stats.refresh();
+      for (const { stats, dispatcher } of this.#groups.values()) {
+        void stats.refresh();
+        dispatcher.forgetSilentWorkers();
+      }
       this.#warnOfLosses();
     }
   }
@@ -103,7 +110,11 @@ export class LogGroups implements LeaderTask {
     let led = this.#groups.get(group);
     if (led === undefined) {
       const dispatcher = new Dispatcher(this.leader, group, this.dispatchSoon);
-      led = { dispatcher, stats: new GroupStats(this.leader, dispatcher) };
+      led = {
+        dispatcher,
+        stats: new GroupStats(this.leader, dispatcher),
+        jobs: new Jobs(this.leader, dispatcher),
+      };
       this.#groups.set(group, led);
       this.#lostTold.set(group, group.totals.lost);
     }

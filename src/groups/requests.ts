@@ -1,4 +1,5 @@
 // What the handlers of all group requests share: the way to the log's leader, and to a group there.
+import type { VersionNeed } from '../node/active-version.ts';
 import type { Place } from '../node/directory.ts';
 import type { RoomFor } from '../replica/context.ts';
 import { GROUPS } from '../replica/modules/groups.ts';
@@ -6,12 +7,15 @@ import type { LogReplica } from '../replica/replica.ts';
 import type { Client } from '../serve/client.ts';
 import { Errand } from '../serve/client.ts';
 import type { Action } from '../serve/policy.ts';
+import { mayReadRecords } from '../serve/sources.ts';
 import type { NodeService } from '../serve/service.ts';
 import { lacksVersion, withVersion } from '../serve/version.ts';
 import type { Codec, Writer } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { Op } from '../wire/ops.ts';
-import { refusalOf } from './leader.ts';
+import type { Values } from '../wire/layout.ts';
+import type { Op } from '../wire/ops.ts';
+import { traitsOf } from '../wire/ops.ts';
+import { refusalOf, refuseByState } from './leader.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupService } from './service.ts';
 
@@ -21,6 +25,15 @@ export type Reply = ((w: Writer) => void) | null;
 interface Named {
   readonly log: string;
   readonly logUid?: Buffer | undefined;
+}
+
+export type RequestOf<Layout> = GroupRequest<Values<Layout> & { log: string }>;
+
+interface RequestKind<Fields> {
+  readonly op: Op;
+  readonly codec: Codec<Fields>;
+  readonly action: Action;
+  readonly need: VersionNeed;
 }
 
 /** Names of groups that an error lists. */
@@ -33,14 +46,15 @@ export class GroupRequest<Fields extends Named> {
   readonly op: Op;
   readonly id: number;
   readonly fields: Fields;
-  readonly #codec: Codec<Fields>;
+  readonly #write: (w: Writer) => void;
   readonly #action: Action;
+  readonly #need: VersionNeed;
 
   constructor(
     groups: GroupService,
     client: Client,
     id: number,
-    { op, codec, action }: { op: Op; codec: Codec<Fields>; action: Action },
+    { op, codec, action, need }: RequestKind<Fields>,
     fields: Fields,
   ) {
     this.groups = groups;
@@ -49,34 +63,41 @@ export class GroupRequest<Fields extends Named> {
     this.op = op;
     this.id = id;
     this.fields = fields;
-    this.#codec = codec;
+    this.#write = (w) => codec.write(w, fields);
     this.#action = action;
+    this.#need = need;
+  }
+
+  get lacksVersion(): boolean {
+    return lacksVersion(this.service, this.#need.version);
   }
 
   /**
-   * False if it was answered, or is handled anew once the active version allows groups. Only CREATE_GROUP
-   * raises it, on a single node, and goes on there to be checked first. Without a cluster the rest can go on
-   * too: they find that there is no group.
+   * False if it was answered, or is handled anew once the active version allows it. One that may raise the
+   * version of a single node goes on to be checked first, and must then ask `lacksVersion`. Without a cluster
+   * those go on too that only read, or will find that there is no group.
    */
-  hasVersion(): boolean {
-    const { service, op } = this;
-    const mayRaise = op === Op.CREATE_GROUP;
-    if (!lacksVersion(service, GROUPS.activeVersion)) return true;
-    const { cluster } = service.parts.directory;
-    if (!mayRaise && cluster === null) return true;
+  mayGoOn(): boolean {
+    if (!this.lacksVersion) return true;
+    const { mayRaise, version } = this.#need;
+    const { cluster } = this.service.parts.directory;
+    const isHarmless = version === GROUPS.activeVersion || traitsOf(this.op).effect === 'none';
+    if (!mayRaise && isHarmless && cluster === null) return true;
     if (this.#find() === null) return false;
     if (mayRaise && (cluster === null || cluster.describe().nodes.length === 1)) return true;
     this.repeatWithVersion();
     return false;
   }
 
-  /** Has it handled anew once the active version allows groups, or refused. */
+  /** Has it handled anew once the active version allows it, or refused. */
   repeatWithVersion(): void {
     const { service, client, op, id } = this;
-    const mayRaise = op === Op.CREATE_GROUP;
-    withVersion(service, client, op, id, { version: GROUPS.activeVersion, what: 'a group', mayRaise }, () => {
-      client.askAgain(id, op, (w) => this.#codec.write(w, this.fields));
-    });
+    withVersion(service, client, op, id, this.#need, () => client.askAgain(id, op, this.#write));
+  }
+
+  /** Whether its client may see what quotes the records of this log. */
+  mayRead(replica: LogReplica): boolean {
+    return mayReadRecords(this.service.parts.policy, this.client.session.identity, replica);
   }
 
   /** The log, if the request is one of this node's own clients that another node must answer. */
@@ -100,38 +121,40 @@ export class GroupRequest<Fields extends Named> {
     service.withLog(client, op, id, fields.log, fields.logUid, this.#action, (replica) => {
       const refusal = refusalOf(replica, room);
       if (refusal !== null) return client.refuse(id, op, refusal);
-      work(replica)?.then(
-        (reply) => {
-          if (reply !== undefined) client.session.reply(id, op, reply);
-        },
-        (error: unknown) => {
-          if (!(error instanceof ProtocolError)) throw error;
-          client.refuse(id, op, error);
-        },
-      );
+      const working = work(replica);
+      if (working !== undefined) this.answer(working);
     });
+  }
+
+  /** With the reply or the refusal. Undefined = it is answered in another way. */
+  answer(working: Promise<Reply | undefined>): void {
+    const { client, op, id } = this;
+    working.then(
+      (reply) => {
+        if (reply !== undefined) client.session.reply(id, op, reply);
+      },
+      (error: unknown) => {
+        if (!(error instanceof ProtocolError)) throw error;
+        client.refuse(id, op, error);
+      },
+    );
   }
 
   /** The same for a request about one group. */
   atGroup(
     name: string,
     room: RoomFor | null,
-    work: (group: LedGroup, log: LogGroups) => Promise<Reply> | undefined,
+    work: (group: LedGroup, log: LogGroups) => Promise<Reply | undefined> | undefined,
   ): void {
     this.atLeader(room, (replica) => {
       const log = this.groups.of(replica);
       const group = log?.get(name) ?? null;
-      if (log === null || group === null) return this.refuseByState(replica, notFound(replica, name));
+      if (log === null || group === null)
+        return refuseByState(this.service, replica, notFound(replica, name));
       log.keepOpen();
-      group.dispatcher.schedule.noticeTrims();
+      group.dispatcher.catchUp();
       return work(group, log);
     });
-  }
-
-  /** A refusal that rests on the leader's view waits until that is committed and confirmed (I13). */
-  async refuseByState(replica: LogReplica, refusal: ProtocolError): Promise<never> {
-    await replica.modules.confirmed(this.service.deadline());
-    throw refusal;
   }
 
   #find(): Place | null {

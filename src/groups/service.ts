@@ -9,21 +9,21 @@ import type { Client } from '../serve/client.ts';
 import { Errand } from '../serve/client.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
-import { ProtocolError } from '../wire/errors.ts';
-import type { GroupInfo } from '../wire/groups.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { workerGoneRequest } from '../wire/groups.ts';
+import type { GroupDetails } from '../wire/jobs.ts';
 import { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import { groupHandlers } from './handlers.ts';
 import { Leader } from './leader.ts';
 import { LogGroups } from './log-groups.ts';
-import { UNKNOWN_WORKER } from './schedule.ts';
+import { UNKNOWN_WORKER } from './workers.ts';
 
 /** The groups of one log, for status pages and metrics. */
 export interface LogGroupStats {
   readonly log: string;
   readonly logUid: Buffer;
-  readonly groups: readonly GroupInfo[];
+  readonly groups: readonly GroupDetails[];
 }
 
 /** A connection of this node that has claimed or extended. */
@@ -39,9 +39,11 @@ export class GroupService implements LeaderService<LogGroups> {
   readonly service: NodeService;
   readonly #node: Node;
   readonly #workers = new WeakMap<Client, Worker>();
+  /** The last of the works that each log has in turn. */
+  readonly #lastInTurn = new WeakMap<LogReplica, Promise<unknown>>();
   readonly #wereOpen = new WeakSet<LogSlot>();
-  /** Of logs that were closed for want of use, and when. Nothing changes in them but the age. */
-  readonly #closed = new WeakMap<LogSlot, { groups: GroupInfo[]; atMs: number }>();
+  /** Of logs that were closed for want of use, and when. Nothing changes in them but the ages. */
+  readonly #closed = new WeakMap<LogSlot, { groups: GroupDetails[]; atMs: number }>();
 
   constructor(service: NodeService, node: Node) {
     this.service = service;
@@ -57,7 +59,7 @@ export class GroupService implements LeaderService<LogGroups> {
     const { ages, clock } = this.#node.context;
     // The note outlives a restart, and tells `needsOpen` of the log before anybody asks for it.
     if (ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
-    const before = this.#closed.get(slot)?.groups ?? [];
+    const before = this.#statsOfClosed(slot);
     return new LogGroups(new Leader(this.service, replica), before, (groups) => {
       if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
       else this.#closed.delete(slot);
@@ -80,6 +82,22 @@ export class GroupService implements LeaderService<LogGroups> {
     return slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
   }
 
+  /** Runs what makes dead-letter logs for a log one after the other, so that each can count those before it. */
+  inTurn<T>(replica: LogReplica, work: () => Promise<T>): Promise<T> {
+    const deadlineMs = this.service.deadline();
+    replica.pin();
+    const result = (this.#lastInTurn.get(replica) ?? Promise.resolve())
+      .then(() => {
+        if (this.service.clockMs < deadlineMs) return work();
+        const message = `other groups of ${replica.name} are still being created or changed: try again`;
+        throw new ProtocolError(ErrorCode.OVERLOADED, { message });
+      })
+      .finally(() => replica.unpin());
+    const ended = result.catch(() => {});
+    this.#lastInTurn.set(replica, ended);
+    return result;
+  }
+
   /** The groups of the logs that this node leads, by log and name. It waits for nothing. */
   stats(): LogGroupStats[] {
     const stats: LogGroupStats[] = [];
@@ -90,7 +108,7 @@ export class GroupService implements LeaderService<LogGroups> {
     return stats.sort((a, b) => (a.log < b.log ? -1 : 1));
   }
 
-  #statsOfOpen(slot: LogSlot): GroupInfo[] {
+  #statsOfOpen(slot: LogSlot): GroupDetails[] {
     const groups = this.#node.leaderWork.taskOf(this, slot)?.all() ?? [];
     return groups.map(({ stats }) => {
       void stats.refresh();
@@ -98,13 +116,17 @@ export class GroupService implements LeaderService<LogGroups> {
     });
   }
 
-  #statsOfClosed(slot: LogSlot): GroupInfo[] {
+  #statsOfClosed(slot: LogSlot): GroupDetails[] {
     const closed = this.#closed.get(slot);
     if (closed === undefined || slot.sleep !== null) return [];
     const passedMs = Math.floor(this.service.clockMs - closed.atMs);
     return closed.groups.map((info) => ({
       ...info,
       oldestAgeMs: info.oldestAgeMs && info.oldestAgeMs + passedMs,
+      waitMs: info.waitMs && info.waitMs + passedMs,
+      // A log is not closed while a worker holds a record or waits for one.
+      workerCount: 0,
+      unattendedMs: info.backlog > 0 && !info.paused ? Math.max(1, info.unattendedMs + passedMs) : 0,
     }));
   }
 
@@ -124,10 +146,13 @@ export class GroupService implements LeaderService<LogGroups> {
     return worker.id;
   }
 
-  /** A connection has ended. If a leader does not hear of it, the leases just run their full time. */
+  /**
+   * A connection has ended. If this node has ended it, the worker may be busy and well, and its leases run
+   * their full time. So they do if a leader does not hear of it.
+   */
   closed(client: Client): void {
     const worker = this.#workers.get(client);
-    if (worker === undefined) return;
+    if (worker === undefined || client.session.isEndedByPeer !== true) return;
     for (const log of worker.logs) {
       const errand = new Errand(this.service, SERVER_IDENTITY);
       errand

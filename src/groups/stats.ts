@@ -1,7 +1,9 @@
-// What people see of a group: in DESCRIBE_GROUPS, on the status page and in the metrics.
+// What people see of a group: in DESCRIBE_GROUPS and INSPECT_GROUPS, on the status page and in the metrics.
 import type { Row } from '../replica/modules/group-rows.ts';
+import type { StoredRecord } from '../replica/records/chunk.ts';
+import { READ_ONE_SIZE } from '../replica/records/log-records.ts';
 import { ProtocolError } from '../wire/errors.ts';
-import type { GroupInfo, OpenRecordInfo } from '../wire/groups.ts';
+import type { OpenRecordInfo } from '../wire/groups.ts';
 import {
   Blocked,
   GROUP_BY_KEY,
@@ -10,20 +12,20 @@ import {
   OPEN_SHOWN_MAX,
   RowState,
 } from '../wire/groups.ts';
-import { NONE } from '../wire/limits.ts';
+import type { GroupDetails, WorkerInfo } from '../wire/jobs.ts';
+import { WORKERS_SHOWN_MAX } from '../wire/jobs.ts';
+import { NONE, U32_MAX } from '../wire/limits.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
-import { READ_ONE_SIZE } from '../replica/records/log-records.ts';
-import type { StoredRecord } from '../replica/records/chunk.ts';
 
 /** Each read that finds damage is logged, so one that has failed is not repeated at once. */
 const READ_AGAIN_MS = 30_000;
 
-export class GroupStats {
+/** The age of one record after another, as far as it was looked up. */
+class RecordAge {
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
-  /** The oldest record of the backlog, when it was last looked up. */
-  #oldest = { offset: NONE, appendTime: 0 };
+  #known = { offset: NONE, appendTime: 0 };
   #reading: Promise<void> | null = null;
   #readAtMs = 0;
 
@@ -32,17 +34,23 @@ export class GroupStats {
     this.#dispatcher = dispatcher;
   }
 
-  /** Looks up the time of the oldest record. Null = there is nothing to wait for. Never rejects. */
-  refresh(): Promise<void> | null {
+  /** 0 = there is no such record. */
+  get ms(): number {
+    const { appendTime } = this.#known;
+    return appendTime > 0 ? Math.max(1, Math.floor(this.#leader.context.clock.nowMs() - appendTime)) : 0;
+  }
+
+  /** Of this row, or else of the first record that has none. Null = there is nothing to wait for. */
+  lookUp(row: Row | undefined): Promise<void> | null {
     const { group, letters } = this.#dispatcher;
-    const { records, replica, leads } = this.#leader;
-    if (!leads) return null;
-    const row: Row | undefined = group.rows().next().value;
-    const offset = row?.offset ?? (group.next < replica.overlay.nextOffset ? group.next : NONE);
-    if (offset === NONE) this.#oldest = { offset, appendTime: 0 };
-    if (offset === this.#oldest.offset) return null;
+    const { records, replica } = this.#leader;
+    let unreached = group.next;
+    while (group.canceledAhead.has(unreached)) unreached++;
+    const offset = row?.offset ?? (unreached < replica.overlay.nextOffset ? unreached : NONE);
+    if (offset === NONE) this.#known = { offset, appendTime: 0 };
+    if (offset === this.#known.offset) return null;
     const note = ({ appendTime }: StoredRecord): void => {
-      this.#oldest = { offset, appendTime };
+      this.#known = { offset, appendTime };
     };
     const known = row === undefined ? records.peek(offset, READ_ONE_SIZE) : letters.peek(row);
     if (known !== null) {
@@ -61,49 +69,116 @@ export class GroupStats {
     // A dead-letter log may be out of reach, and that is when people ask.
     return row === undefined || row.letterOffset === NONE ? this.#reading : null;
   }
+}
+
+export class GroupStats {
+  readonly #leader: Leader;
+  readonly #dispatcher: Dispatcher;
+  /** Of the backlog, and of the records that have had no attempt. */
+  readonly #oldest: RecordAge;
+  readonly #oldestUntried: RecordAge;
+
+  constructor(leader: Leader, dispatcher: Dispatcher) {
+    this.#leader = leader;
+    this.#dispatcher = dispatcher;
+    this.#oldest = new RecordAge(leader, dispatcher);
+    this.#oldestUntried = new RecordAge(leader, dispatcher);
+  }
+
+  /** Looks up the times of the oldest records. Null = there is nothing to wait for. Never rejects. */
+  refresh(): Promise<unknown> | null {
+    if (!this.#leader.leads) return null;
+    const { group } = this.#dispatcher;
+    const reads = [
+      this.#oldest.lookUp(group.rows().next().value),
+      this.#oldestUntried.lookUp(this.#untried()),
+    ];
+    return reads.every((read) => read === null) ? null : Promise.all(reads);
+  }
 
   /** Reads nothing. */
-  info(): GroupInfo {
-    const { group, waitingClaims } = this.#dispatcher;
-    const { replica, context } = this.#leader;
+  info(): GroupDetails {
+    const { group, schedule, roster, waitingClaims } = this.#dispatcher;
+    const { replica, nowMs } = this.#leader;
     const { byKey, ...settings } = group.settings;
-    const { counts } = group;
+    const { controls } = group.config;
+    schedule.noticeTrims();
+    const held = group.counts[RowState.HELD]!;
+    const dying = group.counts[RowState.DYING]!;
+    const delayed = schedule.slots.delays.size;
     const backlog = group.backlog(replica.overlay.nextOffset);
-    const { appendTime } = this.#oldest;
-    const hasAge = backlog > 0 && appendTime > 0;
+    const oldestAgeMs = backlog > 0 ? this.#oldest.ms : 0;
+    const workerCount = this.#dispatcher.workerIds().size;
+    const isUnattended = workerCount === 0 && !controls.paused && backlog > delayed + dying;
     const [blocked, blockedReason] = this.#blocked();
     return {
       group: group.name,
       flags: byKey ? GROUP_BY_KEY : 0,
       ...settings,
+      ...controls,
       lowestOffset: group.lowestOffset,
       nextOffset: group.next,
       backlog,
-      waiting: counts[RowState.WAITING]!,
-      held: counts[RowState.HELD]!,
-      delayed: counts[RowState.DELAYED]!,
-      dying: counts[RowState.DYING]!,
+      waiting: group.size - held - delayed - dying,
+      held,
+      delayed,
+      dying,
       waitingClaims,
-      oldestAgeMs: hasAge ? Math.max(1, Math.floor(context.clock.nowMs() - appendTime)) : 0,
+      oldestAgeMs,
       ...group.totals,
+      deadWaiting: group.letters.waiting,
+      waitMs: backlog > 0 ? this.#oldestUntried.ms : 0,
+      unattendedMs: isUnattended
+        ? Math.max(1, Math.min(Math.floor(nowMs - roster.attendedMs), oldestAgeMs))
+        : 0,
+      workerCount,
       blocked,
       blockedReason,
       open: [],
+      workers: [],
+      labels: {},
     };
   }
 
-  /** The lowest open records. An error text may quote its record, so not everybody sees it. */
-  open(withErrors: boolean): OpenRecordInfo[] {
+  /** With all that is shown only of a single group. An error text may quote its record. */
+  details(withErrors: boolean): GroupDetails {
+    const { labels } = this.#dispatcher.group.config;
+    return { ...this.info(), open: this.#open(withErrors), workers: this.#workers(), labels };
+  }
+
+  #untried(): Row | undefined {
+    const { group } = this.#dispatcher;
+    if (group.counts[RowState.WAITING] === 0) return undefined;
+    for (const row of group.rows()) if (row.claim === 0 && row.letterOffset === NONE) return row;
+    return undefined;
+  }
+
+  #open(withErrors: boolean): OpenRecordInfo[] {
     const { group, schedule } = this.#dispatcher;
-    schedule.noticeTrims();
     const lowest = [...group.rows()].sort((a, b) => a.offset - b.offset).slice(0, OPEN_SHOWN_MAX);
-    return lowest.map((row) => ({
-      offset: row.offset,
-      state: row.state,
-      attempts: row.attempts,
-      ...schedule.standingOf(row, this.#leader.nowMs),
-      error: withErrors ? row.error : '',
-    }));
+    return lowest.map((row) => {
+      const { state, leftMs, blocks } = schedule.statusOf(row, this.#leader.nowMs);
+      const { offset, attempts } = row;
+      return { offset, state, attempts, leftMs, blocks, error: withErrors ? row.error : '' };
+    });
+  }
+
+  #workers(): WorkerInfo[] {
+    const { roster, schedule } = this.#dispatcher;
+    const claims = this.#dispatcher.claimsByWorker();
+    const workers = [...this.#dispatcher.workerIds()].map((id) => {
+      const seen = roster.get(id);
+      const waitingClaims = claims.get(id) ?? 0;
+      const isSilent = seen !== undefined && waitingClaims === 0;
+      return {
+        name: seen?.worker.name ?? '',
+        identity: seen?.worker.identity ?? '',
+        held: schedule.slots.holdings.countOf(id),
+        waitingClaims,
+        silentMs: isSilent ? Math.min(Math.floor(this.#leader.nowMs - seen.seenMs), U32_MAX) : 0,
+      };
+    });
+    return workers.sort((a, b) => b.held - a.held || (a.name < b.name ? -1 : 1)).slice(0, WORKERS_SHOWN_MAX);
   }
 
   #blocked(): [Blocked, string] {
@@ -122,8 +197,7 @@ export class GroupStats {
       const full = `the groups of this log have ${OPEN_PER_LOG_MAX} open records, which is the limit`;
       return [Blocked.LOG_FULL, `${full}: work them off, or delete a group that is not needed`];
     }
-    schedule.noticeTrims();
-    const blocker = schedule.worstBlocker();
+    const blocker = schedule.slots.worstBlocker();
     const cause =
       blocker === null
         ? 'newer records wait until some of them are settled'

@@ -25,6 +25,12 @@ export class DueClock {
     return nowMs < CLOCK_SET_MS ? null : nowMs;
   }
 
+  /** What turns a monotonic time into such a time; null as for `nowMs`. */
+  aheadMs(): number | null {
+    const nowMs = this.nowMs();
+    return nowMs === null ? null : nowMs - this.#clock.monotonicMs();
+  }
+
   /** Called at each tick of the node, since a jump counts only while it is watched. */
   observe(): void {
     this.#clock.observe();

@@ -5,12 +5,13 @@
 // as after a recovery that lost entries, it is written again: twice is better than never.
 import { sha256 } from '@noble/hashes/sha2.js';
 import { BatchBuilder } from '../wire/batch.ts';
-import { deadLetterRecord, sizeAlone } from '../wire/dead-letter.ts';
+import { deadLetterRecord, letterSizeMax, SHARING_CHECK, sizeAlone } from '../wire/dead-letter.ts';
 import type { DeadLetter, DeadLetterSource } from '../wire/dead-letter.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
 import { SERVER_ORIGIN_PREFIX } from '../wire/origin.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../wire/session/logs.ts';
+import { shortened } from '../wire/shortened.ts';
 
 /** The records of a source that are dying, as its committed state has them. */
 export interface Dying {
@@ -44,7 +45,7 @@ export class DeadLetterWriter {
   readonly #source: DeadLetterSource;
   readonly #ownBatchBytesMax: number;
   /** Lowered when the leader of the dead-letter log takes less, until those letters are written. */
-  #batchBytesMax: number;
+  #letterSizeMax: number;
 
   /** `logs` must be open for SERVER_IDENTITY. */
   constructor(logs: Logs, log: string, source: DeadLetterSource, batchBytesMax: number) {
@@ -52,7 +53,7 @@ export class DeadLetterWriter {
     this.#log = log;
     this.#source = source;
     this.#ownBatchBytesMax = batchBytesMax;
-    this.#batchBytesMax = batchBytesMax;
+    this.#letterSizeMax = letterSizeMax(batchBytesMax);
   }
 
   /**
@@ -66,7 +67,8 @@ export class DeadLetterWriter {
       throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
     }
     const origin = SERVER_ORIGIN_PREFIX + this.#source.log;
-    const claim = { origin, expected: NONE, next: 0, check: NO_BYTES, batch: NO_BYTES };
+    const check = this.#source.isShared === true ? SHARING_CHECK : NO_BYTES;
+    const claim = { origin, expected: NONE, next: 0, check, batch: NO_BYTES };
     const bind = (): Promise<void> =>
       unless(ErrorCode.CURSOR_MISMATCH, this.#logs.appendOrigin({ log }, claim));
     try {
@@ -85,7 +87,7 @@ export class DeadLetterWriter {
   async write(dying: Dying): Promise<Written> {
     const written = await this.#write(dying);
     // That leader may take more by the next letter, and a stub cannot be made whole afterwards.
-    this.#batchBytesMax = this.#ownBatchBytesMax;
+    this.#letterSizeMax = letterSizeMax(this.#ownBatchBytesMax);
     return written;
   }
 
@@ -95,7 +97,9 @@ export class DeadLetterWriter {
     } catch (error) {
       if (hasCode(error, ErrorCode.CURSOR_MISMATCH)) return this.#reconcile(dying, error);
       if (this.#takeLimit(error)) return this.#write(dying);
-      if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
+      // Another source that shares the log may have made it anew.
+      const isUnbound = this.#source.isShared === true && hasCode(error, ErrorCode.INVALID_ARGUMENT);
+      if (!isUnbound && !hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
       await this.prepare();
       return this.#append(dying, NONE);
     }
@@ -122,10 +126,11 @@ export class DeadLetterWriter {
 
   async #append(dying: Dying, expected: number): Promise<Written> {
     const builder = new BatchBuilder();
+    const batchSizeMax = Math.min(this.#ownBatchBytesMax, this.#letterSizeMax);
     let lost = 0;
     for (let at = 0; at < Math.min(dying.offsets.length, LETTERS_AT_ONCE); at++) {
       const { record, size, isStub } = await this.#load(dying, at);
-      if (at > 0 && builder.size + size - BATCH_HEADER_SIZE > this.#batchBytesMax) break;
+      if (at > 0 && builder.size + size - BATCH_HEADER_SIZE > batchSizeMax) break;
       builder.add(record);
       lost += Number(isStub);
     }
@@ -139,18 +144,24 @@ export class DeadLetterWriter {
 
   async #load(dying: Dying, at: number): Promise<Loaded> {
     const letter = await dying.load(at);
-    const record = deadLetterRecord(this.#source, letter);
-    const size = sizeAlone(record);
-    if (size <= this.#batchBytesMax) return { record, size, isStub: letter.record === null };
+    const whole = this.#loaded(letter);
+    const excess = whole.size - this.#letterSizeMax;
+    if (excess <= 0) return whole;
+    const cut = this.#loaded(withShorterError(letter, excess));
+    if (cut.size <= this.#letterSizeMax) return cut;
     const details = { ...letter.details, lost: 'the record and these headers do not fit into one batch' };
-    const stub = deadLetterRecord(this.#source, { offset: letter.offset, record: null, details });
-    return { record: stub, size: sizeAlone(stub), isStub: true };
+    return this.#loaded({ offset: letter.offset, record: null, details });
+  }
+
+  #loaded(letter: DeadLetter): Loaded {
+    const record = deadLetterRecord(this.#source, letter);
+    return { record, size: sizeAlone(record), isStub: letter.record === null };
   }
 
   #takeLimit(error: unknown): boolean {
     const limit = hasCode(error, ErrorCode.BATCH_TOO_LARGE) ? error.detail.limit : undefined;
-    if (limit === undefined || limit >= this.#batchBytesMax) return false;
-    this.#batchBytesMax = limit;
+    if (limit === undefined || limit >= this.#letterSizeMax) return false;
+    this.#letterSizeMax = limit;
     return true;
   }
 }
@@ -159,6 +170,17 @@ interface Loaded {
   readonly record: ReturnType<typeof deadLetterRecord>;
   readonly size: number;
   readonly isStub: boolean;
+}
+
+/** A group's letter has an `error`, and a forward's an `answer`. */
+function withShorterError(letter: DeadLetter, bytes: number): DeadLetter {
+  const key = 'error' in letter.details ? 'error' : 'answer';
+  const text = letter.details[key];
+  if (text === undefined) return letter;
+  return {
+    ...letter,
+    details: { ...letter.details, [key]: shortened(text, Buffer.byteLength(text) - bytes) },
+  };
 }
 
 /** Names the last of `count` letters. */

@@ -19,8 +19,8 @@ export function groupCalls(send: Send): Groups {
 
 function managing(send: Send): Managing {
   async function inspect({ log, logUid }: LogRef, group: string): Promise<jobs.GroupDetails[]> {
-    const { payload } = await send(Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, { log, logUid, group });
-    return wire.describeGroupsResponse.read(payload).groups.map(jobs.detailsOf);
+    const { payload } = await send(Op.INSPECT_GROUPS, wire.describeGroupsRequest, { log, logUid, group });
+    return jobs.inspectGroupsResponse.read(payload).groups;
   }
 
   return {

@@ -8,7 +8,9 @@ import { RoomFor } from '../replica/context.ts';
 import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { writeErrorOptions } from '../replica/writes.ts';
+import { checkClientBatch } from '../wire/batch.ts';
 import type { Reader } from '../wire/bytes.ts';
+import { letterSizeMax, SHARING_CHECK } from '../wire/dead-letter.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { Durability, Op } from '../wire/ops.ts';
@@ -74,7 +76,7 @@ async function append(
 ): Promise<AppendOriginResponse> {
   const { modules, overlay, uid: logUid } = replica;
   const { origin, next, check, batch } = request;
-  checkLog(replica, batch);
+  checkLog(replica, request);
   const baseOffset = overlay.nextOffset;
   const refusal = refusalByState(replica, request);
   if (refusal !== null || next === NONE) {
@@ -93,9 +95,8 @@ async function append(
 }
 
 /** Throws the refusals that do not depend on the log's entries. */
-function checkLog(replica: LogReplica, batch: Buffer): void {
-  const fault = batch.length === 0 ? 0 : replica.faultOf(batch, 0, batch.length);
-  if (fault !== 0) throw refused(replica, fault, replica.faultDetail(fault, batch, 0));
+function checkLog(replica: LogReplica, { origin, batch }: AppendOriginRequest): void {
+  if (batch.length > 0) checkBatch(replica, batch, isServerOrigin(origin));
   if (replica.descriptor.settings.durability !== Durability.FSYNC) {
     const remedy = 'use a log with the durability fsync';
     throw invalid(
@@ -107,11 +108,26 @@ function checkLog(replica: LogReplica, batch: Buffer): void {
   if (writes !== 0) throw refused(replica, writes);
 }
 
+/** A dead letter is a record that fitted a batch, and some headers. */
+function checkBatch(replica: LogReplica, batch: Buffer, isLetter: boolean): void {
+  const { context, descriptor } = replica;
+  const maxBatch = isLetter ? letterSizeMax(context.maxBatchBytes) : context.maxBatchBytes;
+  const fault = checkClientBatch(batch, 0, batch.length, { ...descriptor.settings, maxBatch });
+  if (fault === 0) return;
+  throw refused(
+    replica,
+    fault,
+    isLetter && batch.length > maxBatch ? maxBatch : replica.faultDetail(fault, batch, 0),
+  );
+}
+
 function refusalByState(replica: LogReplica, request: AppendOriginRequest): ProtocolError | null {
-  const { origin, expected, next, batch, fence = 0 } = request;
+  const { origin, expected, next, check, batch, fence = 0 } = request;
   const origins = replica.modules.view(ORIGINS);
-  if (isServerOrigin(origin) && origins.source !== '' && origins.source !== sourceOf(origin)) {
-    const message = `${replica.name} holds the dead letters of ${origins.source}: name another dead-letter log`;
+  const [source] = origins.sources;
+  const isOfOther = isServerOrigin(origin) && source !== undefined && !origins.sources.has(sourceOf(origin));
+  if (isOfOther && !check.equals(SHARING_CHECK)) {
+    const message = `${replica.name} holds the dead letters of ${source}: name another dead-letter log`;
     return invalid('log', message);
   }
   if (next === NONE) return null;

@@ -1,6 +1,7 @@
 // The form of a dead letter: the record as it was, with headers before its own that say where it came from
 // and why it was given up. Forwards and groups write the same form.
 import { BatchBuilder } from './batch.ts';
+import { BATCH_SIZE_MAX } from './limits.ts';
 import type { RecordInput } from './record.ts';
 
 /** Every header that a dead letter adds begins with it. */
@@ -9,11 +10,24 @@ export const DEAD_HEADER_PREFIX = 'dead-';
 /** Characters of a value of `details`; the rest is cut off. */
 const DETAIL_LENGTH_MAX = 1024;
 
+/** By so much a letter may exceed --max-batch. Frames have FRAME_OVERHEAD_SIZE to spare. */
+const LETTER_EXTRA_SIZE = 4_096;
+
+/** With this check a source binds a log that may hold the letters of other sources. */
+export const SHARING_CHECK = Buffer.from('shared');
+
+/** Of a batch with one letter. */
+export function letterSizeMax(batchSizeMax: number): number {
+  return Math.min(batchSizeMax + LETTER_EXTRA_SIZE, BATCH_SIZE_MAX);
+}
+
 export interface DeadLetterSource {
   readonly log: string;
   readonly kind: 'forward' | 'group';
   /** Of the forward or group. */
   readonly name: string;
+  /** Its dead-letter log may hold the letters of other logs too. Needs active version 3. */
+  readonly isShared?: boolean;
 }
 
 export interface DeadLetter {

@@ -55,6 +55,8 @@ export const CLAIM_RECORDS_MAX = 1_000;
 export const CLAIM_BYTES_MAX = 4 * 1024 * 1024;
 /** Bytes that are kept of a settlement's error text. A longer one is cut, not refused. */
 export const ERROR_SIZE_MAX = 1_024;
+/** What is kept while very many records of a log have long ones. */
+export const SHORT_ERROR_SIZE_MAX = 120;
 
 export const GROUPS_MAX = 100;
 /** Open records: those that a group has looked at and that are neither done nor dead. */

@@ -1,4 +1,4 @@
-// Looking into a group, and handling its jobs one by one (docs/protocol-jobs.md). A job is a record as one
+// Looking into a group, and handling its jobs one by one. A job is a record as one
 // group sees it, and is named by its offset. All of these requests are answered by the log's leader.
 import type { GroupControls } from './group-settings.ts';
 import { controlFields, DEFAULT_CONTROLS, labels } from './group-settings.ts';

@@ -131,7 +131,7 @@ test('a lease ends at its time and not before; the record then comes alone', asy
   await world.advance(1_000);
   assert.equal(await worker.extend(held), [EXPIRED, OK]);
   assert.equal(await worker.claim(), [], 'it waits for a second');
-  await world.advance(1_000);
+  await world.advance(1_200);
   await worker.produce('c');
   const again = await worker.claim(10);
   assert.equal(
@@ -157,7 +157,7 @@ test('redelivery waits twice as long each time, up to the longest delay', async 
     assert.equal(await worker.settle([...held, ...held], AGAIN), [OK, ALREADY_SETTLED]);
     await world.advance(delayMs - 1);
     assert.equal(await worker.claim(), []);
-    await world.advance(1);
+    await world.advance(1 + delayMs / 5);
     held = await worker.claim();
   }
   await worker.settle(held, AGAIN, { delayMs: 0 });
@@ -181,8 +181,10 @@ test('by key, a stuck record holds back its own key and nothing else', async () 
   await worker.settle(held.slice(1));
   assert.equal((await worker.claim(10)).map(textOf), ['b:2']);
   const [{ offset, blocks, error, leftMs }] = (await worker.show()).open;
-  assert.equal([offset, blocks, error, leftMs], [0, 1, 'no route', 1_000]);
-  await world.advance(1_000);
+  assert.equal([offset, blocks, error], [0, 1, 'no route']);
+  await world.advance(leftMs - 1);
+  assert.equal(await worker.claim(), []);
+  await world.advance(1);
   const again = await worker.claim(10);
   assert.equal(again.map(textOf), ['a:1']);
   await worker.settle(again, DEAD);
@@ -268,7 +270,7 @@ test('a crash keeps attempts and tokens, and starts leases anew', async () => {
   assert.equal(await back.settle(held.slice(1)), [OK, ALREADY_SETTLED]);
   await after.advance(9_000);
   assert.is((await back.show()).held, 1);
-  await after.advance(2_000);
+  await after.advance(2_200);
   const [again] = await back.claim();
   assert.equal([again.offset, again.attempt, fenceOf(again.token)], [0, 2, 4]);
 });

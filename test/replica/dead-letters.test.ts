@@ -17,7 +17,7 @@ function writerOf(world, source = 'default') {
 /** Record 13 is too large for a letter. */
 function dying(first, offsets, more = {}) {
   const load = async (at) => {
-    const value = offsets[at] === 13 ? Buffer.alloc(BATCH_BYTES) : `job ${offsets[at]}`;
+    const value = offsets[at] === 13 ? Buffer.alloc(BATCH_BYTES + 4_096) : `job ${offsets[at]}`;
     return {
       offset: offsets[at],
       record: { value, headers: [['dead-offset', 'own']] },

@@ -2,6 +2,7 @@
 // They carry results: the leader has read the records and the clock, and whoever applies them reads neither.
 import type { Codec } from '../../wire/bytes.ts';
 import { FieldError } from '../../wire/errors.ts';
+import { controlFields, labels } from '../../wire/group-settings.ts';
 import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import { list, listOf, str, struct, u16, u32, u64 } from '../../wire/layout.ts';
@@ -16,8 +17,22 @@ export const GroupChangeType = {
   RELEASE: 6,
   DELAY: 7,
   DIE: 8,
-  BURY: 9,
+  LETTERS_WRITTEN: 9,
   RETRY: 10,
+  // The rest needs active version 3.
+  UPGRADE: 11,
+  DEFINE: 12,
+  ALTER: 13,
+  DELAY_UNTIL: 14,
+  SNOOZE: 15,
+  WAKE: 16,
+  LEASE: 17,
+  CANCEL: 18,
+  END: 19,
+  PURGE: 20,
+  HANDLE_LETTER: 21,
+  DISCARD: 22,
+  NOTE_UID: 23,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -25,7 +40,7 @@ export const bool: Field<boolean> = {
   read: (r, field) => r.u8(field) !== 0,
 };
 
-function nested<T>({ write, read }: Codec<T>): Field<T> {
+export function nested<T>({ write, read }: Codec<T>): Field<T> {
   return { write, read };
 }
 
@@ -64,8 +79,14 @@ export const groupSettings = struct({
   deadLog: str,
 });
 
+export const groupConfig = struct({
+  settings: nested(groupSettings),
+  controls: nested(struct(controlFields)),
+  labels,
+});
+
 export type RetryProgress = Values<typeof retryProgress>;
-/** How far the dead letters have been brought back. */
+/** How far the dead letters have been handled in their order. */
 export const retryProgress = struct({
   /** Of the dead-letter log, in hex. Where it has another by now, `offset` says nothing. */
   logUid: str,
@@ -75,6 +96,10 @@ export const retryProgress = struct({
 });
 
 const failure = { groupId: u32, offset: u64, isExpiry: bool, error: str };
+/** `dueAt` is its end in Unix milliseconds; 0 = the leader's clock was not set. */
+const delay = { delayMs: u32, dueAt: u64 };
+const ofRow = { groupId: u32, offset: u64 };
+const revivedRows = list(struct({ offset: u64, key: u64, letterOffset: u64 }));
 
 const CODECS = {
   [GroupChangeType.CREATE]: struct({ name: str, series: str, next: u64, settings: nested(groupSettings) }),
@@ -87,12 +112,25 @@ const CODECS = {
   [GroupChangeType.DELAY]: struct({ ...failure, delayMs: u32 }),
   [GroupChangeType.DIE]: struct(failure),
   /** The letters of the first `count` dying rows are written; `lost` of them are stubs. */
-  [GroupChangeType.BURY]: struct({ groupId: u32, count: u16, lost: u16 }),
-  [GroupChangeType.RETRY]: struct({
-    groupId: u32,
-    progress: nested(retryProgress),
-    rows: list(struct({ offset: u64, key: u64, letterOffset: u64 })),
-  }),
+  [GroupChangeType.LETTERS_WRITTEN]: struct({ groupId: u32, count: u16, lost: u16 }),
+  [GroupChangeType.RETRY]: struct({ groupId: u32, progress: nested(retryProgress), rows: revivedRows }),
+  /** It comes once, before any other change of active version 3: see `GroupTable.isUpgraded`. */
+  [GroupChangeType.UPGRADE]: struct({}),
+  [GroupChangeType.DEFINE]: struct({ name: str, series: str, next: u64, config: nested(groupConfig) }),
+  [GroupChangeType.ALTER]: struct({ groupId: u32, config: nested(groupConfig) }),
+  [GroupChangeType.DELAY_UNTIL]: struct({ ...failure, ...delay }),
+  [GroupChangeType.SNOOZE]: struct({ ...ofRow, ...delay }),
+  [GroupChangeType.WAKE]: struct(ofRow),
+  [GroupChangeType.LEASE]: struct({ ...ofRow, leaseMs: u32 }),
+  [GroupChangeType.CANCEL]: struct(ofRow),
+  /** The attempt is over of a row that was trimmed or canceled while it was held. */
+  [GroupChangeType.END]: struct(ofRow),
+  [GroupChangeType.PURGE]: struct({ groupId: u32, next: u64 }),
+  /** One letter, out of turn. With a row it is retried, and without one discarded. */
+  [GroupChangeType.HANDLE_LETTER]: struct({ groupId: u32, number: u64, rows: revivedRows }),
+  [GroupChangeType.DISCARD]: struct({ groupId: u32, progress: nested(retryProgress), count: u64 }),
+  /** The deaths from here on happen under this log_uid, in hex. */
+  [GroupChangeType.NOTE_UID]: struct({ groupId: u32, logUid: str }),
 };
 type Codecs = typeof CODECS;
 

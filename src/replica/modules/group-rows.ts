@@ -1,21 +1,27 @@
 // The replicated state of one group: `next`, the first offset that it has not looked at, and one row for each
-// open record below it. What lies below `next` without a row is done, dead or lost.
+// open record below it. What lies below `next` without a row is done, dead, canceled or lost.
 //
-// Invariant: a row leaves only by being counted as one of these three.
+// Invariant: a record leaves only by being counted as one of these four.
 import type { Reader, Writer } from '../../wire/bytes.ts';
+import type { GroupConfig } from '../../wire/group-settings.ts';
+import { DEFAULT_CONTROLS } from '../../wire/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups.ts';
-import { RowState } from '../../wire/groups.ts';
+import { RowState, SHORT_ERROR_SIZE_MAX } from '../../wire/groups.ts';
 import type { Values } from '../../wire/layout.ts';
-import { oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../wire/layout.ts';
+import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { StateError } from '../control.ts';
-import type { RetryProgress } from './group-changes.ts';
-import { bool, groupSettings, retryProgress } from './group-changes.ts';
+import { bool, groupConfig, groupSettings, nested, retryProgress } from './group-changes.ts';
+import { LetterLedger } from './group-letters.ts';
 
 /** The key hash of a record that has no key, and of every record in a group without order by key. */
 export const NO_KEY = 0;
 
-export type Row = Values<typeof rowCodec>;
+/** Why a held row leaves when its attempt ends. Until then it keeps its key from going on. */
+export const Ending = { NONE: 0, TRIMMED: 1, CANCELED: 2 } as const;
+export type Ending = (typeof Ending)[keyof typeof Ending];
+
+export type Row = Values<typeof rowCodec> & Values<typeof laterRowCodec>;
 const rowCodec = struct({
   offset: u64,
   key: u64,
@@ -34,7 +40,13 @@ const rowCodec = struct({
   error: str,
 });
 
-export type Totals = Values<typeof totalsCodec>;
+const laterRowCodec = struct({
+  offset: u64,
+  /** When its delay ends, in Unix milliseconds; 0 = not known. */
+  dueAt: u64,
+  ending: oneOf(...Object.values(Ending)),
+});
+
 const totalsCodec = struct({
   attempts: u64,
   redeliveries: u64,
@@ -45,23 +57,53 @@ const totalsCodec = struct({
   retried: u64,
 });
 
+/** What active version 3 adds to a group. */
+const laterCodec = struct({
+  config: nested(groupConfig),
+  firstConfig: nested(groupConfig),
+  snoozed: u64,
+  canceled: u64,
+  discarded: u64,
+  canceledAhead: listOf(u64),
+  rows: list(laterRowCodec),
+});
+
+export type Totals = Values<typeof totalsCodec> & { snoozed: number; canceled: number; discarded: number };
+
+interface Failure {
+  readonly offset: number;
+  readonly isExpiry: boolean;
+  readonly error: string;
+}
+
+export function plainConfig(settings: GroupSettings): GroupConfig {
+  return { settings, controls: DEFAULT_CONTROLS, labels: {} };
+}
+
 export class GroupRows {
   readonly id: number;
   readonly name: string;
   /** Marks its dead letters. No other group has it, and it stays when the log gets another log_uid. */
   readonly series: string;
-  readonly settings: GroupSettings;
+  config: GroupConfig;
+  /** What it was created with. */
+  firstConfig: GroupConfig;
   next: number;
-  totals: Totals = { attempts: 0, redeliveries: 0, expiredLeases: 0, done: 0, dead: 0, lost: 0, retried: 0 };
-  retry: RetryProgress = { logUid: '', offset: 0, number: 0 };
+  readonly totals: Totals = {
+    ...{ attempts: 0, redeliveries: 0, expiredLeases: 0, done: 0, dead: 0, lost: 0, retried: 0 },
+    ...{ snoozed: 0, canceled: 0, discarded: 0 },
+  };
+  readonly letters = new LetterLedger();
   /** The offsets of the dying rows, in the order in which their letters are written. */
   readonly deaths: number[] = [];
-  /** Letters that are written, and so the number of the first of `deaths`. */
-  buried = 0;
+  /** Offsets from `next` on that are counted as canceled, and get no row. */
+  readonly canceledAhead = new Set<number>();
   /** Rows by `RowState`. */
   readonly counts = [0, 0, 0, 0, 0];
-  /** Rises when a trim has removed rows. It is no part of the state. */
-  trims = 0;
+  /** Characters of the rows' error texts, without the short ones. */
+  longErrorsLength = 0;
+  /** Rises when a trim or a purge has removed rows. It is no part of the state. */
+  sweeps = 0;
   /** In the order of their offsets. */
   readonly #rows = new Map<number, Row>();
   /** Rows that point at dead letters. They need nothing of the log, so no trim concerns them. */
@@ -69,16 +111,26 @@ export class GroupRows {
   /** The first of `#rows`; NONE = not known. */
   #lowest = NONE;
 
-  constructor(id: number, name: string, series: string, settings: GroupSettings, next: number) {
+  constructor(id: number, name: string, series: string, config: GroupConfig, next: number) {
     this.id = id;
     this.name = name;
     this.series = series;
-    this.settings = settings;
+    this.config = config;
+    this.firstConfig = config;
     this.next = next;
+  }
+
+  get settings(): GroupSettings {
+    return this.config.settings;
   }
 
   get size(): number {
     return this.#rows.size + this.#retried.size;
+  }
+
+  /** Rows that need the dead-letter log: their letters are to be written there, or read from there. */
+  get rowsWithLetters(): number {
+    return this.#retried.size + this.deaths.filter((offset) => this.#rows.has(offset)).length;
   }
 
   /** The lowest offset of the log that the group still needs. */
@@ -88,9 +140,9 @@ export class GroupRows {
     return this.#lowest;
   }
 
-  /** Records that are neither done, dead nor lost, in a log that ends at `nextOffset`. */
+  /** Records that are neither done, dead, canceled nor lost, in a log that ends at `nextOffset`. */
   backlog(nextOffset: number): number {
-    return this.size + Math.max(0, nextOffset - this.next);
+    return this.size + Math.max(0, nextOffset - this.next - this.canceledAhead.size);
   }
 
   get(offset: number): Row | undefined {
@@ -105,8 +157,18 @@ export class GroupRows {
 
   // Changes. Each throws StateError if it does not fit.
 
+  alter(config: GroupConfig): void {
+    if (config.settings.deadLog !== this.settings.deadLog) {
+      if (this.rowsWithLetters > 0) throw this.#misfit(NONE);
+      this.letters.advance({ logUid: '', offset: 0, number: this.letters.written });
+    }
+    this.config = config;
+  }
+
   open(count: number, keys: readonly number[]): void {
-    for (let i = 0; i < count; i++) this.#add(newRow(this.next++, keys[i] ?? NO_KEY, NONE));
+    for (let i = 0; i < count; i++, this.next++) {
+      if (!this.canceledAhead.delete(this.next)) this.#add(newRow(this.next, keys[i] ?? NO_KEY, NONE));
+    }
   }
 
   claim(offset: number, claim: number, leaseMs: number): void {
@@ -120,32 +182,75 @@ export class GroupRows {
     if (row.attempts > 1) this.totals.redeliveries++;
   }
 
+  setLease(offset: number, leaseMs: number): void {
+    const row = this.#living(offset);
+    if (row.state !== RowState.HELD) throw this.#misfit(offset);
+    row.ms = leaseMs;
+  }
+
   done(offset: number): void {
     this.#remove(this.#living(offset));
     this.totals.done++;
   }
 
   release(offset: number): void {
+    this.#takeBack(offset, RowState.WAITING);
+  }
+
+  snooze(offset: number, delayMs: number, dueAt: number): void {
+    const row = this.#takeBack(offset, RowState.DELAYED);
+    row.ms = delayMs;
+    row.dueAt = dueAt;
+    this.totals.snoozed++;
+  }
+
+  delay(failure: Failure, delayMs: number, dueAt: number): void {
+    const row = this.#fail(failure, RowState.DELAYED);
+    row.ms = delayMs;
+    row.dueAt = dueAt;
+  }
+
+  wake(offset: number): void {
     const row = this.#living(offset);
-    if (row.attempts === 0) throw this.#misfit(offset);
+    if (row.state !== RowState.DELAYED) throw this.#misfit(offset);
     this.#setState(row, RowState.WAITING);
-    row.isGivenBack = true;
-    row.attempts--;
   }
 
-  delay(offset: number, isExpiry: boolean, error: string, delayMs: number): void {
-    this.#fail(offset, RowState.DELAYED, isExpiry, error).ms = delayMs;
+  die(failure: Failure): void {
+    this.#fail(failure, RowState.DYING);
+    this.deaths.push(failure.offset);
   }
 
-  die(offset: number, isExpiry: boolean, error: string): void {
-    this.#fail(offset, RowState.DYING, isExpiry, error);
-    this.deaths.push(offset);
+  cancel(offset: number): void {
+    if (offset < this.next) {
+      this.#cancel(this.#living(offset));
+      return;
+    }
+    if (this.canceledAhead.has(offset)) throw this.#misfit(offset);
+    this.canceledAhead.add(offset);
+    this.totals.canceled++;
+  }
+
+  /** Cancels all below `next` but the dying rows. */
+  purge(next: number): void {
+    if (next < this.next) throw this.#misfit(next);
+    for (const row of this.rows()) if (row.state !== RowState.DYING) this.#cancel(row);
+    this.totals.canceled += this.#moveTo(next);
+    this.sweeps++;
+  }
+
+  /** The attempt of a row with an `ending` is over. */
+  end(offset: number): void {
+    const row = this.#living(offset);
+    if (row.ending === Ending.NONE) throw this.#misfit(offset);
+    this.#remove(row);
+    this.totals[row.ending === Ending.TRIMMED ? 'lost' : 'canceled']++;
   }
 
   lettersWritten(count: number, lost: number): void {
     if (count > this.deaths.length || lost > count) throw this.#misfit(NONE);
     for (const offset of this.deaths.splice(0, count)) this.#remove(this.get(offset)!);
-    this.buried += count;
+    this.letters.written += count;
     this.totals.dead += count - lost;
     this.totals.lost += lost;
   }
@@ -156,17 +261,21 @@ export class GroupRows {
     this.totals.retried++;
   }
 
-  /** A dying row stays: its letter has a number, and is written as a stub. */
-  trimmed(logStart: number): void {
+  /**
+   * A dying row stays: its letter has a number, and is written as a stub. With `keepsHeldKeys` a held row
+   * with a key stays too.
+   */
+  trimmed(logStart: number, keepsHeldKeys: boolean): void {
     if (this.lowestOffset >= logStart) return;
     const sizeBefore = this.size;
     for (const row of this.#rows.values()) {
       if (row.offset >= logStart) break;
-      if (row.state !== RowState.DYING) this.#remove(row);
+      const isKept = keepsHeldKeys && row.state === RowState.HELD && row.key !== NO_KEY;
+      if (isKept) row.ending ||= Ending.TRIMMED;
+      else if (row.state !== RowState.DYING) this.#remove(row);
     }
-    if (this.size < sizeBefore) this.trims++;
-    this.totals.lost += sizeBefore - this.size + Math.max(0, logStart - this.next);
-    this.next = Math.max(this.next, logStart);
+    if (this.size < sizeBefore) this.sweeps++;
+    this.totals.lost += sizeBefore - this.size + this.#moveTo(Math.max(this.next, logStart));
   }
 
   // Snapshots
@@ -177,9 +286,9 @@ export class GroupRows {
     w.str(this.series);
     groupSettings.write(w, this.settings);
     w.u64(this.next);
-    w.u64(this.buried);
+    w.u64(this.letters.written);
     totalsCodec.write(w, this.totals);
-    retryProgress.write(w, this.retry);
+    retryProgress.write(w, this.letters.progress);
     w.u32(this.size);
     for (const row of this.rows()) rowCodec.write(w, row);
     w.u32(this.deaths.length);
@@ -190,10 +299,10 @@ export class GroupRows {
     const id = r.u32('id');
     const name = r.str('name');
     const series = r.str('series');
-    const group = new GroupRows(id, name, series, groupSettings.read(r), r.u64('next'));
-    group.buried = r.u64('buried');
-    group.totals = totalsCodec.read(r);
-    group.retry = retryProgress.read(r);
+    const group = new GroupRows(id, name, series, plainConfig(groupSettings.read(r)), r.u64('next'));
+    group.letters.written = r.u64('letters_written');
+    Object.assign(group.totals, totalsCodec.read(r));
+    group.letters.progress = retryProgress.read(r);
     // Over a new row, so that all rows have one shape.
     for (let left = r.u32('rows'); left > 0; left--) {
       group.#add(Object.assign(newRow(0, NO_KEY, NONE), rowCodec.read(r)));
@@ -202,9 +311,55 @@ export class GroupRows {
     return group;
   }
 
-  #fail(offset: number, state: RowState, isExpiry: boolean, error: string): Row {
+  /** Its part of the section of active version 3. */
+  writeLater(w: Writer): void {
+    const { config, firstConfig, totals } = this;
+    const rows = [...this.rows()].filter(({ dueAt, ending }) => dueAt !== 0 || ending !== Ending.NONE);
+    laterCodec.write(w, { config, firstConfig, ...totals, canceledAhead: [...this.canceledAhead], rows });
+    this.letters.writeLater(w);
+  }
+
+  readLater(r: Reader): void {
+    const { config, firstConfig, canceledAhead, rows, ...totals } = laterCodec.read(r);
+    this.config = config;
+    this.firstConfig = firstConfig;
+    Object.assign(this.totals, totals);
+    for (const offset of canceledAhead) this.canceledAhead.add(offset);
+    for (const later of rows) Object.assign(this.#living(later.offset), later);
+    this.letters.readLater(r);
+  }
+
+  /** Returns how many records it passes that are not counted yet. */
+  #moveTo(next: number): number {
+    let passed = next - this.next;
+    for (const offset of this.canceledAhead) if (offset < next && this.canceledAhead.delete(offset)) passed--;
+    this.next = next;
+    return passed;
+  }
+
+  #cancel(row: Row): void {
+    if (row.state === RowState.HELD) {
+      row.ending = Ending.CANCELED;
+      return;
+    }
+    this.#remove(row);
+    this.totals.canceled++;
+  }
+
+  /** Its attempt does not count. */
+  #takeBack(offset: number, state: RowState): Row {
+    const row = this.#living(offset);
+    if (row.attempts === 0) throw this.#misfit(offset);
+    this.#setState(row, state);
+    row.isGivenBack = true;
+    row.attempts--;
+    return row;
+  }
+
+  #fail({ offset, isExpiry, error }: Failure, state: RowState): Row {
     const row = this.#living(offset);
     this.#setState(row, state);
+    this.longErrorsLength += lengthIfLong(error) - lengthIfLong(row.error);
     row.error = error;
     row.isSuspect = isExpiry;
     row.isGivenBack = !isExpiry;
@@ -226,18 +381,25 @@ export class GroupRows {
     this.counts[row.state]!--;
     this.counts[state]!++;
     row.state = state;
+    row.dueAt = 0;
   }
 
   #add(row: Row): void {
     (row.letterOffset === NONE ? this.#rows : this.#retried).set(row.offset, row);
     this.counts[row.state]!++;
+    this.longErrorsLength += lengthIfLong(row.error);
   }
 
   #remove(row: Row): void {
     (row.letterOffset === NONE ? this.#rows : this.#retried).delete(row.offset);
     this.counts[row.state]!--;
+    this.longErrorsLength -= lengthIfLong(row.error);
     if (row.offset === this.#lowest) this.#lowest = NONE;
   }
+}
+
+function lengthIfLong({ length }: string): number {
+  return length > SHORT_ERROR_SIZE_MAX ? length : 0;
 }
 
 function newRow(offset: number, key: number, letterOffset: number): Row {
@@ -252,5 +414,7 @@ function newRow(offset: number, key: number, letterOffset: number): Row {
     isGivenBack: false,
     isSuspect: false,
     error: '',
+    dueAt: 0,
+    ending: Ending.NONE,
   };
 }

@@ -2,6 +2,7 @@
 // group-changes.ts, one group in group-rows.ts. Its snapshot section:
 //
 //   u32 last group id  u64 last claim  u16 n  n groups, by id
+//   once upgraded, for each of them in turn: what active version 3 adds
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
 import type { Reader, Writer } from '../../wire/bytes.ts';
@@ -9,20 +10,29 @@ import { NONE } from '../../wire/limits.ts';
 import { StateError } from '../control.ts';
 import type { GroupChange } from './group-changes.ts';
 import { GroupChangeType, groupChange } from './group-changes.ts';
-import { GroupRows } from './group-rows.ts';
+import { GroupRows, plainConfig } from './group-rows.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 type OfOneGroup = Extract<GroupChange, { groupId: number }>;
+type OfRows = Exclude<OfOneGroup, { type: typeof GroupChangeType.DELETE | typeof GroupChangeType.CLAIM }>;
+
+/** The active version that brought it, and its first byte. */
+const LATER_SECTION = 3;
 
 export class GroupTable implements ModuleState<GroupChange> {
   lastClaim = 0;
+  /**
+   * The rules and the snapshot section of active version 3 apply. The log itself says so, because all replicas
+   * must treat a trim alike, whenever each hears of the version.
+   */
+  isUpgraded = false;
   #lastGroupId = 0;
   readonly #byId = new Map<number, GroupRows>();
   readonly #byName = new Map<string, GroupRows>();
 
   /** Once it had a group it never is: the counters must outlive the groups. */
   get isEmpty(): boolean {
-    return this.#lastGroupId === 0;
+    return this.#lastGroupId === 0 && !this.isUpgraded;
   }
 
   get size(): number {
@@ -42,8 +52,18 @@ export class GroupTable implements ModuleState<GroupChange> {
     return count;
   }
 
+  get longErrorsLength(): number {
+    let length = 0;
+    for (const group of this.#byId.values()) length += group.longErrorsLength;
+    return length;
+  }
+
   get(name: string): GroupRows | undefined {
     return this.#byName.get(name);
+  }
+
+  byId(id: number): GroupRows | undefined {
+    return this.#byId.get(id);
   }
 
   groups(): IterableIterator<GroupRows> {
@@ -51,53 +71,44 @@ export class GroupTable implements ModuleState<GroupChange> {
   }
 
   apply(change: GroupChange): void {
-    if (change.type === GroupChangeType.CREATE) {
-      const { name, series, settings, next } = change;
-      if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
-      this.#add(new GroupRows(++this.#lastGroupId, name, series, settings, next));
-      return;
+    if (change.type > GroupChangeType.UPGRADE && !this.isUpgraded) {
+      throw new StateError('BAD_ENTRY', `change ${change.type} of groups comes before their upgrade`);
     }
-    const group = this.#byId.get(change.groupId);
-    if (group === undefined) throw new StateError('BAD_ENTRY', `there is no group ${change.groupId}`);
-    this.#applyTo(group, change);
+    if (change.type === GroupChangeType.UPGRADE) {
+      this.#upgrade();
+    } else if (change.type === GroupChangeType.CREATE || change.type === GroupChangeType.DEFINE) {
+      const { name, series, next } = change;
+      if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
+      const config = 'config' in change ? change.config : plainConfig(change.settings);
+      this.#add(new GroupRows(++this.#lastGroupId, name, series, config, next));
+    } else {
+      const group = this.#byId.get(change.groupId);
+      if (group === undefined) throw new StateError('BAD_ENTRY', `there is no group ${change.groupId}`);
+      this.#applyTo(group, change);
+    }
+  }
+
+  #upgrade(): void {
+    this.isUpgraded = true;
+    // Earlier builds counted letters that were newer than a restored log as seen.
+    for (const { letters } of this.groups()) {
+      letters.advance({ ...letters.progress, number: Math.min(letters.progress.number, letters.written) });
+    }
   }
 
   #applyTo(group: GroupRows, change: OfOneGroup): void {
-    switch (change.type) {
-      case GroupChangeType.DELETE:
-        this.#byId.delete(group.id);
-        this.#byName.delete(group.name);
-        break;
-      case GroupChangeType.OPEN:
-        group.open(change.count, change.keys);
-        break;
-      case GroupChangeType.CLAIM:
-        for (const offset of change.offsets) group.claim(offset, ++this.lastClaim, change.leaseMs);
-        break;
-      case GroupChangeType.DONE:
-        for (const offset of change.offsets) group.done(offset);
-        break;
-      case GroupChangeType.RELEASE:
-        for (const offset of change.offsets) group.release(offset);
-        break;
-      case GroupChangeType.DELAY:
-        group.delay(change.offset, change.isExpiry, change.error, change.delayMs);
-        break;
-      case GroupChangeType.DIE:
-        group.die(change.offset, change.isExpiry, change.error);
-        break;
-      case GroupChangeType.BURY:
-        group.lettersWritten(change.count, change.lost);
-        break;
-      case GroupChangeType.RETRY:
-        for (const { offset, key, letterOffset } of change.rows) group.revive(offset, key, letterOffset);
-        group.retry = change.progress;
-        break;
+    if (change.type === GroupChangeType.DELETE) {
+      this.#byId.delete(group.id);
+      this.#byName.delete(group.name);
+    } else if (change.type === GroupChangeType.CLAIM) {
+      for (const offset of change.offsets) group.claim(offset, ++this.lastClaim, change.leaseMs);
+    } else {
+      applyToRows(group, change);
     }
   }
 
   trimmed(logStart: number): void {
-    for (const group of this.groups()) group.trimmed(logStart);
+    for (const group of this.groups()) group.trimmed(logStart, this.isUpgraded);
   }
 
   write(w: Writer): void {
@@ -105,17 +116,98 @@ export class GroupTable implements ModuleState<GroupChange> {
     w.u64(this.lastClaim);
     w.u16(this.size);
     for (const group of this.groups()) group.write(w);
+    if (!this.isUpgraded) return;
+    w.u8(LATER_SECTION);
+    for (const group of this.groups()) group.writeLater(w);
   }
 
   read(r: Reader): void {
     this.#lastGroupId = r.u32('last_group_id');
     this.lastClaim = r.u64('last_claim');
     for (let left = r.u16('groups'); left > 0; left--) this.#add(GroupRows.read(r));
+    this.isUpgraded = r.remaining > 0;
+    if (!this.isUpgraded) return;
+    if (r.u8('section') !== LATER_SECTION) {
+      throw new StateError('BAD_SNAPSHOT', 'snapshot: the state of groups: a newer version wrote it');
+    }
+    for (const group of this.groups()) group.readLater(r);
   }
 
   #add(group: GroupRows): void {
     this.#byId.set(group.id, group);
     this.#byName.set(group.name, group);
+  }
+}
+
+function applyToRows(group: GroupRows, change: OfRows): void {
+  switch (change.type) {
+    case GroupChangeType.OPEN:
+      group.open(change.count, change.keys);
+      break;
+    case GroupChangeType.DONE:
+      for (const offset of change.offsets) group.done(offset);
+      break;
+    case GroupChangeType.RELEASE:
+      for (const offset of change.offsets) group.release(offset);
+      break;
+    case GroupChangeType.DELAY:
+      group.delay(change, change.delayMs, 0);
+      break;
+    case GroupChangeType.DELAY_UNTIL:
+      group.delay(change, change.delayMs, change.dueAt);
+      break;
+    case GroupChangeType.SNOOZE:
+      group.snooze(change.offset, change.delayMs, change.dueAt);
+      break;
+    case GroupChangeType.WAKE:
+      group.wake(change.offset);
+      break;
+    case GroupChangeType.LEASE:
+      group.setLease(change.offset, change.leaseMs);
+      break;
+    case GroupChangeType.DIE:
+      group.die(change);
+      break;
+    case GroupChangeType.CANCEL:
+      group.cancel(change.offset);
+      break;
+    case GroupChangeType.END:
+      group.end(change.offset);
+      break;
+    case GroupChangeType.PURGE:
+      group.purge(change.next);
+      break;
+    case GroupChangeType.ALTER:
+      group.alter(change.config);
+      break;
+    case GroupChangeType.LETTERS_WRITTEN:
+      group.lettersWritten(change.count, change.lost);
+      break;
+    default:
+      applyToLetters(group, change);
+  }
+}
+
+type OfLetters = Extract<OfRows, { progress: unknown } | { number: unknown } | { logUid: unknown }>;
+
+function applyToLetters(group: GroupRows, change: OfLetters): void {
+  const { letters, totals } = group;
+  if ('rows' in change) for (const row of change.rows) group.revive(row.offset, row.key, row.letterOffset);
+  switch (change.type) {
+    case GroupChangeType.RETRY:
+      letters.advance(change.progress);
+      break;
+    case GroupChangeType.DISCARD:
+      letters.advance(change.progress);
+      totals.discarded += change.count;
+      break;
+    case GroupChangeType.HANDLE_LETTER:
+      letters.outOfTurn.add(change.number);
+      if (change.rows.length === 0) totals.discarded++;
+      break;
+    case GroupChangeType.NOTE_UID:
+      letters.noteUid(change.logUid, letters.written + group.deaths.length);
+      break;
   }
 }
 

@@ -26,8 +26,8 @@ const cursorMove: Codec<CursorMove> = {
 };
 
 export class OriginTable implements ModuleState<CursorMove> {
-  /** The log whose dead letters this log holds; '' = none. */
-  source = '';
+  /** The logs whose dead letters this log holds. */
+  readonly sources = new Set<string>();
   readonly #own = new Map<string, CursorMove>();
   readonly #clients = new Map<string, CursorMove>();
 
@@ -47,7 +47,7 @@ export class OriginTable implements ModuleState<CursorMove> {
   apply(move: CursorMove): void {
     const { origin } = move;
     if (isServerOrigin(origin)) {
-      this.source = sourceOf(origin);
+      this.sources.add(sourceOf(origin));
       this.#own.set(origin, move);
       return;
     }

@@ -3,6 +3,8 @@ import { FORWARD_POSITION_PREFIX, FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
 import type { ModuleStates } from './states.ts';
 
+export const GROUP_POSITION_PREFIX = 'group:';
+
 export interface ModuleReader {
   readonly name: string;
   readonly offset: number;
@@ -18,6 +20,8 @@ export function moduleReaders(modules: ModuleStates, committedEnd: number): Modu
   return [
     ...forwards.map(({ name, position }) => reader(FORWARD_POSITION_PREFIX + name, position, 0)),
     // Records that came back from the dead letters are open though the position is past them.
-    ...groups.map((group) => reader(`group:${group.name}`, group.lowestOffset, group.backlog(committedEnd))),
+    ...groups.map((group) => {
+      return reader(GROUP_POSITION_PREFIX + group.name, group.lowestOffset, group.backlog(committedEnd));
+    }),
   ];
 }

@@ -24,6 +24,7 @@ const AT_NEXT_TICK = -Infinity;
 export const NOT_ENDED = -1;
 
 export abstract class SessionLife extends SessionOutput {
+  isEndedByPeer = false;
   protected readonly service: Service;
   protected readonly idle: IdleWatch;
   protected nowMs: number;
@@ -73,6 +74,7 @@ export abstract class SessionLife extends SessionOutput {
   }
 
   peerClosed(): void {
+    this.isEndedByPeer ||= this.state < State.CLOSING;
     this.state = State.CLOSED;
     this.inputOver = true;
     this.out.discard();
@@ -169,6 +171,7 @@ export abstract class SessionLife extends SessionOutput {
 
   protected destroy(): void {
     if (this.state === State.CLOSED) return;
+    this.state = State.CLOSED;
     this.peerClosed();
     this.host.destroy();
   }
@@ -176,6 +179,7 @@ export abstract class SessionLife extends SessionOutput {
   /** The client's GOAWAY: it still reads answers, but what it sends is ignored from now on. */
   protected onPeerGoAway(graceMs: number): void {
     if (this.state < State.READY) return this.close();
+    this.isEndedByPeer ||= this.state < State.CLOSING;
     this.inputOver = true;
     this.#lingering = false;
     if (this.state === State.READY) {
@@ -188,6 +192,7 @@ export abstract class SessionLife extends SessionOutput {
   /** The peer's stream ended: its waits are cancelled, its other requests are still answered. */
   protected endInput(): void {
     if (this.state < State.READY) return this.close();
+    this.isEndedByPeer ||= this.state < State.CLOSING;
     this.inputOver = true;
     this.#lingering = false;
     this.#tellClosed = true;
