@@ -9,7 +9,6 @@ import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
 import type { Node } from '../node/node.ts';
 import type { LogOpener, LogSlot } from '../node/opener.ts';
-import { ORIGINS } from '../replica/modules/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { Reader } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -34,6 +33,7 @@ import type { Action, Policy } from './policy.ts';
 import type { Excess, Quotas } from './quotas.ts';
 import { READS } from './reads.ts';
 import { refusalOf } from './retired.ts';
+import { sourcesOf } from './sources.ts';
 import { STREAMS } from './streams.ts';
 import { DeadlineQueue, ProduceTask, ServiceTask } from './tasks.ts';
 import type { WithLog } from './tasks.ts';
@@ -295,9 +295,8 @@ export class NodeService implements Service, LogService {
   }
 
   /** Dead letters are records of their source, so reading them takes the right to consume both logs. */
-  #mayConsumeSource(client: Client, op: Op, id: number, { state: { modules } }: LogReplica): boolean {
-    const source = modules.has(ORIGINS) ? modules.of(ORIGINS).source : '';
-    return source === '' || this.allow(client, op, id, source, 'consume');
+  #mayConsumeSource(client: Client, op: Op, id: number, replica: LogReplica): boolean {
+    return sourcesOf(replica).every((source) => this.allow(client, op, id, source, 'consume'));
   }
 
   /** This node's replica of the log that a request names; null when the request was refused, or another node answers it. */

@@ -30,7 +30,7 @@ test('after its last attempt a record is a dead letter, with its origin and last
   const [{ key, value, facts, own }] = await worker.letters();
   assert.equal([`${key}`, `${value}`, own], ['k', 'bad', [['trace', Buffer.from('t')]]]);
   assert.equal([facts.log, facts.group, facts.offset, facts.attempts], ['jobs', 'mail', '1', '2']);
-  assert.is(facts.error, '€'.repeat(341));
+  assert.is(facts.error, `${'€'.repeat(169)} [...] ${'€'.repeat(169)}`);
   const { backlog, dead, lost, attempts, redeliveries } = await worker.show();
   assert.equal([backlog, dead, lost, attempts, redeliveries], [0, 1, 0, 3, 1]);
 });

@@ -148,13 +148,14 @@ test('working takes the permission consume, and managing takes admin', async () 
   assert.is((await worker.claim())[0].attempt, 2);
 });
 
-test('a trim counts what was not done as lost, and frees its keys', async () => {
+test('a trim counts what was not done as lost, and frees its keys once they are not in work', async () => {
   const { worker } = await withGroup({ flags: GROUP_BY_KEY }, ['a:1', 'b:1', 'c:1']);
   await worker.produce('a:2');
   const held = await worker.claim(2);
   await worker.settle([held[1]]);
   ok(await worker.client.trim('jobs', 3));
-  assert.equal(await worker.settle([held[0]]), [ALREADY_SETTLED]);
+  assert.equal(await worker.claim(10), []);
+  assert.equal(await worker.settle([held[0], held[0]], AGAIN), [OK, ALREADY_SETTLED]);
   assert.equal((await worker.claim(10)).map(textOf), ['a:2']);
   const { done, lost, backlog } = await worker.show();
   assert.equal([done, lost, backlog], [1, 2, 1]);

@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert';
 import { Heap } from '../../src/groups/heap.ts';
 import { Schedule } from '../../src/groups/schedule.ts';
 import { GroupChangeType, groupChange } from '../../src/replica/modules/group-changes.ts';
+import { plainConfig } from '../../src/replica/modules/group-rows.ts';
 import { GroupTable } from '../../src/replica/modules/groups.ts';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
 import { LEASE_MS_AFTER_DISCONNECT, Outcome, Settle } from '../../src/wire/groups.ts';
@@ -15,6 +16,8 @@ const test = suite('groups: the schedule against a model');
 
 const SETTINGS = { leaseMs: 8_000, maxAttempts: 4, delayMs: 1_000, maxDelayMs: 3_000, deadLog: 'dead' };
 
+const WALL_AHEAD_MS = Date.UTC(2027, 0, 1);
+
 function bytesOf(table) {
   const w = new Writer();
   table.write(w);
@@ -23,13 +26,17 @@ function bytesOf(table) {
 
 class Life {
   nowMs = 0;
+  maxAttempts = SETTINGS.maxAttempts;
+  isolation = true;
   table = new GroupTable();
   follower = new GroupTable();
-  /** By offset: open, done, dead or lost, and for an open one all the rest. */
+  /** By offset: open, done, dead, canceled or lost, and for an open one all the rest. */
   records = [];
   tokens = [];
   deaths = [];
   lastClaim = 0;
+  /** Offsets that were canceled before the group reached them. */
+  canceledAhead = new Set();
 
   constructor(prng) {
     this.prng = prng;
@@ -37,6 +44,7 @@ class Life {
     const settings = { ...SETTINGS, byKey: this.byKey };
     this.stage({ type: GroupChangeType.CREATE, name: 'g', series: 's', next: 0, settings });
     this.elect();
+    if (prng.chance(0.5)) this.upgrade();
   }
 
   stage = (change) => {
@@ -60,17 +68,33 @@ class Life {
     this.table.read(new Reader(bytesOf(this.follower)));
     this.group = this.table.get('g');
     this.schedule = new Schedule(this.table, this.group, this.stage, this.nowMs);
+    this.schedule.noticeClock(WALL_AHEAD_MS, this.nowMs);
     for (const record of this.open) {
       if (record.state === 'held') record.worker = 0;
-      if (record.state === 'held' || record.state === 'delayed') record.untilMs = this.nowMs + record.ms;
+      const startsAnew = record.state === 'held' || (record.state === 'delayed' && !record.hasDueTime);
+      if (startsAnew) record.untilMs = this.nowMs + record.ms;
     }
+  }
+
+  upgrade() {
+    if (!this.table.isUpgraded) this.stage({ type: GroupChangeType.UPGRADE });
   }
 
   scan() {
     const keyOf = () => (this.byKey ? this.prng.next(5) : 0);
     const keys = Array.from({ length: this.prng.between(1, 4) }, keyOf);
-    for (const key of keys) this.records.push({ offset: this.records.length, key, ...FRESH });
+    for (const key of keys) this.reach(key);
     this.schedule.open(keys);
+  }
+
+  reach(key) {
+    const offset = this.records.length;
+    this.records.push({
+      offset,
+      key,
+      ...FRESH,
+      fate: this.canceledAhead.delete(offset) ? 'canceled' : 'open',
+    });
   }
 
   isFree(record) {
@@ -80,16 +104,21 @@ class Life {
     return isDue && (record.key === 0 || !mustWait);
   }
 
+  queueOf({ isSuspect, attempts }) {
+    if (!isSuspect || !this.isolation) return 'ready';
+    return attempts + 1 >= Math.min(3, this.maxAttempts) ? 'isolated' : 'suspects';
+  }
+
   claim() {
     const worker = this.prng.between(1, 3);
     const wantsSuspect = this.prng.chance(0.5);
-    const expected = this.open.find((record) => record.isSuspect === wantsSuspect && this.isFree(record));
+    const firstIn = (queue) => this.open.find((one) => this.queueOf(one) === queue && this.isFree(one));
+    const isIdle = !this.open.some((one) => one.state === 'held' && one.worker === worker);
+    const suspect = (isIdle ? firstIn('isolated') : undefined) ?? firstIn('suspects');
+    const expected = wantsSuspect ? suspect : firstIn('ready');
     const row = wantsSuspect ? this.schedule.nextSuspect(worker) : this.schedule.nextReady;
-    const beside = this.open.filter((one) => one.state === 'held' && one.isSuspect && one.worker === worker);
-    if (wantsSuspect && beside.length > 0 && row === undefined) return;
     assert.is(row?.offset, expected?.offset);
     if (row === undefined) return;
-    if (wantsSuspect && expected.attempts >= 2) assert.equal(beside, [], 'it is kept apart');
     this.schedule.pick(row, worker);
     this.schedule.claim([row], SETTINGS.leaseMs);
     const token = { groupId: 1, claim: ++this.lastClaim, offset: row.offset };
@@ -115,9 +144,10 @@ class Life {
   settle() {
     const token = this.someToken();
     if (token === undefined) return;
-    const action = this.oneOf([Settle.DONE, Settle.DONE, Settle.AGAIN, Settle.RELEASE, Settle.DEAD]);
+    const actions = [Settle.DONE, Settle.DONE, Settle.AGAIN, Settle.RELEASE, Settle.DEAD];
+    const action = this.oneOf(this.table.isUpgraded ? [...actions, Settle.SNOOZE] : actions);
     const record = this.records[token.offset];
-    const isRepeated = record.isGivenBack && (action === Settle.AGAIN || action === Settle.RELEASE);
+    const isRepeated = record.isGivenBack && action !== Settle.DONE && action !== Settle.DEAD;
     const expected = this.obstacleOf(token) ?? (isRepeated ? Outcome.ALREADY_SETTLED : Outcome.OK);
     assert.equal(this.schedule.settle([{ token, action, delayMs: NONE, error: 'e' }], this.nowMs), [
       expected,
@@ -125,15 +155,30 @@ class Life {
     if (expected !== Outcome.OK) return;
     record.isGivenBack = true;
     if (action === Settle.DONE) record.fate = 'done';
-    else if (action === Settle.RELEASE)
-      Object.assign(record, { state: 'waiting', attempts: record.attempts - 1 });
+    else if (record.ending !== null) record.fate = record.ending;
+    else if (action === Settle.RELEASE) record.state = 'waiting';
+    else if (action === Settle.SNOOZE) this.delay(record, SETTINGS.delayMs);
     else this.fail(record, false, action === Settle.DEAD);
+    if (action === Settle.RELEASE || action === Settle.SNOOZE) record.attempts--;
   }
 
   fail(record, isSuspect, isFinal) {
-    const ms = Math.min(SETTINGS.maxDelayMs, SETTINGS.delayMs * 2 ** (record.attempts - 1));
-    const state = isFinal || record.attempts === SETTINGS.maxAttempts ? 'dying' : 'delayed';
-    Object.assign(record, { state, isSuspect, ms, untilMs: this.nowMs + ms });
+    record.isSuspect = isSuspect;
+    if (record.ending !== null) {
+      record.fate = record.ending;
+    } else if (isFinal || record.attempts >= this.maxAttempts) {
+      record.state = 'dying';
+    } else {
+      const plainMs = Math.min(SETTINGS.maxDelayMs, SETTINGS.delayMs * 2 ** (record.attempts - 1));
+      const { ms } = this.group.get(record.offset);
+      assert.ok(ms >= plainMs && ms <= plainMs * 1.2, `${ms} ms for ${plainMs}`);
+      this.delay(record, ms);
+    }
+  }
+
+  delay(record, ms) {
+    const hasDueTime = this.table.isUpgraded;
+    Object.assign(record, { state: 'delayed', ms, untilMs: this.nowMs + ms, hasDueTime });
   }
 
   extend() {
@@ -142,9 +187,49 @@ class Life {
     const worker = this.prng.between(1, 3);
     const record = this.records[token.offset];
     const unheld = record.isGivenBack ? Outcome.ALREADY_SETTLED : Outcome.EXPIRED;
-    const expected = this.obstacleOf(token) ?? (record.state === 'held' ? Outcome.OK : unheld);
-    assert.is(this.schedule.extend(token, worker, this.nowMs), expected);
-    if (expected === Outcome.OK) Object.assign(record, { worker, untilMs: this.nowMs + record.ms });
+    const held = record.ending === 'canceled' ? Outcome.ALREADY_SETTLED : Outcome.OK;
+    const expected = this.obstacleOf(token) ?? (record.state === 'held' ? held : unheld);
+    const leaseMs = this.table.isUpgraded && this.prng.chance(0.3) ? this.prng.between(1, 20_000) : undefined;
+    assert.is(this.schedule.extend(token, worker, this.nowMs, leaseMs), expected);
+    if (expected !== Outcome.OK) return;
+    record.ms = leaseMs ?? record.ms;
+    Object.assign(record, { worker, untilMs: this.nowMs + record.ms });
+  }
+
+  alter() {
+    if (!this.table.isUpgraded) return;
+    this.maxAttempts = this.prng.between(1, 6);
+    this.isolation = this.prng.chance(0.7);
+    const { settings, controls } = plainConfig({ ...this.group.settings, maxAttempts: this.maxAttempts });
+    this.schedule.alter({
+      settings,
+      controls: { ...controls, isolation: this.isolation },
+      labels: { a: 'b' },
+    });
+  }
+
+  wake() {
+    const record = this.oneOf(this.open.filter(({ state }) => state === 'delayed'));
+    if (record === undefined || !this.table.isUpgraded) return;
+    this.schedule.wake(this.group.get(record.offset));
+    record.state = 'waiting';
+  }
+
+  cancel() {
+    const offset = Math.max(0, this.records.length + this.prng.between(0, 12) - 9);
+    const record = this.records[offset];
+    const isOver = record === undefined ? this.canceledAhead.has(offset) : !isCancelable(record);
+    if (isOver || !this.table.isUpgraded) return;
+    this.schedule.cancel(offset);
+    if (record === undefined) this.canceledAhead.add(offset);
+    else markCanceled(record);
+  }
+
+  purge() {
+    if (!this.table.isUpgraded || !this.prng.chance(0.3)) return;
+    for (let left = this.prng.next(4); left > 0; left--) this.reach(0);
+    this.schedule.purge(this.records.length);
+    for (const record of this.records.filter(isCancelable)) markCanceled(record);
   }
 
   hangUp() {
@@ -186,7 +271,10 @@ class Life {
     for (const table of [this.table, this.follower]) table.trimmed(logStart);
     this.schedule.noticeTrims();
     for (const record of this.open) {
-      if (record.offset < logStart && record.state !== 'dying' && !record.isRetried) record.fate = 'lost';
+      if (record.offset >= logStart || record.state === 'dying' || record.isRetried) continue;
+      const keepsItsKey = this.table.isUpgraded && record.state === 'held' && record.key !== 0;
+      if (keepsItsKey) record.ending ??= 'lost';
+      else record.fate = 'lost';
     }
   }
 
@@ -195,13 +283,30 @@ class Life {
     const count = (fate) => records.filter((record) => record.fate === fate).length;
     const { done, dead, retried, lost } = group.totals;
     assert.equal([group.size, done, dead - retried, lost], ['open', 'done', 'dead', 'lost'].map(count));
+    assert.is(group.totals.canceled - this.canceledAhead.size, count('canceled'));
     const inState = (state) => open.filter((record) => record.state === state).length;
     assert.equal(group.counts.slice(1), ['waiting', 'held', 'delayed', 'dying'].map(inState));
     assert.is(group.lowestOffset, open.find(({ isRetried }) => !isRetried)?.offset ?? records.length);
   }
 }
 
-const FRESH = { fate: 'open', state: 'waiting', attempts: 0, claim: 0, isSuspect: false, isGivenBack: false };
+const FRESH = {
+  fate: 'open',
+  state: 'waiting',
+  attempts: 0,
+  claim: 0,
+  isSuspect: false,
+  isGivenBack: false,
+  ending: null,
+};
+
+const isCancelable = ({ fate, state }) => fate === 'open' && state !== 'dying';
+
+function markCanceled(record) {
+  if (record.state === 'held') record.ending = 'canceled';
+  else record.fate = 'canceled';
+}
+
 const WEIGHTS = {
   scan: 4,
   claim: 30,
@@ -212,6 +317,10 @@ const WEIGHTS = {
   lettersWritten: 4,
   revive: 2,
   elect: 2,
+  alter: 1,
+  wake: 1,
+  cancel: 2,
+  purge: 1,
 };
 const STEPS = Object.entries({ ...WEIGHTS, trim: 1 }).flatMap(([step, weight]) => Array(weight).fill(step));
 
@@ -220,6 +329,7 @@ test('no record is claimed out of turn, twice at once or after its end, and none
   for (let lives = Number(process.env.LIVES ?? 60); lives > 0; lives--) {
     const life = new Life(prng.fork());
     for (let steps = 0; steps < 600; steps++) {
+      if (steps === 300) life.upgrade();
       life[life.oneOf(STEPS)]();
       life.check();
     }

@@ -10,12 +10,12 @@ export const groupBugs: readonly Patch[] = [
   },
   {
     file: 'src/groups/schedule.ts',
-    find: 'else if (row.state !== RowState.DYING) this.#startTimer(slot, nowMs + row.ms);',
+    find: 'slot.heldSinceMs = nowMs; slots.startLease(slot, nowMs + row.ms);',
     replace:
-      "else if (row.state !== RowState.DYING) this.#startTimer(slot, MUT('lease-ends-with-its-leader') ? 0 : nowMs + row.ms);",
+      "slot.heldSinceMs = nowMs; slots.startLease(slot, MUT('lease-ends-with-its-leader') ? 0 : nowMs + row.ms);",
   },
   {
-    file: 'src/groups/schedule.ts',
+    file: 'src/groups/slots.ts',
     find: '(queue.slots[0] !== slot || queue.held !== null)',
     replace: "((queue.slots[0] !== slot && !MUT('delayed-key-passed')) || queue.held !== null)",
   },
@@ -23,7 +23,7 @@ export const groupBugs: readonly Patch[] = [
     file: 'src/groups/dead-letters.ts',
     find: 'this.#writeAtMs = nowMs + WRITE_AGAIN_MS;',
     replace:
-      "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.#mayStage) this.#schedule.lettersWritten(1, 0);",
+      "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.mayStage) this.#schedule.lettersWritten(1, 0);",
   },
   {
     file: 'src/replica/modules/groups.ts',

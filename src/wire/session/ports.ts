@@ -133,6 +133,8 @@ export interface Session {
   readonly draining: boolean;
   /** Nothing is written any more; answers are dropped. */
   readonly dead: boolean;
+  /** The client has closed or reset the connection, before the server gave it up. */
+  readonly isEndedByPeer?: boolean;
   /** Bytes queued and not yet accepted by the socket, with those that the host has taken. */
   readonly outputBytes: number;
   /** outputBytes is below the high-water mark of data (448 KiB): data ops may produce more. */
