@@ -134,7 +134,7 @@ export class Rules {
     }
     try {
       const body = decodeError(frame.payload);
-      this.tlvs(body.ext, [1, 2, 3, 4, 5, 6, 7, 8, 9, ...(name === 'APPEND_ORIGIN' ? [10] : [])], what);
+      this.tlvs(body.ext, [1, 2, 3, 4, 5, 6, 7, 8, 9, 11, ...(name === 'APPEND_ORIGIN' ? [10] : [])], what);
       const tlvs = errorTlvs(body.ext);
       const fatal = name === 'HELLO' || (name === 'AUTH' && (body.class & FATAL) !== 0);
       if ((body.class & FATAL) !== 0 && !fatal) this.report('fatal-is-goaway', `${what}: ${statusName(frame.status)} with bit 04 as an answer`);

@@ -20,8 +20,8 @@ export const originMutants: readonly Fault[] = [
   },
   {
     faults: { 'features-always': 'ops are served whose feature bit is not active' },
-    file: 'src/wire/features.ts',
-    find: 'if (op === APPEND_ORIGIN)',
-    replace: "if (MUT('features-always')) return 0;\n  if (op === APPEND_ORIGIN)",
+    file: 'src/wire/session/session.ts',
+    find: 'return (feature & ~this.#features) === 0',
+    replace: "return MUT('features-always') || (feature & ~this.#features) === 0",
   },
 ];

@@ -40,7 +40,10 @@ export async function withStreamFacts(
   try {
     const whole = await fetchPage<WholeDescription>(connectOptions(values), path, 'replicas');
     const { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead } = whole;
-    return { ...description, contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
+    const facts = { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
+    // An older server has no window.
+    const { idempotencyWindowMs } = whole;
+    return { ...description, ...facts, ...(idempotencyWindowMs > 0 && { idempotencyWindowMs }) };
   } catch (error) {
     // An older server has no such path, and a node without a leader does not vouch for them.
     if (!(error instanceof CliError)) throw error;

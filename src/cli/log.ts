@@ -6,6 +6,7 @@ import type { BufferPage } from '../http/stream-buffer.ts';
 import {
   exactDuration, exactSize, formatSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes,
 } from '../text/units.ts';
+import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
 import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
@@ -24,6 +25,11 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
   'retain-time': { type: 'string', hint: 'TIME', help: 'time to keep records, for example 7d; 0 keeps them for ever' },
   compressions: { type: 'string', hint: 'LIST', help: 'compressions producers may use, for example none,gzip' },
   replication: { type: 'string', hint: '1|3|5', help: 'number of replicas; by default as many as there are nodes, up to 3' },
+};
+
+const ALTER_OPTIONS: OptionSpecs = {
+  ...ALTERABLE_OPTIONS,
+  'idempotency-window': { type: 'string', hint: 'TIME', help: 'how long idempotency keys hold (default 10m)' },
 };
 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
@@ -89,14 +95,15 @@ const COMMANDS: readonly LogCommand[] = [
   },
   {
     name: 'log alter', operands: 'LOG', arity: [1, 1],
-    summary: 'change the retention, compressions or replication of a log',
-    options: { ...ALTERABLE_OPTIONS, yes: YES_OPTION },
+    summary: 'change the retention, replication or other settings of a log',
+    options: { ...ALTER_OPTIONS, yes: YES_OPTION },
     details: 'Asks for confirmation before it deletes records or replicas; scripts pass --yes.',
     prepare({ values, operands }) {
       const [log] = operands as [string];
-      const changes = alteration(values);
+      const idempotencyWindowMs = parsedOption(values, 'idempotency-window', parseKeyWindow);
+      const changes = { ...alteration(values), idempotencyWindowMs };
       if (Object.values(changes).every((change) => change === undefined)) {
-        throw new CliError(`nothing to change: give ${Object.keys(ALTERABLE_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
+        throw new CliError(`nothing to change: give ${Object.keys(ALTER_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
       }
       return async (client) => {
         for (const effectOf of values['yes'] === true ? [] : [effectOfRetention, effectOfReplication]) {
@@ -306,6 +313,12 @@ function alteration(values: OptionValues): LogAlteration {
   };
 }
 
+function parseKeyWindow(text: string): number {
+  const ms = parseDuration(text);
+  if (ms < KEY_WINDOW_MS_MIN || ms > KEY_WINDOW_MS_MAX) throw new RangeError('a time from 1s to 30d');
+  return ms;
+}
+
 function parseDurability(text: string): { durability: DurabilityName; intervalMs?: number } {
   if (text === 'fsync' || text === 'memory') return { durability: text };
   if (!text.startsWith('interval:')) throw new RangeError('fsync, interval:TIME or memory');
@@ -341,6 +354,7 @@ const LABELS: Readonly<Record<string, string>> = {
   expiresAtMs: 'expires at',
   budgetBytes: 'budget',
   dropRead: 'deletes read records',
+  idempotencyWindowMs: 'idempotency window',
 };
 
 function fieldTable(description: LogDescription): string {

@@ -13,6 +13,7 @@ import { checkNumber } from '../wire/record.ts';
 import { compressionMask, compressionNames } from './batches.ts';
 import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
+import { setKeyWindow } from './idempotency.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
 import { durabilityCode, durabilityName } from './producer-batch.ts';
 import type { LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
@@ -70,6 +71,10 @@ export class LogAdmin {
   async alter(log: string, changes: LogAlteration): Promise<void> {
     const given = checkOptions('changes', changes, LOG_ALTERATION);
     const { retainBytes = NONE, retainMs = NONE, replication = 0, compressions = [] } = given;
+    // First, because a cluster that is not upgraded refuses it.
+    if (given.idempotencyWindowMs !== undefined) {
+      await setKeyWindow(this.#context, checkName('log', log), given.idempotencyWindowMs);
+    }
     const how = { op: Op.ALTER_LOG, request: alterLogRequest, answer: emptyResponse, retry: 'always' as const };
     await exchange(this.#context, how, {
       log: checkName('log', log),

@@ -1,5 +1,6 @@
 // Arguments of the client's methods, checked where they come in: a wrong one is a TypeError that names it
 // and says what is accepted. Records are checked in wire/record.ts.
+import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
 import { types } from 'node:util';
 import { isNameRange } from '../wire/layout.ts';
 import { BATCH_HEADER_SIZE, FRAME_SIZE_BEFORE_READY_MAX, NAME_SIZE_MAX, TIMEOUT_MS_MAX, U16_MAX, U32_MAX } from '../wire/limits.ts';
@@ -10,6 +11,7 @@ import type { PositionOptions } from './logs.ts';
 import { durabilityCode } from './producer-batch.ts';
 import type { RawProducerOptions } from './raw-producer.ts';
 import type {
+  AppendOptions,
   CloseOptions, ConnectOptions, FetchOptions, LogSettings, ProduceOptions, ProducerOptions, ReadFrom, SubscribeOptions,
   TlsOptions,
 } from './types.ts';
@@ -171,6 +173,9 @@ export const PRODUCE: Checks<ProduceOptions> = {
   ...LOG_UID,
 };
 
+/** The key is checked where it is used. */
+export const APPEND: Checks<AppendOptions> = { ...PRODUCE, idempotencyKey: () => undefined };
+
 export const PRODUCER: Checks<ProducerOptions> = {
   ...PRODUCE,
   name,
@@ -225,7 +230,8 @@ export const LOG_SETTINGS: Checks<LogSettings> = {
 };
 
 const { retainBytes, retainMs, replication, compressions } = LOG_SETTINGS;
-export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions };
+const idempotencyWindowMs = whole(KEY_WINDOW_MS_MIN, KEY_WINDOW_MS_MAX);
+export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, idempotencyWindowMs };
 
 export const LIST_LOGS: Checks<{ prefix?: string | undefined; trash?: boolean | undefined }> = { prefix: text(NAME_SIZE_MAX), trash: yesOrNo };
 

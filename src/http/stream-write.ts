@@ -19,6 +19,9 @@ import { NO_BODY } from './body.ts';
 import { formatOf, mediaTypeOf } from './stream-format.ts';
 import { closesStream, contentTypeOf, noteOf, propertiesOf, propertyHeaders, traceOf } from './stream-headers.ts';
 import { formatOffset, parseOffset, tagsOf } from './stream-offset.ts';
+import { digestOf } from '../wire/idempotency.ts';
+import type { Appended } from './logs/idempotency.ts';
+import { appendOnce, idempotencyOf, keyHeaders } from './logs/idempotency.ts';
 
 /** What a write needs of its request. */
 export interface Write {
@@ -81,16 +84,17 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
   const note = noteOf(headers);
   const ref = { log: write.log };
   let append: Append;
-  let answer: AppendStreamResponse;
+  let answer: Appended;
+  const idempotency = idempotencyOf(headers, () => digestOf(body));
   try {
     const state = await logs.state(ref);
     append = appendFor(write, state, body, note);
-    answer = await logs.append(state, append);
+    answer = await appendOnce(logs, state, append, idempotency);
   } catch (error) {
     if (!mayRestOnOldState(error)) throw error;
     const state = await logs.confirmedState(ref);
     append = appendFor(write, state, body, note);
-    answer = await logs.append(state, append);
+    answer = await appendOnce(logs, state, append, idempotency);
   }
   const hasRecords = append.batch.length > 0;
   if (answer.outcome === Outcome.OFFSET_MISMATCH && headers['stream-expected-offset'] === undefined) {
@@ -98,7 +102,7 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
   }
   const isDone = answer.outcome <= Outcome.DUPLICATE || (answer.outcome === Outcome.CLOSED && !hasRecords);
   if (!isDone) throw refusalOf(answer, note);
-  const answered = endOf(answer);
+  const answered = { ...endOf(answer), ...keyHeaders(answer) };
   if (note.producer === null) return { status: 204, headers: answered };
   answered['Producer-Epoch'] = String(answer.epoch);
   answered['Producer-Seq'] = String(answer.seq);

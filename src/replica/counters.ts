@@ -33,6 +33,9 @@ export class Counters {
   /** Batch bytes handed to sessions by FETCH and DELIVER. */
   readBytesOut = 0;
   recordsProduced = 0;
+  /** Appends whose idempotency key was known, and keys that the limit pushed out within their window. */
+  keysRepeated = 0;
+  keysEvicted = 0;
   /** From the PRODUCE frame to its ack. Sampled: one PRODUCE is measured at a time. */
   readonly produceLatency = new LatencyCounts();
   /** Each fdatasync of a file. */

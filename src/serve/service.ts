@@ -25,6 +25,7 @@ import { Client, Errand, LogUse } from './client.ts';
 import type { Held } from './client.ts';
 import { Forwarder } from './forward.ts';
 import { Guests } from './guests.ts';
+import { KEY_HANDLERS, keySweeper } from './idempotency.ts';
 import { optionsOfRefusal } from './lane.ts';
 import type { Entry } from './lane.ts';
 import { ORIGIN_HANDLERS } from './origins.ts';
@@ -42,7 +43,7 @@ import { WRITES } from './writes.ts';
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS };
+const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...KEY_HANDLERS };
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;
@@ -92,6 +93,7 @@ export class NodeService implements Service, LogService {
     };
     this.#standing = node.cluster?.standing ?? null;
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
+    node.leaderWork.add(keySweeper(this));
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);

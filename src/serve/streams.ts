@@ -1,6 +1,7 @@
 // The private requests of this node's HTTP side (wire/stream.ts): append records and what HTTP sets, describe a log as a
 // stream, and read one that may be closed. Unlike a connection, the HTTP side leaves the payload as it is, so batches
 // are not copied while a log is being opened.
+import { keyWindowOf } from '../replica/idempotency.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
@@ -63,6 +64,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
     logUid: uid, logStart, committedEnd, closed: stream.closed ? 1 : 0,
     ...(propertiesOf(log) ?? { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE }),
     bytes: log.figures.bytes, rules: stream.rules, unconfirmed: log.isUnconfirmed ? 1 : undefined,
+    idempotencyWindowMs: keyWindowOf(log),
   };
   client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }

@@ -5,9 +5,11 @@ export const FEATURE_ORIGIN = 1;
 export const FEATURE_GROUPS = 2;
 export const FEATURE_JOBS = 4;
 export const FEATURE_SCHEDULES = 8;
+export const FEATURE_IDEMPOTENCY = 16;
 
 /** All that this build knows. */
-export const FEATURES_KNOWN = FEATURE_ORIGIN | FEATURE_GROUPS | FEATURE_JOBS | FEATURE_SCHEDULES;
+export const FEATURES_KNOWN =
+  FEATURE_ORIGIN | FEATURE_GROUPS | FEATURE_JOBS | FEATURE_SCHEDULES | FEATURE_IDEMPOTENCY;
 
 /** The minor version that brought these bits. For a client of minor 0 they have no meaning. */
 export const FEATURES_MINOR = 1;

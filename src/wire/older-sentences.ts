@@ -27,6 +27,13 @@ export function tellsOfRefusedHandshake(reason: string): boolean {
   return REFUSALS_OF_PEERS.some((fragment) => reason.includes(fragment));
 }
 
+/** Release 0.3 has the upstream's words in a forward's `lastError`, after the status and a hint in parentheses. */
+export function splitQuote(message: string): { lastError: string; quote: string } {
+  const [, lastError = message, quote = ''] =
+    /^(the upstream answered \d+(?: \([^)]*\))?): (.*)$/s.exec(message) ?? [];
+  return { lastError, quote };
+}
+
 /** A message that only repeats the code and its details. */
 export function isBareCode(code: string, message: string): boolean {
   const inWords = code.toLowerCase().replaceAll('_', ' ');

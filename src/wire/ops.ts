@@ -1,6 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
-import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN, FEATURE_SCHEDULES } from './features.ts';
+import { FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_ORIGIN, FEATURE_SCHEDULES } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -67,6 +67,8 @@ const OPS = {
   SCHEDULE: { code: 0x24, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'append' },
   CANCEL_SCHEDULED: { code: 0x25, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'change' },
   RUN_SCHEDULED: { code: 0x26, kind: REQUEST, feature: FEATURE_SCHEDULES, route: 'leader-state', effect: 'change' },
+  APPEND_ONCE: { code: 0x28, kind: REQUEST, feature: FEATURE_IDEMPOTENCY, route: 'leader', effect: 'append' },
+  SET_KEY_WINDOW: { code: 0x29, kind: REQUEST, feature: FEATURE_IDEMPOTENCY, route: 'leader', effect: 'change' },
   FETCH: { code: 0x30, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   SUBSCRIBE: { code: 0x31, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   CREDIT: { code: 0x32, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },
@@ -109,6 +111,8 @@ const OPS = {
   /** Private: a node asks a log's leader about its forwards (forward/messages.ts). */
   DESCRIBE_FORWARDS: { code: 0x76, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'none' },
   CHANGE_FORWARD: { code: 0x77, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'change' },
+  /** Private: the typed service's appends with idempotency keys (idempotency.ts). */
+  APPEND_EACH_ONCE: { code: 0x7b, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   /** Private: the `sidelog forward` commands. */
   FORWARD_CONTROL: { code: 0x7d, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */

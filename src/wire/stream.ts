@@ -190,7 +190,7 @@ export const describeStreamRequest = layout({ log: name }, { logUid: logUidTlv, 
 export const describeStreamResponse = answer({
   logUid: id16, logStart: u64, committedEnd: u64, closed: u8, contentType: str, ttlSeconds: u64OrNone, expiresAtMs: u64OrNone,
   bytes: u64, rules: bufferRules,
-}, { unconfirmed: unconfirmedTlv });
+}, { unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64) });
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */
 export const fetchStreamResponse = answerWithTail(

@@ -7,6 +7,7 @@ import {
   getPositionRequest, initProducerRequest, listPositionsRequest, produceRequest, putPositionRequest, removeNodeRequest,
   subscribeRequest, transferLeaderRequest, trimRequest, upgradeClusterRequest,
 } from '../../src/wire/messages.ts';
+import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { appendOriginRequest } from '../../src/wire/origin.ts';
 import { encode, records } from '../replica/support.ts';
@@ -29,6 +30,7 @@ const read = { from: 1, flags: 0, value: 0, positionName: '' } as const;
 const group = 'g';
 const token = Buffer.alloc(groups.TOKEN_SIZE);
 const groupDefaults = { flags: 0, leaseMs: 0, maxAttempts: 0, delayMs: 0, maxDelayMs: 0, deadLog: '' };
+const once = { idempotencyKey: Buffer.from('k'), expectedOffset: NONE, fence: 0 };
 const move = { origin: 'edge', expected: NONE, next: 1, check: Buffer.alloc(0) };
 export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DESCRIBE_CLUSTER: ask('any', describeClusterRequest, {}, 'op'),
@@ -49,6 +51,8 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   GET_POSITION: ask('consume', getPositionRequest, { name: 'r' }),
   LIST_POSITIONS: ask('consume', listPositionsRequest, {}),
   APPEND_ORIGIN: ask('produce', appendOriginRequest, { ...move, batch: records('a') }),
+  APPEND_ONCE: ask('produce', appendOnceRequest, { ...once, batch: records('a') }),
+  SET_KEY_WINDOW: ask('admin', setKeyWindowRequest, { windowMs: 60_000 }),
   CREATE_GROUP: ask('admin', groups.createGroupRequest, { group, ...groupDefaults, from: 1, value: 0 }),
   DESCRIBE_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
   CLAIM: ask('consume', groups.claimRequest, { group, maxRecords: 0, maxBytes: 0, waitMs: 0, leaseMs: 0 }),

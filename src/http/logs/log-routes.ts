@@ -19,6 +19,7 @@ import {
   newSettingsOf,
 } from './log-settings.ts';
 import type { Wanted, WholeDescription } from './log-settings.ts';
+import { KEY_WINDOW_MS_DEFAULT } from '../../wire/idempotency.ts';
 
 const PAGE_LENGTH = 1000;
 const NAME_PART = new RegExp(`^[A-Za-z0-9._-]{0,${NAME_SIZE_MAX}}$`);
@@ -110,13 +111,17 @@ async function isUnfinished({ logs }: Call, found: LogState, wanted: Wanted): Pr
   if (!isBlank(found)) return false;
   const other = differences(wanted, descriptionOf(await logs.describe(found), found));
   const hasRules = found.rules.budgetBytes > 0 || found.rules.dropRead;
-  const isMissing = (name: string): boolean => LATER.includes(name) && !(hasRules && name in found.rules);
+  const isMissing = (name: string): boolean => {
+    if (name === 'idempotencyWindowMs') return found.idempotencyWindowMs === KEY_WINDOW_MS_DEFAULT;
+    return LATER.includes(name) && !(hasRules && name in found.rules);
+  };
   return other.length > 0 && other.every(isMissing);
 }
 
 /** The content type comes last, so a log that has it is finished. */
 async function finish({ logs }: Call, ref: LogRef, wanted: Wanted): Promise<void> {
-  await logs.alter(ref, { budgetBytes: wanted.budgetBytes, dropRead: wanted.dropRead });
+  const { budgetBytes, dropRead, idempotencyWindowMs } = wanted;
+  await logs.alter(ref, { budgetBytes, dropRead, idempotencyWindowMs });
   const made = newPropertiesOf(wanted);
   if (made !== null)
     await logs.append(ref, { batch: NO_BODY, note: { ...NO_NOTE, made }, expectedOffset: NONE });

@@ -1,6 +1,7 @@
 // A log's settings as the JSON API takes and shows them. The names are those of `sidelog log describe`.
 import { COMPRESSION_NAMES, compressionMask, compressionNames } from '../../client/batches.ts';
 import type { CompressionName, LogDescription } from '../../client/types.ts';
+import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../../wire/idempotency.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogInfo } from '../../wire/messages.ts';
 import { Durability, Role } from '../../wire/ops.ts';
@@ -47,6 +48,11 @@ export const CHANGE_FIELDS = {
     BUDGET_BYTES_MIN,
   ),
   dropRead: flag('Records are deleted once all positions have passed them.'),
+  idempotencyWindowMs: whole(
+    'How long an Idempotency-Key is remembered; ten minutes by default.',
+    KEY_WINDOW_MS_MIN,
+    KEY_WINDOW_MS_MAX,
+  ),
 };
 
 export const CREATE_FIELDS = {
@@ -68,6 +74,7 @@ export interface StreamDescription extends BufferRules {
   readonly ttlSeconds: number | null;
   readonly expiresAtMs: number | null;
   readonly closed: boolean;
+  readonly idempotencyWindowMs: number;
 }
 
 export type WholeDescription = LogDescription & StreamDescription;
@@ -130,6 +137,7 @@ export function descriptionOf(info: LogInfo, state: LogState): WholeDescription 
     expiresAtMs: state.expiresAtMs === NONE ? null : state.expiresAtMs,
     closed: state.closed,
     ...state.rules,
+    idempotencyWindowMs: state.idempotencyWindowMs,
   };
 }
 

@@ -19,6 +19,7 @@ import {
 import { COUNT, LEVEL, NAME, ref, SCHEMAS } from './schemas.ts';
 import { POSITION_CONDITIONS } from '../logs/position-routes.ts';
 import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from '../logs/record-routes.ts';
+import { KEY_PARAMETER } from '../logs/idempotency.ts';
 
 const LOGS = {
   get: {
@@ -80,7 +81,7 @@ const RECORDS = {
     operationId: 'appendRecords',
     summary: 'Append records, all or none',
     description: `Also takes ${JSON_LINES_TYPES[0]}, a NewRecord on each line, and Content-Encoding: gzip.`,
-    parameters: [...inQuery(APPEND_QUERY), ...PRODUCER_HEADERS],
+    parameters: [...inQuery(APPEND_QUERY), KEY_PARAMETER, ...PRODUCER_HEADERS],
     requestBody: {
       required: true,
       content: {
@@ -88,7 +89,7 @@ const RECORDS = {
         'text/plain': { schema: { type: 'string', minLength: 1, description: 'A value on each line.' } },
       },
     },
-    responses: responses({ 200: ok('The records are committed.', 'Appended') }, OF_BODIES),
+    responses: responses({ 200: ok('The records are committed.', 'Appended') }, [...OF_BODIES, 422]),
   },
 };
 

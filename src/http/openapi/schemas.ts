@@ -100,12 +100,15 @@ const RECORD_SCHEMAS: Properties = {
     closed: flag('And nothing will ever come.'),
     ...RANGE,
   }),
-  Appended: answerOf({
-    baseOffset: orNull(count('Of the first record; null for a duplicate.')),
-    nextOffset: count('After the last record; for a duplicate, the end of the log.'),
-    duplicate: flag("The producer's request was stored before."),
-    logUid: LOG_UID,
-  }),
+  Appended: answerOf(
+    {
+      baseOffset: orNull(count("Of the first record; null for a producer's duplicate.")),
+      nextOffset: count("After the last record; for a producer's duplicate, the end of the log."),
+      duplicate: flag('The request was stored before, as its Idempotency-Key or its producer shows.'),
+      logUid: LOG_UID,
+    },
+    { warning: { ...STRING, description: 'Why the Idempotency-Key was ignored.' } },
+  ),
 };
 
 const has = (...required: string[]): Schema => ({ required });

@@ -13,11 +13,12 @@ import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
 import { FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
+import { KEYS } from './keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './origins.ts';
 
 /** In the order of their ids. */
-export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS];
+export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS, KEYS];
 
 export class ModuleStates {
   /** Made at first use. */

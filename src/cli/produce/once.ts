@@ -1,0 +1,84 @@
+// `sidelog produce --idempotency-key`: all of the input is one append, which may be repeated. A key names one
+// request, so nothing is sent before the input has ended.
+import type { Client, RecordInput } from '../../client/client.ts';
+import { checkIdempotencyKey } from '../../client/idempotency.ts';
+import { formatSize } from '../../text/units.ts';
+import { BatchBuilder } from '../../wire/batch.ts';
+import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
+import type { ExitCode, OptionValues } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
+import { counted, printResult } from '../output.ts';
+
+export interface OncePlan {
+  readonly log: string;
+  readonly expect: number | undefined;
+  readonly fence: number | undefined;
+  readonly timeoutMs: number;
+  /** Undefined: the records come from stdin. */
+  readonly value: string | undefined;
+  readonly split: (input: NodeJS.ReadStream) => AsyncIterable<Buffer[]>;
+  /** Null for an empty line. */
+  readonly parse: (line: Buffer, number: number) => RecordInput | null;
+}
+
+const OPTION = 'idempotency-key';
+const OF_STREAMS = ['producer', 'resume', 'batch', 'compression'];
+
+/** Undefined if none is given. Throws CliError. */
+export function idempotencyKeyOption(values: OptionValues): Buffer | undefined {
+  if (values[OPTION] === undefined) return undefined;
+  const other = OF_STREAMS.find((name) => values[name] !== undefined);
+  if (other !== undefined) throw new CliError(`--${OPTION} and --${other} do not go together`, Exit.usage);
+  try {
+    return checkIdempotencyKey(`--${OPTION}`, values[OPTION]);
+  } catch (error) {
+    throw new CliError((error as Error).message, Exit.usage, { cause: error });
+  }
+}
+
+export async function produceOnce(
+  client: Client,
+  plan: OncePlan,
+  idempotencyKey: Buffer,
+  values: OptionValues,
+): Promise<ExitCode> {
+  const startedMs = performance.now();
+  const { log, fence, expect: expectedOffset } = plan;
+  const batch = await batchOfInput(plan, client.server!.maxBatch);
+  const timeoutMs = Math.min(plan.timeoutMs, TIMEOUT_MS_MAX);
+  const receipt = await client.produceBatch(log, batch, { idempotencyKey, expectedOffset, fence, timeoutMs });
+  const { baseOffset: firstOffset, nextOffset, duplicate } = receipt;
+  const [records, lastOffset] = [nextOffset - firstOffset, nextOffset - 1];
+  const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
+  const place = records === 1 ? `offset ${firstOffset}` : `offsets ${firstOffset} to ${lastOffset}`;
+  const summary = duplicate
+    ? `Nothing was appended: log "${log}" has this request already, at ${place}.`
+    : `Appended ${counted(records, 'record')} to log "${log}", at ${place}.`;
+  printResult(values, { records, firstOffset, lastOffset, seconds, duplicate }, summary);
+  return Exit.ok;
+}
+
+/** Rejects with CliError. */
+async function batchOfInput({ value, split, parse }: OncePlan, sizeMax: number): Promise<Buffer> {
+  const builder = new BatchBuilder();
+  let number = 1;
+  try {
+    for await (const lines of value === undefined ? split(process.stdin) : [[Buffer.from(value)]]) {
+      for (const line of lines) {
+        const record = parse(line, number);
+        if (record !== null) builder.add(record);
+        if (builder.size > sizeMax) throw new RangeError(`a batch has at most ${formatSize(sizeMax)}`);
+        number++;
+      }
+    }
+  } catch (error) {
+    const { message, syscall } = error as NodeJS.ErrnoException;
+    if (syscall === 'read')
+      throw new CliError(`cannot read stdin: ${message}`, Exit.failed, { cause: error });
+    if (!(error instanceof RangeError || error instanceof TypeError)) throw error;
+    const advice = `with --${OPTION} all of the input is one batch; for a long input see --resume`;
+    throw new CliError(`line ${number}: ${message}, and nothing was stored: ${advice}`);
+  }
+  if (builder.count === 0) throw new CliError('the input has no records, so nothing was stored');
+  return builder.finish();
+}

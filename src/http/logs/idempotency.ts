@@ -1,0 +1,96 @@
+// The header Idempotency-Key on appends over HTTP: a request that is repeated within the log's window stores
+// nothing. Where a key cannot be kept it is ignored, as it was by older builds, and the answer says so.
+import type { IncomingHttpHeaders } from 'node:http';
+import { digestOf, fingerprintOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../../wire/idempotency.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { Append, LogRef, Logs } from '../../wire/session/logs.ts';
+import type { AppendStreamResponse } from '../../wire/stream.ts';
+import { isNoted, NO_NOTE, Outcome } from '../../wire/stream.ts';
+import type { Headers } from '../http-error.ts';
+import type { RecordSource } from '../new-batch.ts';
+import { batchOf } from '../new-batch.ts';
+import { traceOf } from '../stream-headers.ts';
+
+export interface Idempotency {
+  readonly key: Buffer;
+  readonly fingerprint: Buffer;
+}
+
+export interface Appended extends AppendStreamResponse {
+  /** Null for a request without a key. */
+  readonly keyStatus: 'stored' | 'duplicate' | 'ignored' | null;
+  /** Why the key was ignored, and what helps. */
+  readonly warning?: string;
+}
+
+export const KEY_PARAMETER = {
+  name: 'Idempotency-Key',
+  in: 'header',
+  description:
+    "A repeat within the log's idempotencyWindowMs stores nothing and gets the first answer. " +
+    "The answer's header Idempotency-Status says stored, duplicate or ignored.",
+  schema: { type: 'string' },
+};
+
+const NOT_UPGRADED =
+  'Idempotency-Key was ignored: an administrator has to run "sidelog cluster upgrade" once';
+const WITH_NOTE = 'Idempotency-Key was ignored: it does not go with Producer-Id, Stream-Seq or Stream-Closed';
+
+/** The request's key; `scope` keeps equal keys apart. Quotes around it are no part of it. */
+export function idempotencyKeyOf(headers: IncomingHttpHeaders, scope = ''): Buffer | undefined {
+  const given = headers['idempotency-key'];
+  if (given === undefined) return undefined;
+  const text = String(given).replace(/^"(.*)"$/, '$1');
+  if (text === '') return undefined;
+  const key = Buffer.from(scope + text, 'latin1');
+  return key.length > IDEMPOTENCY_KEY_SIZE_MAX ? digestOf(key) : key;
+}
+
+/** Null without a key. `fingerprint` is called only if there is one. */
+export function idempotencyOf(
+  headers: IncomingHttpHeaders,
+  fingerprint: () => Buffer,
+  scope = '',
+): Idempotency | null {
+  const key = idempotencyKeyOf(headers, scope);
+  return key === undefined ? null : { key, fingerprint: fingerprint() };
+}
+
+/** Of the records that `batch` was made from. A retry has a trace of its own, and is a repeat all the same. */
+export function untracedFingerprint(
+  headers: IncomingHttpHeaders,
+  batch: Buffer,
+  source: RecordSource,
+): Buffer {
+  const isTraced = traceOf(headers) !== undefined;
+  return fingerprintOf(isTraced ? batchOf(source, NO_NOTE, undefined, batch.length) : batch);
+}
+
+/** `logs.append` with a key, if there is one. For a duplicate `nextOffset` is that of the first answer. */
+export async function appendOnce(
+  logs: Logs,
+  ref: LogRef,
+  append: Append,
+  idempotency: Idempotency | null,
+): Promise<Appended> {
+  if (idempotency === null) return { ...(await logs.append(ref, append)), keyStatus: null };
+  const { batch, expectedOffset } = append;
+  const hasNote = batch.length === 0 || isNoted(batch, 0);
+  if (hasNote || !logs.keepsKeys) {
+    const warning = hasNote ? WITH_NOTE : NOT_UPGRADED;
+    return { ...(await logs.append(ref, append)), keyStatus: 'ignored', warning };
+  }
+  const { key: idempotencyKey, fingerprint } = idempotency;
+  const batches = [{ idempotencyKey, fingerprint, batch }];
+  const { receipts, ...end } = await logs.appendOnce(ref, batches, expectedOffset);
+  const answer = { ...end, epoch: NONE, seq: NONE };
+  if (receipts[0] === undefined) return { ...answer, keyStatus: null };
+  const { duplicate, nextOffset } = receipts[0];
+  if (duplicate === 0) return { ...answer, keyStatus: 'stored' };
+  // The first request did not end the log, whatever has happened since.
+  return { ...answer, nextOffset, closed: 0, outcome: Outcome.DUPLICATE, keyStatus: 'duplicate' };
+}
+
+export function keyHeaders({ keyStatus }: Appended): Headers {
+  return keyStatus === null ? {} : { 'Idempotency-Status': keyStatus };
+}

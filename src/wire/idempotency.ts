@@ -1,0 +1,94 @@
+// Idempotency keys (docs/protocol-idempotency.md): a log remembers the key of an append for a while, so a
+// request that is repeated stores nothing and gets the first answer.
+import { createHash } from 'node:crypto';
+import { ErrorCode, ProtocolError } from './errors.ts';
+import type { Field, Values } from './layout.ts';
+import {
+  answer,
+  bytes,
+  bytesUpTo,
+  checked,
+  id16,
+  layout,
+  layoutWithTail,
+  list,
+  name,
+  struct,
+  tlv,
+  u8,
+  u64,
+  u64OrNone,
+} from './layout.ts';
+import { BATCH_HEADER_SIZE } from './limits.ts';
+import { logUidTlv } from './messages.ts';
+
+export const IDEMPOTENCY_KEY_SIZE_MAX = 256;
+/** Keys that a log remembers. Beyond it the oldest is forgotten, also within its window. */
+export const IDEMPOTENCY_KEYS_MAX = 100_000;
+export const KEY_WINDOW_MS_DEFAULT = 600_000;
+export const KEY_WINDOW_MS_MIN = 1_000;
+export const KEY_WINDOW_MS_MAX = 30 * 24 * 3_600_000;
+export const DIGEST_SIZE = 16;
+
+/** The fingerprint of senders for whom the key alone decides: other bytes are a repeat too. */
+export const ANY_REQUEST: Buffer = Buffer.alloc(DIGEST_SIZE);
+
+/** The first bytes of the SHA-256 of the parts, one after the other. A log keeps keys in this form. */
+export function digestOf(...parts: readonly (Uint8Array | string)[]): Buffer {
+  const hash = createHash('sha256');
+  for (const part of parts) hash.update(part);
+  return hash.digest().subarray(0, DIGEST_SIZE);
+}
+
+/** What tells a repeat from another request, unless the sender gives a fingerprint of its own. */
+export function fingerprintOf(batch: Buffer): Buffer {
+  return digestOf(batch.subarray(BATCH_HEADER_SIZE));
+}
+
+export function keyReused(): ProtocolError {
+  return new ProtocolError(ErrorCode.IDEMPOTENCY_KEY_REUSED);
+}
+
+export const idempotencyKeyField: Field<Buffer> = checked(bytesUpTo(IDEMPOTENCY_KEY_SIZE_MAX), (key) =>
+  key.length > 0 ? null : { message: 'an idempotency key must not be empty' },
+);
+
+/** The answer is that of PRODUCE. */
+export const appendOnceRequest = layoutWithTail(
+  { log: name, idempotencyKey: idempotencyKeyField, expectedOffset: u64OrNone, fence: u64 },
+  { logUid: logUidTlv, fingerprint: tlv(4, true, id16) },
+  'batch',
+);
+
+const windowField: Field<number> = checked(u64, (ms) => {
+  if (ms >= KEY_WINDOW_MS_MIN && ms <= KEY_WINDOW_MS_MAX) return null;
+  const message = 'the window of idempotency keys is from 1 second to 30 days';
+  return { message, limit: ms > KEY_WINDOW_MS_MAX ? KEY_WINDOW_MS_MAX : undefined };
+});
+
+/** The answer is empty. */
+export const setKeyWindowRequest = layout({ log: name, windowMs: windowField }, { logUid: logUidTlv });
+
+// APPEND_EACH_ONCE, which is private: several batches, each with a key, for the typed service.
+
+const keyedBatch = struct({ idempotencyKey: idempotencyKeyField, fingerprint: id16, batch: bytes });
+export type KeyedBatch = Values<typeof keyedBatch>;
+
+export const appendEachOnceRequest = layout(
+  { log: name, expectedOffset: u64OrNone, batches: list(keyedBatch) },
+  { logUid: logUidTlv },
+);
+
+/** Of a duplicate: where and when the first request was stored. */
+const keyedReceipt = struct({ duplicate: u8, baseOffset: u64, nextOffset: u64, appendTime: u64 });
+export type KeyedReceipt = Values<typeof keyedReceipt>;
+
+/** `outcome` is one of stream.ts: APPENDED with a receipt for each batch, or a refusal with none. */
+export const appendEachOnceResponse = answer({
+  outcome: u8,
+  closed: u8,
+  nextOffset: u64,
+  logUid: id16,
+  receipts: list(keyedReceipt),
+});
+export type AppendEachOnceResponse = Values<typeof appendEachOnceResponse>;
