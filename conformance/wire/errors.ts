@@ -44,6 +44,7 @@ export const ERRORS = [
   row(404, 'OVERLOADED', 1), row(405, 'BEHIND', 1, 'range'), row(500, 'INTERNAL', 2),
   row(211, 'GROUP_NOT_FOUND', 0), row(212, 'GROUP_EXISTS', 0), row(309, 'CURSOR_MISMATCH', 0),
   row(213, 'WRONG_STATE', 0),
+  row(310, 'IDEMPOTENCY_KEY_REUSED', 0),
 ] as const;
 
 const BY_CODE = new Map<number, ErrorRow>(ERRORS.map((entry) => [entry.code, entry]));

@@ -31,10 +31,11 @@ import type {
 } from './groups/types.ts';
 import { Workers } from './groups/workers.ts';
 import { Forwards } from './forwards/forwards.ts';
+import { withKey } from './idempotency.ts';
 import { Link } from './link.ts';
 import { LogAdmin, Positions } from './logs.ts';
 import {
-  callback, checkBatch, checkName, checkOptions, CLOSE, CONNECT, LOG_UID, parseUid, PRODUCE, PRODUCER, RAW_PRODUCER,
+  APPEND, callback, checkBatch, checkName, checkOptions, CLOSE, CONNECT, LOG_UID, parseUid, PRODUCER, RAW_PRODUCER,
   REMOVE_NODE, SUBSCRIBE, text, viewOf,
 } from './options.ts';
 import { Origins } from './origins.ts';
@@ -45,7 +46,7 @@ import type { RawProducerOptions } from './raw-producer.ts';
 import { Routes } from './routes.ts';
 import { Subscription } from './subscription.ts';
 import type {
-  CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProduceOptions, ProducerOptions, Receipt,
+  AppendOptions, CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProducerOptions, Receipt,
   RecordInput, ServerInfo, SubscribeOptions,
 } from './types.ts';
 
@@ -207,11 +208,11 @@ export class Client {
 
   /**
    * Writes records as one batch, all or none, and resolves when they are committed. It is sent again only if it
-   * certainly had no effect; for retries that never double a record see `producer`.
+   * certainly had no effect, or has an `idempotencyKey`; for a stream of records that never doubles see `producer`.
    * Rejects among others with OFFSET_MISMATCH, FENCED, LOG_NOT_FOUND, LOG_CHANGED, STORAGE_FULL,
    * BATCH_TOO_LARGE, and CONNECTION_LOST with `outcomeUnknown`.
    */
-  async produce(log: string, records: RecordInput | readonly RecordInput[], options?: ProduceOptions): Promise<Receipt> {
+  async produce(log: string, records: RecordInput | readonly RecordInput[], options?: AppendOptions): Promise<Receipt> {
     const list = isList(records) ? records : [records];
     if (list.length === 0 || list.length > BATCH_RECORDS_MAX) {
       throw new RangeError(`${list.length} records are not accepted; expected 1 to ${BATCH_RECORDS_MAX}`);
@@ -222,8 +223,9 @@ export class Client {
   }
 
   /** Writes a ready-made batch (see BatchBuilder), which must not change until the promise settles. */
-  async produceBatch(log: string, batch: Uint8Array, options?: ProduceOptions): Promise<Receipt> {
-    const { timeoutMs = 0, expectedOffset = NONE, fence = 0, logUid } = checkOptions('options', options, PRODUCE);
+  async produceBatch(log: string, batch: Uint8Array, options?: AppendOptions): Promise<Receipt> {
+    const given = checkOptions('options', options, APPEND);
+    const { timeoutMs = 0, expectedOffset = NONE, fence = 0, logUid, idempotencyKey } = given;
     const { pins } = this.#context;
     this.#link.demandOpen();
     const uid = uidFor(this.#context, log, logUid);
@@ -242,6 +244,7 @@ export class Client {
       },
       retry: 'certain',
       timeoutMs: (timeoutMs || TIMEOUT_MS_DEFAULT) + PRODUCE_EXTRA_MS,
+      ...(idempotencyKey !== undefined && withKey(request, idempotencyKey, timeoutMs)),
     });
   }
 

@@ -1,7 +1,7 @@
 // The parts of the protocol that not every server has. HELLO offers their bits, and the answer tells which
 // of them may be used on that connection.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { FEATURE_GROUPS, FEATURE_JOBS, FEATURE_ORIGIN } from '../wire/features.ts';
+import { FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_ORIGIN } from '../wire/features.ts';
 import type { ServerFeatures, ServerInfo } from './types.ts';
 
 export type Feature = keyof ServerFeatures;
@@ -10,6 +10,7 @@ const NAMES: Readonly<Record<Feature, string>> = {
   originCursor: 'origin cursors',
   groups: 'groups',
   jobs: 'the management of groups and jobs',
+  idempotencyKeys: 'idempotency keys',
 };
 
 export function featuresOf(bits: number): ServerFeatures {
@@ -17,6 +18,7 @@ export function featuresOf(bits: number): ServerFeatures {
     originCursor: (bits & FEATURE_ORIGIN) !== 0,
     groups: (bits & FEATURE_GROUPS) !== 0,
     jobs: (bits & FEATURE_JOBS) !== 0,
+    idempotencyKeys: (bits & FEATURE_IDEMPOTENCY) !== 0,
   };
 }
 

@@ -86,6 +86,7 @@ export interface ServerFeatures {
   readonly groups: boolean;
   /** Altering groups, snoozing, and handling single jobs. */
   readonly jobs: boolean;
+  readonly idempotencyKeys: boolean;
 }
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
@@ -122,6 +123,14 @@ export interface ProduceOptions {
   fence?: number | undefined;
   /** Uid (hex) of the log that is meant; else LOG_CHANGED. Default: the one this client has seen under the name. */
   logUid?: string | undefined;
+}
+
+export interface AppendOptions extends ProduceOptions {
+  /**
+   * 1 to 256 bytes. A repeat within the log's window (ten minutes unless set) stores nothing, and resolves with the
+   * first receipt and `duplicate`. Other records under the same key are refused with IDEMPOTENCY_KEY_REUSED.
+   */
+  idempotencyKey?: string | Uint8Array | undefined;
 }
 
 export interface ProducerOptions extends ProduceOptions {
@@ -256,7 +265,10 @@ export interface LogSettings {
 }
 
 /** What may be altered later. Left out = as it is. */
-export type LogAlteration = Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions'>;
+export type LogAlteration = Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions'> & {
+  /** How long the log remembers idempotency keys: 1 second to 30 days. Ten minutes at first. */
+  idempotencyWindowMs?: number | undefined;
+};
 
 export interface LogDescription {
   readonly log: string;

@@ -4,6 +4,7 @@ import { answer, bytes, layout, name, oneOf, str, u64OrNone } from '../wire/layo
 import type { Field, Values } from '../wire/layout.ts';
 import type { ForwardStatus } from './control.ts';
 import type { QuotingStatus } from './status.ts';
+import { splitQuote } from '../wire/older-sentences.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
 export const describeForwardsRequest = layout({ log: name, awaited: str });
@@ -47,9 +48,6 @@ interface SentReport extends Omit<LeaderReport, 'forwards'> {
   readonly quotes?: readonly string[];
 }
 
-/** Release 0.3 has the upstream's words in `lastError`, after the status and a hint in parentheses. */
-const OLD_QUOTE = /^(the upstream answered \d+(?: \([^)]*\))?): (.*)$/s;
-
 function sent({ forwards, ...rest }: LeaderReport): SentReport {
   const statuses = forwards.map(({ quote: _, ...status }) => status);
   return { ...rest, forwards: statuses, quotes: forwards.map(({ quote }) => quote) };
@@ -58,8 +56,7 @@ function sent({ forwards, ...rest }: LeaderReport): SentReport {
 function received({ forwards, quotes, ...rest }: SentReport): LeaderReport {
   const statuses = forwards.map((status, at): QuotingStatus => {
     if (quotes !== undefined) return { ...status, quote: quotes[at]! };
-    const [, lastError = status.lastError, quote = ''] = OLD_QUOTE.exec(status.lastError) ?? [];
-    return { ...status, lastError, quote };
+    return { ...status, ...splitQuote(status.lastError) };
   });
   return { ...rest, forwards: statuses };
 }

@@ -78,6 +78,7 @@ const STATUS: ReadonlyMap<number, number> = new Map<number, number>([
   [ErrorCode.WRONG_STATE, 409],
   [ErrorCode.INVALID_ARGUMENT, 400],
   [ErrorCode.LOG_EXISTS, 409],
+  [ErrorCode.UNSUPPORTED_FEATURE, 409],
   [ErrorCode.FENCED, 409],
   [ErrorCode.OFFSET_MISMATCH, 409],
   [ErrorCode.POSITION_MISMATCH, 409],
@@ -85,13 +86,14 @@ const STATUS: ReadonlyMap<number, number> = new Map<number, number>([
   [ErrorCode.OFFSET_OUT_OF_RANGE, 410],
   [ErrorCode.LOG_CHANGED, 410],
   [ErrorCode.BATCH_TOO_LARGE, 413],
+  [ErrorCode.IDEMPOTENCY_KEY_REUSED, 422],
   [ErrorCode.STORAGE_FULL, 507],
   [ErrorCode.LOG_STOPPED, 503],
 ]);
 
 const NO_LOG = 'there is no log of this name: a PUT or "sidelog log create NAME" makes one';
 const NO_LEADER = "this node cannot reach the log's leader now: try again, or ask another node";
-const UNKNOWN_OUTCOME = 'it may have had its effect; check, or repeat it with the Producer-* headers';
+const UNKNOWN_OUTCOME = 'it may have had its effect; check, or repeat it with its Idempotency-Key or Producer-* headers';
 
 /** For errors that come with no more than their code. */
 const SENTENCES: ReadonlyMap<number, string> = new Map<number, string>([

@@ -5,6 +5,7 @@ import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { addVerdict, verdictOf } from './cluster-metrics.ts';
+import { addKeys } from './logs/key-metrics.ts';
 import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
 import type { SidecarFacts } from './status.ts';
@@ -28,6 +29,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   }
   addRequests(text, facts);
   addLogs(text, facts);
+  addKeys(text, facts.node);
   addWork(text, facts.work);
   facts.spool.addMetrics(text);
   addRoom(text, facts);

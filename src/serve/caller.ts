@@ -4,10 +4,13 @@
 // of the binary protocol, as a payload, which is also what another node needs if the request is forwarded.
 //
 // Invariant: the direct way is taken only where the handlers would do nothing but call the replica.
+import { keyWindowOf } from '../replica/idempotency.ts';
+import { KEYS } from '../replica/modules/keys.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
+import * as keys from '../wire/idempotency.ts';
 import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo, PositionInfo } from '../wire/messages.ts';
@@ -38,6 +41,7 @@ import { groupCalls } from './group-calls.ts';
 import type { Action } from './policy.ts';
 import { scheduleCalls } from './schedule-calls.ts';
 import type { NodeService } from './service.ts';
+import { lacksVersion } from './version.ts';
 
 const READ_TRIES_MAX = 3;
 
@@ -81,7 +85,8 @@ export class Caller extends Exchange implements Logs {
     const { payload } = await this.#read(Op.DESCRIBE_STREAM, stream.describeStreamRequest, request);
     const { committedEnd, closed, unconfirmed, ...rest } = stream.describeStreamResponse.read(payload);
     if (mustConfirm && unconfirmed === 1) throw new ProtocolError(ErrorCode.NO_LEADER);
-    return { ...rest, log, nextOffset: committedEnd, closed: closed !== 0 };
+    const { idempotencyWindowMs = keys.KEY_WINDOW_MS_DEFAULT } = rest;
+    return { ...rest, idempotencyWindowMs, log, nextOffset: committedEnd, closed: closed !== 0 };
   }
 
   async describe(ref: LogRef): Promise<LogInfo> {
@@ -110,6 +115,11 @@ export class Caller extends Exchange implements Logs {
   async alter({ log, logUid }: LogRef, change: SettingsChange): Promise<void> {
     const { retainBytes = NONE, retainMs = NONE, compressions = 0, budgetBytes = NONE } = change;
     const dropRead = change.dropRead === undefined ? NONE : Number(change.dropRead);
+    // First, because a cluster that is not upgraded refuses it.
+    if (change.idempotencyWindowMs !== undefined) {
+      const request = { log, logUid, windowMs: change.idempotencyWindowMs };
+      await this.#send(Op.SET_KEY_WINDOW, keys.setKeyWindowRequest, request);
+    }
     if (retainBytes !== NONE || retainMs !== NONE || compressions !== 0) {
       const request = { log, logUid, retainBytes, retainMs, compressions, replication: 0 } as const;
       await this.#send(Op.ALTER_LOG, messages.alterLogRequest, request);
@@ -150,6 +160,20 @@ export class Caller extends Exchange implements Logs {
     const answer = await sent;
     // Another node answers with bytes, a replica here through `streamAck`.
     return 'payload' in answer ? stream.appendStreamResponse.read(answer.payload) : answer;
+  }
+
+  get keepsKeys(): boolean {
+    return !lacksVersion(this.#service, KEYS.activeVersion);
+  }
+
+  async appendOnce(
+    { log, logUid }: LogRef,
+    batches: keys.KeyedBatch[],
+    expectedOffset = NONE,
+  ): Promise<keys.AppendEachOnceResponse> {
+    const request = { log, logUid, batches, expectedOffset };
+    const { payload } = await this.#send(Op.APPEND_EACH_ONCE, keys.appendEachOnceRequest, request);
+    return keys.appendEachOnceResponse.read(payload);
   }
 
   async appendOrigin({ log, logUid }: LogRef, append: OriginAppend): Promise<AppendOriginResponse> {
@@ -258,7 +282,8 @@ function stateOf(log: string, replica: LogReplica): LogState {
   const { rules, closed } = replica.state.stream;
   const { uid: logUid, logStart, committedEnd: nextOffset } = replica;
   const bytes = replica.log.sizeBytes;
-  return { log, logUid, logStart, nextOffset, bytes, rules, closed, contentType, ttlSeconds, expiresAtMs };
+  const properties = { contentType, ttlSeconds, expiresAtMs, idempotencyWindowMs: keyWindowOf(replica) };
+  return { log, logUid, logStart, nextOffset, bytes, rules, closed, ...properties };
 }
 
 /**

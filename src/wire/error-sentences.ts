@@ -42,6 +42,8 @@ const SENTENCES: Readonly<Record<string, string>> = {
   POSITION_MISMATCH: 'the position is not at the expected offset, so it was not changed',
   LOG_STOPPED: 'the log takes no records on this node; "sidelog status" says why',
   CURSOR_MISMATCH: "the origin's cursor is not the expected one, so nothing was appended",
+  IDEMPOTENCY_KEY_REUSED:
+    'this idempotency key came with another request before, so nothing was stored; give each its own key',
   NOT_LEADER: 'this node does not lead the log; try again, or use its leader',
   NO_LEADER: 'the log has no leader at the moment; try again, and see "sidelog cluster status"',
   TIMEOUT: 'the request was not finished in time',

@@ -22,6 +22,10 @@ import { HttpError, httpErrorOf } from '../http-error.ts';
 import { batchOf } from '../new-batch.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { refusalOf } from '../stream-write.ts';
+import { digestOf } from '../../wire/idempotency.ts';
+import type { Headers } from '../http-error.ts';
+import type { Idempotency } from '../logs/idempotency.ts';
+import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
 
 const PROTOBUF_TYPE = 'application/x-protobuf';
 
@@ -44,20 +48,27 @@ async function spool(call: Call): Promise<void> {
   const isForwarded = forwarded !== undefined;
   try {
     await (isForwarded ? ports.forwards!.ensurePositions(log) : refuseUnsynced(call));
-    const acked = await call.logs.append({ log }, { batch, note: NO_NOTE, expectedOffset: NONE });
+    const append = { batch, note: NO_NOTE, expectedOffset: NONE };
+    const acked = await appendOnce(call.logs, { log }, append, idempotencyOfRequest(call, value));
     if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, NO_NOTE);
+    answerStored(call, settings.status ?? 200, keyHeaders(acked));
   } catch (error) {
     throw error instanceof ProtocolError ? spoolErrorOf(error, log, isForwarded) : error;
   }
-  answerStored(call, settings.status ?? 200);
 }
 
-function answerStored({ request, response }: Call, status: number): void {
+/** Apps may use one key for several paths. Headers do not count: a retry has its own signature and trace. */
+function idempotencyOfRequest({ request, rest }: Call, body: Buffer): Idempotency | null {
+  const fingerprint = (): Buffer => digestOf(`${request.url}\n`, body);
+  return idempotencyOf(request.headers, fingerprint, `${request.method} ${rest} `);
+}
+
+function answerStored({ request, response }: Call, status: number, headers: Headers): void {
   // OTLP wants an empty message in the encoding of the request.
   const isProtobuf = mediaTypeOf(request.headers['content-type'] ?? '').endsWith('protobuf');
-  if (status === 204) answer(response, status);
-  else if (isProtobuf) answer(response, status, { 'Content-Type': PROTOBUF_TYPE }, '');
-  else answer(response, status, { 'Content-Type': JSON_TYPE }, '{}');
+  if (status === 204) answer(response, status, headers);
+  else if (isProtobuf) answer(response, status, { ...headers, 'Content-Type': PROTOBUF_TYPE }, '');
+  else answer(response, status, { ...headers, 'Content-Type': JSON_TYPE }, '{}');
 }
 
 /** Only what is listed is stored, so `Authorization` and cookies never are. */
@@ -90,7 +101,7 @@ function spoolErrorOf(error: ProtocolError, log: string, isForwarded: boolean): 
     const message = `there is no log ${log}: start the server with --forward ${log}=URL`;
     return new HttpError(404, message, {}, usual.facts);
   }
-  const lasts = [401, 403, 413].includes(usual.status) || (usual.status < 500 && !isForwarded);
+  const lasts = [401, 403, 413, 422].includes(usual.status) || (usual.status < 500 && !isForwarded);
   if (lasts) return usual;
   const isUnknown = usual.facts.outcomeUnknown === true;
   const message = isUnknown ? 'the request may or may not have been stored: send it again' : usual.message;

@@ -15,6 +15,7 @@ import { answerOf, count, listOf, NAME, ref, requestOf, STRING, schemasOf } from
 import type { RouteEntry, RouteTable } from '../route-table.ts';
 import * as control from './control-routes.ts';
 import { SPOOL } from './spool.ts';
+import { KEY_PARAMETER } from '../logs/idempotency.ts';
 
 const described = (description: string) => ({ ...STRING, description });
 
@@ -55,7 +56,7 @@ function spoolRoute(operationId: string, summary: string, ...parameters: object[
       "tracestate, ce-*, Idempotency-Key and webhook-id headers, and those in the forward's keepHeaders. " +
       'Whatever time may mend, a full log or disk too, answers 503.',
     requestBody: { required: false, content: { ...json({}), '*/*': {} } },
-    responses: responses({ 200: stored, 201: chosen, 202: chosen, 204: chosen }, [404, 408, 409, 413]),
+    responses: responses({ 200: stored, 201: chosen, 202: chosen, 204: chosen }, [404, 408, 409, 413, 422]),
   };
   const put = {
     ...post,
@@ -64,7 +65,7 @@ function spoolRoute(operationId: string, summary: string, ...parameters: object[
   };
   return {
     methods: SPOOL,
-    document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters], post, put },
+    document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters, KEY_PARAMETER], post, put },
   };
 }
 

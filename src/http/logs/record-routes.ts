@@ -26,6 +26,7 @@ import { mediaTypeOf } from '../stream-format.ts';
 import { noteOf, traceOf } from '../stream-headers.ts';
 import { rangeError } from '../stream-read.ts';
 import { refusalOf } from '../stream-write.ts';
+import { appendOnce, idempotencyOf, keyHeaders, untracedFingerprint } from './idempotency.ts';
 
 const LIMIT_DEFAULT = 1000;
 const WAIT_MS_MAX = 60_000;
@@ -165,16 +166,20 @@ async function append(call: Call): Promise<void> {
   const source = format === 'lines' ? linesOf(body) : jsonRecordsOf(body);
   const batch = call.keep(batchOf(source, note, traceOf(headers), ports.maxBatch));
   if (batch.length === 0) throw new HttpError(400, 'the body has no records: send one like {"value":"text"}');
-  const acked = await logs.append({ log, logUid }, { batch, note, expectedOffset });
+  const idempotency = idempotencyOf(headers, () => untracedFingerprint(headers, batch, source));
+  const acked = await appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency);
   if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);
   const duplicate = acked.outcome === Outcome.DUPLICATE;
-  answerJson(response, 200, {
-    // The log remembers a producer's last request, and not where its records went.
-    baseOffset: duplicate ? null : acked.nextOffset - batchCount(batch, 0),
+  // The log remembers a producer's last request, and not where its records went.
+  const isPlaceKnown = !duplicate || acked.keyStatus === 'duplicate';
+  const appended = {
+    baseOffset: isPlaceKnown ? acked.nextOffset - batchCount(batch, 0) : null,
     nextOffset: acked.nextOffset,
     duplicate,
     logUid: acked.logUid.toString('hex'),
-  });
+    warning: acked.warning,
+  };
+  answerJson(response, 200, appended, keyHeaders(acked));
 }
 
 function formatOf(contentType = ''): 'json' | 'lines' {

@@ -5,6 +5,7 @@
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
 import type { GroupChanges } from '../group-settings.ts';
 import type { ClaimResponse, Outcome, RetryDeadResponse, Settlement } from '../groups.ts';
+import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
 import type * as jobs from '../jobs.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import { Durability, type From } from '../ops.ts';
@@ -33,6 +34,7 @@ export interface LogState extends StreamProperties {
   /** Of its segments. */
   readonly bytes: number;
   readonly rules: BufferRules;
+  readonly idempotencyWindowMs: number;
   /** It takes no more records. */
   readonly closed: boolean;
 }
@@ -58,6 +60,7 @@ export interface SettingsChange {
   readonly compressions?: number | undefined;
   readonly budgetBytes?: number | undefined;
   readonly dropRead?: boolean | undefined;
+  readonly idempotencyWindowMs?: number | undefined;
 }
 
 export interface ListedLog {
@@ -190,6 +193,13 @@ export interface Logs {
   permitAppend(log: string): Promise<void>;
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
   append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
+  /** False before active version 3, when `appendOnce` rejects with UNSUPPORTED_FEATURE. */
+  readonly keepsKeys: boolean;
+  /**
+   * Appends, in their order, those batches whose idempotency keys are new (wire/idempotency.ts). A refusal holds
+   * for all of them: see `outcome`. After an error whose outcome is unknown, the first few may be stored.
+   */
+  appendOnce(ref: LogRef, batches: KeyedBatch[], expectedOffset?: number): Promise<AppendEachOnceResponse>;
   /** Appends and moves an origin's cursor in one step (wire/origin.ts). */
   appendOrigin(ref: LogRef, append: OriginAppend): Promise<AppendOriginResponse>;
   /** A node that is out of touch with the leader serves the records that it has, and fails at their end. */
