@@ -6,15 +6,13 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { nodeLags } from '../http/status.ts';
 import type { Sidecar } from '../sidecar.ts';
-import { parseDuration } from '../text/units.ts';
 import { CliError } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
-import { parsedOption } from './connection.ts';
+import { drain, hasUnsent } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { addressFromHere, begin, serveCommand } from './serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;
-const LOOK_MS = 50;
 /** What shells answer for a program that cannot be run, and beside the number of a signal that has ended one. */
 const EXIT_NO_PROGRAM = 127;
 const EXIT_SIGNAL = 128;
@@ -29,12 +27,12 @@ export const runCommand: Command = {
   summary: 'run an app with a sidecar beside it, which ends with it',
   arity: [1, Infinity],
   options: {
+    ...Object.fromEntries(Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
     drain: {
       type: 'string',
       hint: 'DURATION',
       help: 'how long consumers, groups and forwards may catch up after the app has ended (default 10s)',
     },
-    ...Object.fromEntries(Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
   },
   details: `All options of sidelog serve are taken, too. The app finds the sidecar by SIDELOG_TO; signals are passed on to it, and its exit
 code is returned. The last line of the log says how many records came in and which positions are behind.`,
@@ -42,7 +40,6 @@ code is returned. The last line of the log says how many records came in and whi
 };
 
 async function run({ values, operands: [program, ...args] }: CommandInput): Promise<ExitCode> {
-  const drainMs = parsedOption(values, 'drain', parseDuration) ?? DRAIN_MS_DEFAULT;
   const { sidecar, settings, logger } = await begin(values);
   let isHurried = false;
   // First, because a signal may come as soon as the app runs.
@@ -57,9 +54,7 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   process.once('exit', () => app.kill());
   watchForEnd(sidecar, settings, () => app.kill());
   const ended = await endOf(app);
-  sidecar.forwards.hurry();
-  const untilMs = performance.now() + drainMs;
-  while (!isHurried && isBehind(sidecar) && performance.now() < untilMs) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  await drain(sidecar, settings.drain ?? DRAIN_MS_DEFAULT, () => !isHurried && isBehind(sidecar));
   await stopWell(sidecar, logger);
   if (typeof ended === 'number') return ended;
   throw new CliError(`cannot run ${program}: ${ended.message}`, EXIT_NO_PROGRAM);
@@ -67,9 +62,8 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
 
 const isAtTerminal = (): boolean => [0, 1, 2].some((descriptor) => isatty(descriptor));
 
-function isBehind({ node, forwards }: Sidecar): boolean {
-  // A forward that cannot be set up has no position, and is behind all the same.
-  return (nodeLags(node, 1)[0]?.lag ?? 0) > 0 || forwards.local().some(({ behind }) => behind > 0);
+function isBehind(sidecar: Sidecar): boolean {
+  return (nodeLags(sidecar.node, 1)[0]?.lag ?? 0) > 0 || hasUnsent(sidecar);
 }
 
 /** The exit code as a shell has it, or why the app did not start. */

@@ -10,7 +10,7 @@ import { NONE } from '../wire/limits.ts';
 import type { ForwardService } from './leader-service.ts';
 import { Change } from './messages.ts';
 import type { ChangeRequest } from './messages.ts';
-import { ForwardPosition } from './position.ts';
+import type { ForwardPosition } from './position.ts';
 import { ForwardError } from './retries.ts';
 import type { Runner } from './runner.ts';
 
@@ -25,7 +25,7 @@ export class PositionChange {
     const { forward } = request;
     this.#replica = replica;
     this.#request = request;
-    this.#position = new ForwardPosition(replica, forward);
+    this.#position = leaderService.positionOf(replica, forward);
     this.#runner = leaderService.runnerOf(replica, forward);
     this.#isConfigured = leaderService
       .forwardsOf(replica.name)

@@ -22,7 +22,7 @@ export const FORWARD_STATES = [
   'held',
   /** The position exists, but the log's leader has no such forward in its settings. */
   'unconfigured',
-  /** The log's leader did not answer; the numbers are this node's last knowledge, or 0. */
+  /** The log's leader did not answer. The lag is NaN; the rest is this node's last knowledge, or 0. */
   'unknown',
 ] as const;
 export type ForwardState = (typeof FORWARD_STATES)[number];
@@ -59,7 +59,55 @@ export interface ForwardStatus {
   readonly lastError: string;
   /** Unix ms; 0 = never. */
   readonly lastErrorAt: number;
+  /** Of `dead`, those whose letters were neither sent again with success nor discarded. */
+  readonly deadWaiting: number;
+  /** Dead letters that are queued to be sent again, at most. */
+  readonly resending: number;
+  /** Dead letters that the upstream has accepted. */
+  readonly resent: number;
+  /** Since the last accepted record, under this leader. */
+  readonly refusalsInARow: number;
 }
+
+export interface DeadLetterInfo {
+  /** Its offset in the dead-letter log, by which it is named. */
+  readonly letter: number;
+  /** Of its record in the forwarded log. */
+  readonly offset: number;
+  /** Unix ms. */
+  readonly deadAt: number;
+  readonly reason: string;
+  /** The upstream's status and words; '' = none. */
+  readonly status: string;
+  readonly answer: string;
+  readonly isQueued: boolean;
+  /** Bytes of its value, and their start as text. */
+  readonly size: number;
+  readonly preview: string;
+}
+
+export interface DeadLetterPage {
+  readonly letters: readonly DeadLetterInfo[];
+  /** The `from` of the next page; null = there is none. A page may be empty and still have a next. */
+  readonly next: number | null;
+}
+
+/** The `letters`, or else all that wait; and of those the oldest `limit`. */
+export interface LetterChoice {
+  readonly letters?: readonly number[] | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface LetterCounts {
+  /** Queued or discarded by this call. */
+  readonly letters: number;
+  /** Without a record, of another forward, newer than a restored log, or named and no longer waiting. */
+  readonly skipped: number;
+  /** Left out, because they were not named. */
+  readonly partlyAccepted: number;
+}
+
+export type LetterResult = ForwardStatus & LetterCounts;
 
 export interface ForwardWait {
   readonly timeoutMs: number;
@@ -70,7 +118,7 @@ export interface ForwardWait {
 }
 
 export interface ForwardWaitResult {
-  /** The position has reached `until`. False after the timeout. */
+  /** The position has reached `until`, no letter is queued, and a sidelog has confirmed it. False after the timeout. */
   readonly isDone: boolean;
   /** The log's end when the wait began. */
   readonly until: number;
@@ -114,4 +162,11 @@ export interface ForwardControl {
   move(identity: Identity, name: string, to: number | 'earliest' | 'next'): Promise<ForwardStatus>;
   /** Deletes the position of a forward that has left the settings. Drop-read may then delete its backlog. */
   forget(identity: Identity, name: string): Promise<void>;
+
+  /** The dead letters from `from` on that wait or are queued. It takes consume on both logs. */
+  deadLetters(identity: Identity, name: string, from?: number, limit?: number): Promise<DeadLetterPage>;
+  /** Queues dead letters, each of which is then sent once more. */
+  retryDead(identity: Identity, name: string, choice: LetterChoice): Promise<LetterResult>;
+  /** They no longer wait. They stay in the dead-letter log. */
+  discardDead(identity: Identity, name: string, letters: readonly number[] | 'all'): Promise<LetterResult>;
 }

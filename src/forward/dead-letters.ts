@@ -1,16 +1,21 @@
-// Writes the dead letter of a forward's dying records, and then lets the position pass them.
+// Writes the dead letters of a forward's dying records, and then lets the position pass them.
 import type { DyingRange, ForwardRow } from '../replica/modules/forwards.ts';
+import { READ_ONE_SIZE } from '../replica/records/log-records.ts';
+import { UnreadableError } from '../replica/records/unpack.ts';
 import type { LogReplica } from '../replica/replica.ts';
-import { DeadLetterWriter } from '../serve/dead-letters.ts';
+import { DeadLetterWriter, LETTERS_AT_ONCE } from '../serve/dead-letters.ts';
 import type { DeadLetter } from '../wire/dead-letter.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import type { Logs } from '../wire/session/logs.ts';
-import { UnreadableError } from '../replica/records/unpack.ts';
-import { LOST } from './position.ts';
+import { dyingLetters, LOST } from './dying.ts';
+import { deliveryOf } from './http-sender.ts';
+import { detailsOf, wholeLetter } from './letter-format.ts';
 import type { ForwardPosition } from './position.ts';
+import { writerSeries } from './redrive/state.ts';
 import { ForwardError } from './retries.ts';
 import type { ForwardSettings } from './settings.ts';
 import { ForwardSource } from './source.ts';
+import type { Forward, Upstream } from './upstream.ts';
 
 const LOG_LINE_EVERY_MS = 1_000;
 
@@ -22,14 +27,18 @@ export function letterWriter(logs: Logs, settings: ForwardSettings, batchBytesMa
 
 export class DeadLetters {
   readonly #settings: ForwardSettings;
+  readonly #upstream: Upstream;
+  readonly #source: ForwardSource;
   readonly #replica: LogReplica;
   readonly #position: ForwardPosition;
   readonly #writer: DeadLetterWriter;
   #writing: Promise<void> | null = null;
   #loggedMs = -Infinity;
 
-  constructor(logs: Logs, settings: ForwardSettings, replica: LogReplica, position: ForwardPosition) {
+  constructor(logs: Logs, { settings, upstream }: Forward, replica: LogReplica, position: ForwardPosition) {
     this.#settings = settings;
+    this.#upstream = upstream;
+    this.#source = new ForwardSource(replica);
     this.#replica = replica;
     this.#position = position;
     this.#writer = letterWriter(logs, settings, replica.context.maxBatchBytes);
@@ -48,22 +57,23 @@ export class DeadLetters {
     const row = await position.committed();
     const { dying } = row;
     if (dying === null) return;
-    let isReadable = false;
+    const count = Math.min(dyingLetters(row), LETTERS_AT_ONCE);
+    let isReadable = true;
     try {
-      const { lost } = await this.#writer.write({
-        series: row.series,
+      const written = await this.#writer.write({
+        series: writerSeries(position.redrive, row, 'letters', row.letters),
         first: row.letters,
-        offsets: [row.position],
-        load: async () => {
-          const letter = await this.#load(row.position, dying);
-          isReadable = letter.record !== null;
+        offsets: Array.from({ length: count }, (_, at) => row.position + at),
+        load: async (at) => {
+          const letter = await this.#load(row, dying, at);
+          isReadable &&= letter.record !== null;
           return letter;
         },
         confirm: () => position.confirm(),
       });
-      position.markDead(row, lost > 0);
-      if (lost > 0 && isReadable) this.#logTooLarge(row, dying);
-      else this.#log(row, dying, lost > 0);
+      position.markDead(row, written.count, written.lost);
+      if (written.lost > 0 && isReadable) this.#logTooLarge(row, dying, written.lost);
+      else this.#log(row, dying, dying.reason === LOST ? dying.next - row.position : written.lost);
     } catch (error) {
       if (!(error instanceof ProtocolError) || !position.isLeading) throw error;
       const { name, deadLetterLog } = this.#settings;
@@ -74,33 +84,29 @@ export class DeadLetters {
     await position.committed();
   }
 
-  async #load(offset: number, { next, reason, status, answer }: DyingRange): Promise<DeadLetter> {
-    const { descriptor } = this.#replica;
-    const details: Record<string, string> = {
-      'log-uid': descriptor.uid,
-      target: this.#settings.target,
-      reason,
-    };
-    if (status !== '') details['status'] = status;
-    if (reason === LOST) {
+  /** The letter of the dying record that comes `at` places after the position. */
+  async #load(row: ForwardRow, dying: DyingRange, at: number): Promise<DeadLetter> {
+    const { uid: logUid } = this.#replica.descriptor;
+    const offset = row.position + at;
+    const stamp = { logUid, target: this.#settings.target, series: row.series, number: row.letters + at };
+    if (dying.reason === LOST) {
+      const { next, answer } = dying;
       const range = { 'last-offset': String(next - 1), count: String(next - offset), lost: answer };
-      return { offset, record: null, details: { ...details, ...range } };
+      return { offset, record: null, details: { ...detailsOf(stamp, { ...dying, answer: '' }), ...range } };
     }
-    if (answer !== '') details['answer'] = answer;
+    const details = detailsOf(stamp, dying);
     try {
-      const { key, value, headers, clientTime } = await new ForwardSource(this.#replica).load(offset, 1);
-      return {
-        offset,
-        record: { key, value, headers: headers.length > 0 ? headers : undefined, clientTime },
-        details,
-      };
+      const record = await this.#source.load(offset, READ_ONE_SIZE);
+      const upstream = this.#upstream;
+      const key = upstream.kind === 'http' ? upstream.keyOf?.(deliveryOf(row, logUid, [record])) : undefined;
+      return wholeLetter(record, details, key);
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error;
       return { offset, record: null, details: { ...details, lost: error.message } };
     }
   }
 
-  #logTooLarge({ position: offset }: ForwardRow, { reason, status }: DyingRange): void {
+  #logTooLarge({ position: offset }: ForwardRow, { reason, status }: DyingRange, records: number): void {
     const { name: forward, log, deadLetterLog } = this.#settings;
     const givenUp = `${reason} ${status}`.trim();
     const read = `"sidelog consume ${log} --from ${offset} --count 1"`;
@@ -109,22 +115,18 @@ export class DeadLetters {
       log,
       offset,
       deadLetterLog,
-      records: 1,
+      records,
       reason: `${givenUp}, and the record is too large for a dead letter`,
       remedy: `save it with ${read} while the log has it; raise --max-batch so that further letters fit`,
     });
   }
 
-  #log(
-    { position: offset }: ForwardRow,
-    { next, reason, status, answer }: DyingRange,
-    isLost: boolean,
-  ): void {
+  #log({ position: offset }: ForwardRow, { reason, status, answer }: DyingRange, lost: number): void {
     const { clock, logEvent } = this.#replica.context;
     const { name: forward, log, deadLetterLog } = this.#settings;
     const fields = { forward, log, offset, deadLetterLog };
-    if (isLost) {
-      logEvent('error', 'forward has lost records', { ...fields, records: next - offset, reason: answer });
+    if (lost > 0) {
+      logEvent('error', 'forward has lost records', { ...fields, records: lost, reason: answer });
     } else if (clock.monotonicMs() - this.#loggedMs >= LOG_LINE_EVERY_MS) {
       this.#loggedMs = clock.monotonicMs();
       logEvent('warn', 'forward wrote a dead letter', { ...fields, reason: `${reason} ${status}`.trim() });

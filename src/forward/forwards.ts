@@ -1,10 +1,11 @@
 // The forwards of one node: what the composition root and the simulator build, and what the HTTP side calls.
 // It has no clock or timer of its own; the node's tick drives it.
 import { FORWARDS } from '../replica/modules/forwards.ts';
+import { JOBS_VERSION } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { SERVER_IDENTITY } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
-import { orphanOf } from '../wire/forward-control.ts';
+import { LETTERS_LISTED_MAX, orphanOf } from '../wire/forward-control.ts';
 import { NONE } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import type { Logs } from '../wire/session/logs.ts';
@@ -12,18 +13,21 @@ import type { Identity } from '../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
 import { stillConfigured } from './changes.ts';
 import type {
+  DeadLetterPage,
   ForwardControl,
   ForwardSkip,
   ForwardSkipResult,
   ForwardStatus,
   ForwardWait,
   ForwardWaitResult,
+  LetterChoice,
+  LetterResult,
 } from './control.ts';
 import { ForwardService } from './leader-service.ts';
 import { forwardHandlers } from './handlers.ts';
-import { changeAtLeader } from './leaders.ts';
-import { Change } from './messages.ts';
-import { type ForwardOp, ForwardPermissions, noSuchForward } from './permissions.ts';
+import { changeAtLeader, changeLettersAtLeader, listLettersAtLeader } from './leaders.ts';
+import { Change, LetterChange } from './messages.ts';
+import { ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
 import { LogSetup } from './setup.ts';
 import { StatusCollector } from './status-collector.ts';
@@ -60,6 +64,7 @@ export class Forwards implements ForwardControl {
     const leaderService = new ForwardService(node, forwards, {
       logs,
       deadlines: service.parts.deadlines,
+      activeVersion: node.directory.activeVersion,
       random,
     });
     this.configured = forwards.map(({ settings }) => settings);
@@ -139,8 +144,8 @@ export class Forwards implements ForwardControl {
         look: async (patienceMs) => {
           // The policy may have changed during the wait.
           if (!this.#permissions.maySee(identity, Op.DESCRIBE_FORWARDS, log)) throw noSuchForward(name);
-          const { logUid, forwards } = await this.#statuses.ofLog(log, patienceMs, name);
-          return { logUid, status: this.#permissions.shown(identity, named(forwards, name)) };
+          const { logUid, forwards, checkedAgoMs = 0 } = await this.#statuses.ofLog(log, patienceMs, name);
+          return { logUid, checkedAgoMs, status: this.#permissions.shown(identity, named(forwards, name)) };
         },
       });
     } finally {
@@ -175,8 +180,52 @@ export class Forwards implements ForwardControl {
     await changeAtLeader(service, identity, { log, forward: name, change: Change.FORGET, offset: NONE });
   }
 
+  async deadLetters(
+    identity: Identity,
+    name: string,
+    from = 0,
+    most = LETTERS_LISTED_MAX,
+  ): Promise<DeadLetterPage> {
+    const { node, service } = this.#options;
+    const log = await this.#logOf(identity, name, Op.LIST_FORWARD_LETTERS);
+    this.#permissions.checkRead(identity, Op.LIST_FORWARD_LETTERS, log);
+    const need = { version: JOBS_VERSION, what: "the list of a forward's dead letters", mayRaise: false };
+    await node.directory.activeVersion.require(need);
+    const limit = Math.min(most, LETTERS_LISTED_MAX);
+    return listLettersAtLeader(service, identity, { log, forward: name, from, limit });
+  }
+
+  retryDead(identity: Identity, name: string, { letters, limit }: LetterChoice): Promise<LetterResult> {
+    if (letters === undefined) return this.#changeLetters(identity, name, LetterChange.RETRY_ALL, [], limit);
+    return this.#changeLetters(identity, name, LetterChange.RETRY_NAMED, letters, limit);
+  }
+
+  discardDead(identity: Identity, name: string, letters: readonly number[] | 'all'): Promise<LetterResult> {
+    if (letters === 'all') return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, []);
+    return this.#changeLetters(identity, name, LetterChange.DISCARD_NAMED, letters);
+  }
+
+  async #changeLetters(
+    identity: Identity,
+    forward: string,
+    change: LetterChange,
+    letters: readonly number[],
+    limit = NONE,
+  ): Promise<LetterResult> {
+    const { node, service } = this.#options;
+    const permissions = this.#permissions;
+    const log = await this.#logOf(identity, forward, Op.CHANGE_FORWARD_LETTERS);
+    permissions.checkChange(identity, Op.CHANGE_FORWARD_LETTERS, log, forward);
+    const what = "retrying or discarding a forward's dead letters";
+    const mayRaise = permissions.mayRaiseVersion(identity);
+    await node.directory.activeVersion.require({ version: JOBS_VERSION, what, mayRaise });
+    const request = { log, forward, change, limit, letters: [...letters] };
+    const { forwards, counts } = await changeLettersAtLeader(service, identity, request);
+    return { ...permissions.shown(identity, named(forwards, forward)), ...counts! };
+  }
+
   /** The log of a forward that the identity may see. */
-  async #logOf(identity: Identity, name: string, op: ForwardOp): Promise<string> {
+  async #logOf(identity: Identity, name: string, op: Op): Promise<string> {
     const log = this.configured.find((settings) => settings.name === name)?.log;
     if (log !== undefined && this.#permissions.maySee(identity, op, log)) return log;
     return named(await this.#statuses.list(identity), name).log;
@@ -185,7 +234,7 @@ export class Forwards implements ForwardControl {
   /** The log of a forward that the identity may change, once the cluster knows forwards. */
   async #logToChange(identity: Identity, name: string, known?: string): Promise<string> {
     const log = known ?? (await this.#logOf(identity, name, Op.CHANGE_FORWARD));
-    this.#permissions.checkChange(identity, log, name);
+    this.#permissions.checkChange(identity, Op.CHANGE_FORWARD, log, name);
     const need = { version: FORWARDS.activeVersion, what: `the forward ${name}`, mayRaise: false };
     await this.#options.node.directory.activeVersion.require(need);
     return log;

@@ -7,6 +7,7 @@ import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { BacklogAges } from './ages.ts';
 import { OrphanWarnings, warnOfRename } from './orphans.ts';
+import { ForwardPosition } from './position.ts';
 import { Runner } from './runner.ts';
 import type { RunnerPorts } from './runner.ts';
 import { leaderStatus, type QuotingStatus } from './status.ts';
@@ -107,6 +108,10 @@ export class ForwardService implements LeaderService<LogTask> {
     const slot = this.#node.directory.find(replica.name)?.here;
     const task = slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
     return task?.runners.find((runner) => runner.forward.settings.name === forward);
+  }
+
+  positionOf(replica: LogReplica, forward: string): ForwardPosition {
+    return new ForwardPosition(replica, forward, this.#ports.activeVersion);
   }
 
   async renewAges(replica: LogReplica): Promise<void> {

@@ -6,8 +6,21 @@ import { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
-import { changeForwardRequest, describeForwardsRequest, reportResponse } from './messages.ts';
-import type { ChangeRequest, DescribeRequest, LeaderReport } from './messages.ts';
+import type { DeadLetterPage } from './control.ts';
+import {
+  changeForwardRequest,
+  changeLettersRequest,
+  describeForwardsRequest,
+  listLettersRequest,
+  reportResponse,
+} from './messages.ts';
+import type {
+  ChangeLettersRequest,
+  ChangeRequest,
+  DescribeRequest,
+  LeaderReport,
+  ListLettersRequest,
+} from './messages.ts';
 
 /** Rejects with ProtocolError; with NO_LEADER if there is no answer within `patienceMs`. */
 export async function describeAtLeader(
@@ -36,6 +49,25 @@ export function changeAtLeader(
   request: ChangeRequest,
 ): Promise<LeaderReport> {
   return ask(service, identity, Op.CHANGE_FORWARD, (w) => changeForwardRequest.write(w, request));
+}
+
+/** Rejects with ProtocolError. */
+export async function listLettersAtLeader(
+  service: NodeService,
+  identity: Identity,
+  request: ListLettersRequest,
+): Promise<DeadLetterPage> {
+  return (await ask(service, identity, Op.LIST_FORWARD_LETTERS, (w) => listLettersRequest.write(w, request)))
+    .page!;
+}
+
+/** Rejects with ProtocolError. */
+export function changeLettersAtLeader(
+  service: NodeService,
+  identity: Identity,
+  request: ChangeLettersRequest,
+): Promise<LeaderReport> {
+  return ask(service, identity, Op.CHANGE_FORWARD_LETTERS, (w) => changeLettersRequest.write(w, request));
 }
 
 async function ask(

@@ -1,10 +1,10 @@
-// What a node asks a log's leader about its forwards. Both ops are private and never come over a client's
-// connection; they need active version 2. Both are answered with a LeaderReport.
-import { answer, bytes, layout, name, oneOf, str, u64OrNone } from '../wire/layout.ts';
+// What a node asks a log's leader about its forwards. The ops are private and never come over a client's
+// connection. They need active version 2, those about dead letters 3. All are answered with a LeaderReport.
+import { answer, bytes, layout, listOf, name, oneOf, str, u32, u64, u64OrNone } from '../wire/layout.ts';
 import type { Field, Values } from '../wire/layout.ts';
-import type { ForwardStatus } from './control.ts';
-import type { QuotingStatus } from './status.ts';
 import { splitQuote } from '../wire/older-sentences.ts';
+import type { DeadLetterPage, ForwardStatus, LetterCounts } from './control.ts';
+import { NO_LETTER_STATS, type QuotingStatus } from './status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
 export const describeForwardsRequest = layout({ log: name, awaited: str });
@@ -32,6 +32,27 @@ export const changeForwardRequest = layout({
 });
 export type ChangeRequest = Values<typeof changeForwardRequest>;
 
+export const listLettersRequest = layout({ log: name, forward: name, from: u64, limit: u32 });
+export type ListLettersRequest = Values<typeof listLettersRequest>;
+
+export const LetterChange = {
+  RETRY_ALL: 1,
+  RETRY_NAMED: 2,
+  DISCARD_ALL: 3,
+  DISCARD_NAMED: 4,
+} as const;
+export type LetterChange = (typeof LetterChange)[keyof typeof LetterChange];
+
+/** `limit`: only the oldest so many are retried; NONE = all. */
+export const changeLettersRequest = layout({
+  log: name,
+  forward: name,
+  change: oneOf<LetterChange>(...Object.values(LetterChange)),
+  limit: u64OrNone,
+  letters: listOf(u64),
+});
+export type ChangeLettersRequest = Values<typeof changeLettersRequest>;
+
 export interface LeaderReport {
   /** In hex. */
   readonly logUid: string;
@@ -39,24 +60,33 @@ export interface LeaderReport {
   readonly forwards: readonly QuotingStatus[];
   /** The position before a change. */
   readonly before?: number;
+  /**
+   * How long before the request came the awaited forward's upstream last showed that it has what was sent; 0
+   * for since then. Missing if it cannot be asked.
+   */
+  readonly checkedAgoMs?: number;
+  readonly page?: DeadLetterPage;
+  readonly counts?: LetterCounts;
 }
 
 /** An older node hands its clients all fields of a status, so the quotes travel beside them. */
 interface SentReport extends Omit<LeaderReport, 'forwards'> {
   readonly forwards: readonly ForwardStatus[];
   /** Missing from a leader of release 0.3. */
-  readonly quotes?: readonly string[];
+  readonly fullErrors?: readonly string[];
 }
 
 function sent({ forwards, ...rest }: LeaderReport): SentReport {
-  const statuses = forwards.map(({ quote: _, ...status }) => status);
-  return { ...rest, forwards: statuses, quotes: forwards.map(({ quote }) => quote) };
+  const statuses = forwards.map(({ fullError: _, ...status }) => status);
+  return { ...rest, forwards: statuses, fullErrors: forwards.map(({ fullError }) => fullError) };
 }
 
-function received({ forwards, quotes, ...rest }: SentReport): LeaderReport {
+function received({ forwards, fullErrors, ...rest }: SentReport): LeaderReport {
   const statuses = forwards.map((status, at): QuotingStatus => {
-    if (quotes !== undefined) return { ...status, quote: quotes[at]! };
-    return { ...status, ...splitQuote(status.lastError) };
+    if (fullErrors !== undefined) return { ...status, fullError: fullErrors[at]! };
+    const { lastError, quote } = splitQuote(status.lastError);
+    const fullError = quote === '' ? '' : status.lastError;
+    return { ...status, ...NO_LETTER_STATS, deadWaiting: status.dead, lastError, fullError };
   });
   return { ...rest, forwards: statuses };
 }

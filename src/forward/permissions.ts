@@ -5,13 +5,10 @@
 import type { Action } from '../serve/policy.ts';
 import type { NodeService } from '../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { Op } from '../wire/ops.ts';
+import type { Op } from '../wire/ops.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { ForwardStatus } from './control.ts';
-import { withQuote } from './retries.ts';
 import type { QuotingStatus } from './status.ts';
-
-export type ForwardOp = typeof Op.DESCRIBE_FORWARDS | typeof Op.CHANGE_FORWARD;
 
 export class ForwardPermissions {
   readonly #parts: Pick<NodeService['parts'], 'policy' | 'judged'>;
@@ -21,24 +18,36 @@ export class ForwardPermissions {
   }
 
   /** A refusal is audited. */
-  maySee(identity: Identity, op: ForwardOp, log: string): boolean {
+  maySee(identity: Identity, op: Op, log: string): boolean {
     return this.#allows(identity, op, 'describe', log);
   }
 
   /** Throws ProtocolError. The log's leader checks again, and audits what is allowed. */
-  checkChange(identity: Identity, log: string, forward: string): void {
-    if (this.#allows(identity, Op.CHANGE_FORWARD, 'manage', log)) return;
+  checkChange(identity: Identity, op: Op, log: string, forward: string): void {
+    if (this.#allows(identity, op, 'manage', log)) return;
     const message = `"${identity.name}" has no permission to change the forward ${forward}: it needs admin on ${log}`;
     throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
   }
 
-  /** The server's own identity fetches statuses for pages that many share, so it gets no quote. */
-  shown(identity: Identity, { quote, ...status }: QuotingStatus): ForwardStatus {
-    const mayRead = identity.isServer !== true && this.#parts.policy.allows(identity, 'consume', status.log);
-    return mayRead ? { ...status, lastError: withQuote(status.lastError, quote) } : status;
+  /** Throws ProtocolError. Dead letters are records, of the forwarded log and of their own. */
+  checkRead(identity: Identity, op: Op, log: string): void {
+    if (this.#allows(identity, op, 'consume', log)) return;
+    const message = `"${identity.name}" has no permission to read these dead letters: it needs consume on ${log}`;
+    throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
   }
 
-  #allows(identity: Identity, op: ForwardOp, action: Action, log: string): boolean {
+  /** As elsewhere, only an administrator of the node may raise its active version. */
+  mayRaiseVersion(identity: Identity): boolean {
+    return this.#parts.policy.allows(identity, 'admin', '');
+  }
+
+  /** The server's own identity fetches statuses for pages that many share, so it gets no quote. */
+  shown(identity: Identity, { fullError, ...status }: QuotingStatus): ForwardStatus {
+    const mayRead = identity.isServer !== true && this.#parts.policy.allows(identity, 'consume', status.log);
+    return mayRead && fullError !== '' ? { ...status, lastError: fullError } : status;
+  }
+
+  #allows(identity: Identity, op: Op, action: Action, log: string): boolean {
     const isAllowed = this.#parts.policy.allows(identity, action, log);
     if (!isAllowed) this.#parts.judged(identity, op, log, false);
     return isAllowed;

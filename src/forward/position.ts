@@ -2,14 +2,18 @@
 //
 // Invariants: the position passes a record only as sent, dead, lost or discarded, and each is counted. A change
 // names the row that it was decided on, and is dropped if another change came first.
+import { type ActiveVersion, JOBS_VERSION } from '../node/active-version.ts';
+import type { RedriveState } from '../replica/modules/forward-redrive.ts';
 import { FORWARDS, ForwardChangeKind, originOf } from '../replica/modules/forwards.ts';
 import type { DyingRange, ForwardChange, ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
+import { assert } from '../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { ID_SIZE, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
-
-/** The `reason` of a range whose records are gone. */
-export const LOST = 'lost';
+import { dyingLetters, LOST } from './dying.ts';
+import type { LetterOwner } from './letter-format.ts';
+import { lacksRestore, noteRestore } from './redrive/state.ts';
+import { uidOf } from './resume.ts';
 
 const ORIGIN_SUFFIX_SIZE = 8;
 const SENT_AND_DELETED =
@@ -21,8 +25,10 @@ export class ForwardPosition {
   readonly #replica: LogReplica;
   readonly #name: string;
   readonly #term: number;
+  readonly #version: Pick<ActiveVersion, 'current'>;
 
-  constructor(replica: LogReplica, name: string) {
+  constructor(replica: LogReplica, name: string, version: Pick<ActiveVersion, 'current'>) {
+    this.#version = version;
     this.#replica = replica;
     this.#name = name;
     this.#term = replica.group.term;
@@ -39,6 +45,40 @@ export class ForwardPosition {
     if (row !== undefined) return row;
     const message = `${this.#replica.name} has no forward ${this.#name}`;
     throw new ProtocolError(ErrorCode.POSITION_NOT_FOUND, { message });
+  }
+
+  /** Every node understands the state of dead letters, and several dying records at once. */
+  get knowsRedrive(): boolean {
+    return this.#version.current >= JOBS_VERSION;
+  }
+
+  /** With the changes that are not committed yet. A restore is stored only once a letter depends on it. */
+  get redrive(): RedriveState {
+    const { row } = this;
+    const { modules, descriptor } = this.#replica;
+    const state = modules.view(FORWARDS).redriveOf(this.#name);
+    const isRestored = this.knowsRedrive && lacksRestore(state, row, descriptor.uid);
+    return isRestored ? noteRestore(state, row, descriptor.uid) : state;
+  }
+
+  get owner(): LetterOwner {
+    return { logUid: this.#replica.descriptor.uid, row: this.row, state: this.redrive };
+  }
+
+  /** `state` must come from `redrive` in this turn. */
+  putRedrive(state: RedriveState): void {
+    assert(this.knowsRedrive, 'the state of dead letters is staged only under its active version');
+    const revision = this.redrive.revision + 1;
+    this.#stage({ kind: ForwardChangeKind.REDRIVE, name: this.#name, state: { ...state, revision } });
+  }
+
+  /** Resolves with the state once all its changes are committed. */
+  async committedRedrive(): Promise<RedriveState> {
+    const { state, modules } = this.#replica;
+    while (this.redrive.revision !== state.modules.of(FORWARDS).redriveOf(this.#name).revision) {
+      await modules.committed(this.#deadlineMs());
+    }
+    return this.redrive;
   }
 
   /** Makes the position at the log's start, unless it exists. */
@@ -88,7 +128,7 @@ export class ForwardPosition {
     if (this.isAt(seen)) this.#stage({ kind: ForwardChangeKind.ADVANCE, name: this.#name, position });
   }
 
-  /** Numbers a dead letter. The position stays until `markDead`. */
+  /** Numbers dead letters. The position stays until `markDead`. */
   giveUp(seen: ForwardRow, dying: DyingRange): void {
     this.#change(seen, { dying });
   }
@@ -98,12 +138,18 @@ export class ForwardPosition {
     this.giveUp(seen, { next, reason: LOST, status: '', answer: why });
   }
 
-  /** The dead letter is written. `isStub`: it lacks the record. */
-  markDead(seen: ForwardRow, isStub: boolean): void {
-    const { next } = seen.dying!;
-    const count = next - seen.position;
-    const counted = isStub ? { lost: seen.lost + count } : { dead: seen.dead + count };
-    this.#change(seen, { ...counted, position: next, letters: seen.letters + 1, dying: null });
+  /** The first `letters` dead letters are written. `stubs` of them lack their record. */
+  markDead(seen: ForwardRow, letters: number, stubs: number): void {
+    const dying = seen.dying!;
+    const position = dying.reason === LOST ? dying.next : seen.position + letters;
+    const dead = letters - stubs;
+    this.#change(seen, {
+      position,
+      dead: seen.dead + dead,
+      lost: seen.lost + position - seen.position - dead,
+      letters: seen.letters + letters,
+      dying: position < dying.next ? dying : null,
+    });
   }
 
   /** Moves the position without a delivery or a dead letter. */
@@ -120,11 +166,11 @@ export class ForwardPosition {
 
   /** Moves back under a new origin, because the cursor of the present one would refuse the records. */
   sendAgain(seen: ForwardRow, position: number): void {
-    this.#change(seen, { ...this.#movedTo(seen, position), ...this.#newOrigin() });
+    this.#change(seen, { ...this.#movedTo(seen, position), ...this.#newOrigins(seen) });
   }
 
   renewOrigin(seen: ForwardRow): void {
-    this.#change(seen, this.#newOrigin());
+    this.#change(seen, this.#newOrigins(seen));
   }
 
   async forget(): Promise<void> {
@@ -140,20 +186,26 @@ export class ForwardPosition {
       confirmed: Math.min(seen.confirmed, position),
       lost: seen.lost + lost,
       discarded: seen.discarded + passed - lost,
-      // The letter may have been written, so its number is not used again.
-      letters: seen.letters + Number(seen.dying !== null),
+      // The letters may have been written, so their numbers are not used again.
+      letters: seen.letters + dyingLetters(seen),
       dying: null,
     };
   }
 
   /**
    * The suffix is random, because every clone of a directory may need an origin of its own. Nothing has been
-   * confirmed under it, so an upstream without its cursor has lost nothing.
+   * confirmed under it, so an upstream without its cursor has lost nothing. Former origins keep their log_uids,
+   * on which the idempotency keys of their records rest.
    */
-  #newOrigin(): Partial<ForwardRow> {
+  #newOrigins(seen: ForwardRow): Partial<ForwardRow> {
     const { context, descriptor } = this.#replica;
     const suffix = context.randomBytes(ORIGIN_SUFFIX_SIZE).toString('hex');
-    return { origin: `${originOf(descriptor.uid, this.#name)}/${suffix}`, formerOrigins: [], confirmed: 0 };
+    const renewed = (logUid: string): string => `${originOf(logUid, this.#name)}/${suffix}`;
+    const formerOrigins = seen.formerOrigins.map(({ origin, end }) => ({
+      origin: renewed(uidOf(origin)),
+      end,
+    }));
+    return { origin: renewed(descriptor.uid), formerOrigins, confirmed: 0 };
   }
 
   #find(): ForwardRow | undefined {
@@ -163,6 +215,9 @@ export class ForwardPosition {
 
   #change(seen: ForwardRow, fields: Partial<ForwardRow>): void {
     if (!this.isAt(seen)) return;
+    const { redrive } = this;
+    const isRestoreUnstored = redrive !== this.#replica.modules.view(FORWARDS).redriveOf(this.#name);
+    if (isRestoreUnstored && fields.dying != null) this.putRedrive(redrive);
     this.#stage({ kind: ForwardChangeKind.PUT, row: { ...seen, ...fields, revision: seen.revision + 1 } });
   }
 

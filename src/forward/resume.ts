@@ -9,6 +9,11 @@ export function originAt({ origin, formerOrigins }: ForwardRow, offset: number):
   return formerOrigins.findLast(({ end }) => end > offset) ?? { origin, end: Infinity };
 }
 
+/** The log_uid that an origin begins with. */
+export function uidOf(origin: string): string {
+  return origin.slice(0, origin.indexOf('/'));
+}
+
 /** The cursor of the newest of the forward's origins that has one. */
 export interface FoundCursor {
   readonly next: number;

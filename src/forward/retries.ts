@@ -22,6 +22,8 @@ export interface Failure {
   readonly message: string;
   /** What the upstream said. It may quote a record, so it is kept apart from the message. */
   readonly quote?: string;
+  /** What to do if it lasts. */
+  readonly advice?: string;
   /** From `Retry-After`. */
   readonly pauseMsMin?: number;
 }
@@ -46,9 +48,10 @@ export function oneLine(text: string): string {
   return printable(text.replace(/\s+/g, ' ').trim().slice(0, MESSAGE_LENGTH_MAX));
 }
 
-/** For the server's log, for dead letters, and for those who may read the records. */
-export function withQuote(message: string, quote: string): string {
-  return quote === '' ? message : `${message}: ${quote}`;
+/** One printable line. With its quote it is only for the server's log and for who may read the records. */
+export function describeFailure({ message, quote = '', advice = '' }: Omit<Failure, 'kind'>): string {
+  const what = quote === '' ? oneLine(message) : `${oneLine(message)}: ${oneLine(quote)}`;
+  return advice === '' ? what : `${what.replace(/\.$/, '')}. ${advice}`;
 }
 
 /** The failures of one forward under one leader. */
@@ -69,20 +72,28 @@ export class FailureLog {
     this.#forward = forward;
   }
 
-  note({ kind, message, quote = '' }: Failure): void {
+  note({ kind, message: cause, quote = '', advice = '' }: Failure): void {
     const { clock, logEvent } = this.#replica.context;
     this.count++;
-    this.lastMessage = withQuote(oneLine(message), oneLine(quote));
+    this.lastMessage = describeFailure({ message: cause, quote });
     this.lastAtMs = clock.nowMs();
     const atMs = clock.monotonicMs();
-    const quietMs = this.lastMessage === this.#logged.message ? SAME_LINE_EVERY_MS : ANY_LINE_EVERY_MS;
+    const message = this.lastMessage + advice;
+    const quietMs = message === this.#logged.message ? SAME_LINE_EVERY_MS : ANY_LINE_EVERY_MS;
     if (atMs - this.#logged.atMs < quietMs) return;
-    this.#logged = { message: this.lastMessage, atMs };
+    this.#logged = { message, atMs };
     this.#owesRecovery = true;
     const effect = 'records wait in the log, which takes more while it has room';
     const fields = { forward: this.#forward, log: this.#replica.name, reason: this.lastMessage, effect };
-    if (kind === 'retrying') logEvent('warn', 'forward is retrying', { ...fields, remedy: RETRY_REMEDY });
-    else logEvent('error', 'forward is held', { ...fields, remedy: 'act on the reason; it then goes on' });
+    if (kind === 'retrying') {
+      const remedy = advice === '' ? RETRY_REMEDY : `none if the cause passes. ${advice}`;
+      logEvent('warn', 'forward is retrying', { ...fields, remedy });
+    } else {
+      logEvent('error', 'forward is held', {
+        ...fields,
+        remedy: advice || 'act on the reason; it then goes on',
+      });
+    }
   }
 
   /** For what does not stop the forward, and still needs a look. */
@@ -128,6 +139,11 @@ export class Backoff {
 
   get untilMs(): number {
     return Math.max(this.#ownUntilMs, this.#askedUntilMs);
+  }
+
+  /** The end of the pause that the upstream has asked for. */
+  get askedUntilMs(): number {
+    return this.#askedUntilMs;
   }
 
   get isPausing(): boolean {

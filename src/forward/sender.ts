@@ -1,7 +1,9 @@
 // What the two kinds of sender have in common with the loop that drives them (runner.ts). Types only.
 import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
+import type { RateLimit } from './pacing.ts';
 import type { ForwardPosition } from './position.ts';
+import type { RefusalRun } from './refusals.ts';
 import type { Backoff, FailureLog } from './retries.ts';
 import type { ForwardSettings } from './settings.ts';
 
@@ -12,6 +14,10 @@ export interface SenderParts {
   /** For the upstream's failures. */
   readonly backoff: Backoff;
   readonly failures: FailureLog;
+  readonly refusals: RefusalRun;
+  readonly rateLimit: RateLimit;
+  /** Monotonic. */
+  clockMs(): number;
   /** Ends the loop's sleep. */
   wake(): void;
   /** False once the term is over or the node stops. Asked right before each request. */

@@ -9,12 +9,14 @@ import { UnreadableError } from '../replica/records/unpack.ts';
 import { BATCH_SIZE_DEFAULT } from '../wire/limits.ts';
 import { joinBatches } from './batches.ts';
 import type { Joined } from './batches.ts';
+import { warnOfDoubles } from './chains.ts';
 import { LoopGuard } from './loops.ts';
 import { needsCheck, originAt, resume } from './resume.ts';
 import type { CheckResult, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
 import { batchAt, TRIMMED } from './source.ts';
+import type { UpstreamCheck } from './upstream-check.ts';
 import type { SidelogUpstream, UpstreamCursor } from './upstream.ts';
 
 /** An idle forward asks this often whether the upstream still has everything. */
@@ -40,6 +42,7 @@ export class SidelogSender implements Sender {
   readonly #parts: SenderParts;
   readonly #upstream: SidelogUpstream;
   readonly #loops: LoopGuard;
+  readonly #check: UpstreamCheck;
   #known: CachedCursor | null = null;
   /** The upstream's limit, as far as its refusals have shown it. */
   #sizeLimit = BATCH_SIZE_DEFAULT;
@@ -48,7 +51,8 @@ export class SidelogSender implements Sender {
   /** The next batch, which is read while the last one is under way. */
   #ahead: { readonly from: number; readonly joined: Promise<Joined | null> } | null = null;
 
-  constructor(parts: SenderParts, upstream: SidelogUpstream) {
+  constructor(parts: SenderParts, upstream: SidelogUpstream, check: UpstreamCheck) {
+    this.#check = check;
     this.#parts = parts;
     this.#upstream = upstream;
     this.#loops = new LoopGuard(parts.replica);
@@ -84,6 +88,7 @@ export class SidelogSender implements Sender {
   #mustAsk(row: ForwardRow): boolean {
     const known = this.#known;
     if (known?.origin !== originAt(row, row.position).origin || (known.next ?? 0) > row.position) return true;
+    if (this.#check.isWanted && row.position >= this.#parts.replica.committedEnd) return true;
     return this.#clockMs() - known.atMs >= RECHECK_EVERY_MS;
   }
 
@@ -95,6 +100,8 @@ export class SidelogSender implements Sender {
     if (found !== null) await this.#resumeAt(row, found);
     if (!position.isAt(row)) return;
     if (found === null && row.sent > 0 && row.confirmed > 0) this.#warnOfGap(row);
+    if (found?.isFormer === true && found.next > found.end)
+      warnOfDoubles(this.#parts, found.next - found.end);
     this.#know(row, found?.origin === originAt(row, row.position).origin ? found.next : null);
   }
 
@@ -184,7 +191,9 @@ export class SidelogSender implements Sender {
       this.#sizeLimit = Math.floor(batch.length / 2);
       this.#sizeMax = this.#sizeLimit;
     } else {
-      this.#parts.position.giveUp(row, { next, reason: 'refused', status: '', answer });
+      const rejection = { reason: 'refused', status: '', answer };
+      this.#parts.refusals.count(rejection);
+      this.#parts.position.giveUp(row, { next, ...rejection });
     }
   }
 
@@ -210,6 +219,7 @@ export class SidelogSender implements Sender {
       throw new ForwardError('retrying', `the upstream's cursor has changed, and is ${cursor} now`);
     }
     backoff.succeeded();
+    if (batch.length > 0) this.#parts.refusals.accepted();
     this.#know(row, next);
     position.advance(row, next);
     return null;
@@ -218,6 +228,7 @@ export class SidelogSender implements Sender {
   #know(row: ForwardRow, next: number | null): void {
     const { origin } = originAt(row, row.position);
     this.#known = { origin, next, atMs: this.#clockMs() };
+    this.#check.passed();
   }
 
   /** Rejects with ForwardError. */

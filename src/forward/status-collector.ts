@@ -9,20 +9,17 @@ import type { Logs } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { ForwardService } from './leader-service.ts';
 import { describeAtLeader } from './leaders.ts';
+import type { LeaderReport } from './messages.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
-import { bareStatus, notInSettings } from './status.ts';
+import { bareStatus, notInSettings, unknownStatus } from './status.ts';
 import type { Progress, QuotingStatus } from './status.ts';
 
 /** Longer than an election takes. */
 export const LEADER_PATIENCE_MS = 5_000;
 const LOGS_AT_ONCE = 16;
 
-export interface LogForwards {
-  /** In hex. */
-  readonly logUid: string;
-  readonly forwards: readonly QuotingStatus[];
-}
+export type LogForwards = Pick<LeaderReport, 'logUid' | 'forwards' | 'checkedAgoMs'>;
 
 export class StatusCollector {
   readonly #service: NodeService;
@@ -61,7 +58,7 @@ export class StatusCollector {
   async ofLog(log: string, patienceMs = LEADER_PATIENCE_MS, awaited = ''): Promise<LogForwards> {
     if (this.#hasPositions) {
       const request = { log, awaited };
-      const { logUid, forwards } = await describeAtLeader(
+      const { forwards, ...rest } = await describeAtLeader(
         this.#service,
         SERVER_IDENTITY,
         request,
@@ -69,8 +66,8 @@ export class StatusCollector {
       );
       const progress = progressOf(this.#service.parts.directory.find(log));
       const isComplete = this.#missingIn(log, forwards, progress).length === 0;
-      if (isComplete) return { logUid, forwards: forwards.map((status) => this.#withTarget(status)) };
-      return this.#withMissing(log, forwards);
+      if (isComplete) return { ...rest, forwards: forwards.map((status) => this.#withTarget(status)) };
+      return { ...rest, ...(await this.#withMissing(log, forwards)) };
     }
     return this.#withMissing(log, []);
   }
@@ -86,13 +83,7 @@ export class StatusCollector {
       const replica = place?.here?.replica;
       const known = replica == null ? [] : this.#leaderService.statusesOf(replica);
       const all = [...known, ...this.#missingIn(log, known, progressOf(place))];
-      return all.map((status) => ({
-        ...status,
-        state: 'unknown',
-        leader: '',
-        lastError: error.message,
-        quote: '',
-      }));
+      return all.map((status) => unknownStatus(status, error.message));
     }
   }
 

@@ -1,19 +1,23 @@
 // The status of a forward, from its committed row and from what its loop has met.
-import type { ForwardRow } from '../replica/modules/forwards.ts';
+import { FORWARDS, type ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { ForwardState, ForwardStatus } from './control.ts';
-import { oneLine } from './retries.ts';
+import { queuedCount } from './redrive/state.ts';
+import { describeFailure, type Failure, oneLine } from './retries.ts';
 import type { Runner } from './runner.ts';
 import type { ForwardSettings } from './settings.ts';
 
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
 
-/** A status inside the server. `lastError` holds nothing of a record; permissions.ts decides who gets `quote`. */
+/** A status inside the server. Its `lastError` holds nothing of a record. */
 export interface QuotingStatus extends ForwardStatus {
-  /** What the upstream said, as one printable line; '' = nothing. */
-  readonly quote: string;
+  /** `lastError` with the upstream's words; '' if it has said none. permissions.ts decides who gets it. */
+  readonly fullError: string;
 }
+
+/** What a leader of release 0.3 does not tell, because it has no such thing. */
+export const NO_LETTER_STATS = { deadWaiting: 0, resending: 0, resent: 0, refusalsInARow: 0 } as const;
 
 export interface Progress {
   readonly position: number;
@@ -47,7 +51,8 @@ export function bareStatus(
     failures: 0,
     lastError: oneLine(why),
     lastErrorAt: 0,
-    quote: '',
+    ...NO_LETTER_STATS,
+    fullError: '',
   };
 }
 
@@ -64,10 +69,12 @@ export interface LeaderFacts {
 export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const { replica, row, settings, runner, oldestAgeMs } = facts;
   const { name, position, sent, dead, lost, discarded } = row;
-  const [state, why, quote = ''] = stateOf(facts);
+  const redrive = replica.state.modules.of(FORWARDS).redriveOf(name);
+  const resending = queuedCount(redrive);
+  const [state, why] = stateOf(facts, resending);
   const names = settings ?? { name, log: replica.name };
   return {
-    ...bareStatus(names, state, why, { position, end: replica.committedEnd }),
+    ...bareStatus(names, state, '', { position, end: replica.committedEnd }),
     leader: replica.context.nodeName,
     oldestAgeMs,
     sent,
@@ -75,22 +82,45 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
     lost,
     discarded,
     failures: runner?.failures.count ?? 0,
-    lastErrorAt: runner?.failures.lastAtMs ?? 0,
-    quote: oneLine(quote),
+    lastError: describeFailure({ ...why, quote: '' }),
+    lastErrorAt: Math.max(
+      runner?.failures.lastAtMs ?? 0,
+      runner?.refusals.problem ? runner.refusals.atMs : 0,
+    ),
+    deadWaiting: Math.max(0, dead - redrive.settled),
+    resending,
+    resent: redrive.resent,
+    refusalsInARow: runner?.refusals.length ?? 0,
+    fullError: why.quote ? describeFailure(why) : '',
   };
 }
 
-function stateOf({ replica, row, settings, runner }: LeaderFacts): [ForwardState, string, string?] {
+/** The log's leader has not answered. This node's counters may be old, and the lag is anything. */
+export function unknownStatus(status: QuotingStatus, why: string): QuotingStatus {
+  const lag = { behind: Number.NaN, oldestAgeMs: Number.NaN };
+  return { ...status, ...lag, state: 'unknown', leader: '', lastError: why, fullError: '' };
+}
+
+function stateOf(facts: LeaderFacts, resending: number): [ForwardState, Omit<Failure, 'kind'>] {
+  const { replica, row, settings, runner } = facts;
   const { condition, context, committedEnd } = replica;
   if (settings === undefined) {
     const names = { name: row.name, log: replica.name };
-    return ['unconfigured', notInSettings(context.nodeName, names, !replica.group.core.isSoleVoter)];
+    return [
+      'unconfigured',
+      { message: notInSettings(context.nodeName, names, !replica.group.core.isSoleVoter) },
+    ];
   }
-  if (runner === undefined) return condition.writes === 0 ? ['starting', ''] : ['held', condition.message];
-  const { failure, failures } = runner;
-  if (failure !== null)
-    return [failure.kind === 'retrying' ? 'retrying' : 'held', failure.message, failure.quote ?? ''];
-  return [row.position < committedEnd ? 'sending' : 'idle', failures.warning];
+  if (runner === undefined) {
+    return condition.writes === 0 ? ['starting', { message: '' }] : ['held', { message: condition.message }];
+  }
+  const { failure, failures, refusals } = runner;
+  if (failure !== null) {
+    const { message, quote = '', advice = '' } = failure;
+    return [failure.kind === 'retrying' ? 'retrying' : 'held', { message, quote, advice }];
+  }
+  const state = row.position < committedEnd || resending > 0 ? 'sending' : 'idle';
+  return [state, refusals.problem ?? { message: failures.warning }];
 }
 
 export function notInSettings(node: string, names: Names, isReplicated: boolean): string {

@@ -1,5 +1,6 @@
-// Waits until a forward has passed all that is in its log now. It asks the log's leader again and again, so it
-// outlasts an election.
+// Waits until a forward has passed all that is in its log now and all dead letters that are queued, and an
+// upstream sidelog has shown that it still has them. It asks the log's leader again and again, so it outlasts
+// an election.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ForwardStatus, ForwardWait, ForwardWaitResult } from './control.ts';
 import { LEADER_PATIENCE_MS } from './status-collector.ts';
@@ -11,6 +12,8 @@ const LAST_LOOK_MS = 500;
 interface Observation {
   readonly logUid: string;
   readonly status: ForwardStatus;
+  /** See LeaderReport. */
+  readonly checkedAgoMs: number;
 }
 
 export interface WaitPorts {
@@ -32,6 +35,7 @@ export async function waitFor(options: ForwardWait, ports: WaitPorts): Promise<F
   for (;;) {
     try {
       const leftMs = Math.max(LAST_LOOK_MS, deadlineMs - ports.clockMs());
+      const waitedMs = ports.clockMs() - startMs;
       const seen = await ports.look(
         last === null ? LEADER_PATIENCE_MS : Math.min(leftMs, LEADER_PATIENCE_MS),
       );
@@ -41,7 +45,9 @@ export async function waitFor(options: ForwardWait, ports: WaitPorts): Promise<F
       }
       last = seen;
       until ??= seen.status.end;
-      if (seen.status.position >= until) return { isDone: true, until, status: seen.status };
+      const { status, checkedAgoMs } = seen;
+      const hasPassed = status.position >= until && status.resending === 0;
+      if (hasPassed && checkedAgoMs <= waitedMs) return { isDone: true, until, status };
     } catch (error) {
       const mayPass = error instanceof ProtocolError && error.retriable;
       if (!mayPass || (last === null && isLate())) throw error;

@@ -1,6 +1,6 @@
 // FORWARD_CONTROL, a private op (docs/protocol.md §15): what `sidelog forward` and `client.forwards` ask.
 // The answer's tail is JSON, with the fields that /v1/forwards has over HTTP.
-import { answerWithTail, layout, str, u8, u32, u64OrNone } from './layout.ts';
+import { answerWithTail, checked, layout, listOf, str, tlv, u8, u32, u64, u64OrNone } from './layout.ts';
 import type { Values } from './layout.ts';
 
 export const ForwardAction = {
@@ -17,14 +17,31 @@ export const ForwardAction = {
   MOVE_TO_EARLIEST: 8,
   MOVE_TO_NEXT: 9,
   FORGET: 10,
+  /** From the letter `offset` on, at most `limit`. */
+  LIST_DEAD: 11,
+  /** The `letters`; without them all. Of those the oldest `limit`. */
+  RETRY_DEAD: 12,
+  DISCARD_DEAD: 13,
+  DISCARD_ALL_DEAD: 14,
 } as const;
 export type ForwardAction = (typeof ForwardAction)[keyof typeof ForwardAction];
 
 /** A longer wait is made of several. */
 export const FORWARD_WAIT_MS_MAX = 2000;
 
-/** `forward` is '' for LIST. */
-export const forwardControlRequest = layout({ action: u8, forward: str, offset: u64OrNone, timeoutMs: u32 });
+/** Dead letters that one request names, and that one page has. */
+export const LETTERS_NAMED_MAX = 1000;
+export const LETTERS_LISTED_MAX = 100;
+
+const letters = checked(listOf(u64), ({ length }) =>
+  length <= LETTERS_NAMED_MAX ? null : { limit: LETTERS_NAMED_MAX },
+);
+
+/** `forward` is '' for LIST. A server that does not know the TLVs refuses their actions. */
+export const forwardControlRequest = layout(
+  { action: u8, forward: str, offset: u64OrNone, timeoutMs: u32 },
+  { letters: tlv(1, false, letters), limit: tlv(2, false, u64) },
+);
 export type ForwardControlRequest = Values<typeof forwardControlRequest>;
 
 export const forwardControlResponse = answerWithTail({}, {}, 'json');
@@ -39,4 +56,17 @@ export function orphanOf<T extends { readonly name: string; readonly target: str
   forward: string,
 ): T | undefined {
   return listed.find(({ name, target }) => name === forward && target === '');
+}
+
+/** What a wait that has timed out was still waiting for. */
+export function whyNotDone(
+  status: { name: string; state: string; position: number; resending?: number; lastError: string },
+  until: number,
+): string {
+  const { name, state, position, resending = 0, lastError } = status;
+  const why = lastError === '' || state === 'sending' ? state : `${state}: ${lastError}`;
+  if (position < until)
+    return `forward ${name} has ${until - position} of those records left to send (${why})`;
+  if (resending > 0) return `forward ${name} has up to ${resending} dead letters left to send again (${why})`;
+  return `forward ${name} has sent those records, but its upstream has not confirmed that it still has them (${why})`;
 }

@@ -150,14 +150,20 @@ export class Endpoint {
   kind = 'http';
   /** The values of each request. */
   requests = [];
+  deliveries = [];
   answer = (_values) => 200;
 
   canJoin() {
     return true;
   }
 
-  async send({ records }) {
-    const values = records.map(({ value }) => String(value));
+  keyOf({ key, keySeed, records }) {
+    return key ?? `${keySeed} ${records.map(({ offset, appendTime }) => `${offset}@${appendTime}`)}`;
+  }
+
+  async send(delivery) {
+    const values = delivery.records.map(({ value }) => String(value));
+    this.deliveries.push(delivery);
     this.requests.push(values);
     const answer = await this.answer(values);
     return { retryAfterMs: 0, text: '', ...(typeof answer === 'number' ? { status: answer } : answer) };

@@ -60,16 +60,20 @@ test('Retry-After counts, also when a drain hurries the forward', async () => {
   edge.forwards.hurry();
   await edge.advance(59_000);
   assert.is(endpoint.requests.length, 1);
-  assert.is((await edge.status()).lastError, 'the upstream answered 429: slow \\u001b[2Jdown');
+  assert.is(
+    (await edge.status()).lastError,
+    'the upstream answered 429: slow \\u001b[2Jdown. If the record at offset 0 is the cause, ' +
+      'make it a dead letter with "sidelog forward skip out --offset 0"',
+  );
   await edge.advance(2000);
   assert.is(endpoint.requests.length, 2);
 });
 
-test('a refused joined request is halved until the bad record is alone, which becomes a dead letter', async () => {
+test('a request that is too large is halved until the record at fault is alone, which becomes a dead letter', async () => {
   const { edge, endpoint } = await start({ joinRecords: 8 });
   const taken = [];
   endpoint.answer = (values) =>
-    values.includes('r5') ? { status: 422, text: 'no' } : taken.push(...values) && 200;
+    values.includes('r5') ? { status: 413, text: 'no' } : taken.push(...values) && 200;
   await edge.produce(numbered(0, 10));
   assert.equal(
     endpoint.requests.map(({ length }) => length),
@@ -77,7 +81,7 @@ test('a refused joined request is halved until the bad record is alone, which be
   );
   assert.equal(taken, numbered(0, 10).toSpliced(5, 1));
   const [{ value, offset, status, answer }, ...others] = await edge.deadLetters();
-  assert.equal([value, offset, status, answer, others], ['r5', '5', '422', 'no', []]);
+  assert.equal([value, offset, status, answer, others], ['r5', '5', '413', 'no', []]);
   assert.equal(await edge.figures('sent', 'dead', 'behind'), { sent: 9, dead: 1, behind: 0 });
 });
 

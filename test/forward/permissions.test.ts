@@ -46,7 +46,7 @@ test("the upstream's words are shown only to who may consume the log", async () 
     forwards.wait(who, 'out', { timeoutMs: 0 }),
   ];
   for (const seen of await edge.run(Promise.all(looks(reader)))) {
-    assert.match(JSON.stringify(seen), /answered 500.*: cannot handle SECRET"/);
+    assert.match(JSON.stringify(seen), /answered 500: cannot handle SECRET/);
   }
   const others = [producer, manager, SERVER_IDENTITY].flatMap(looks);
   for (const seen of [...(await edge.run(Promise.all(others))), forwards.local()]) {
@@ -94,15 +94,15 @@ test('between nodes the words travel apart from the status, and those of an olde
     from.write(w, { report });
     return to.read(new Reader(w.copy())).report;
   };
-  const ours = { forwards: [{ lastError: 'the upstream answered 500', quote: 'SECRET' }] };
+  const ours = { forwards: [{ lastError: 'the upstream answered 500', fullError: 'SECRET' }] };
   assert.not.match(JSON.stringify(JSON.parse(pass(reportResponse, json, ours)).forwards), 'SECRET');
   const hint = "the upstream answered 401 (check the forward's tokenFile or headersFile)";
   const errors = [`${hint}: (a): SECRET`, 'no answer within 30s'];
   const old = Buffer.from(JSON.stringify({ forwards: errors.map((lastError) => ({ lastError })) }));
   assert.equal(
-    pass(json, reportResponse, old).forwards.map(({ lastError, quote }) => [lastError, quote]),
+    pass(json, reportResponse, old).forwards.map(({ lastError, fullError }) => [lastError, fullError]),
     [
-      [hint, '(a): SECRET'],
+      [hint, errors[0]],
       ['no answer within 30s', ''],
     ],
   );

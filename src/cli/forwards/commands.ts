@@ -1,26 +1,17 @@
 // `sidelog forward …`: watching and steering the forwards of a running server.
-import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
+import { ErrorCode, SidelogError } from '../../client/client.ts';
 import type { ForwardStatus } from '../../client/forwards/forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
 import { orphanOf } from '../../wire/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
-import { CONNECTION_OPTIONS, numberOption, parsedOption, withClient } from '../connection.ts';
+import { numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
-import { checkName } from '../operands.ts';
-import {
-  type Columns,
-  counted,
-  formatAge,
-  JSON_OPTION,
-  printResult,
-  printRows,
-  wantsJson,
-} from '../output.ts';
+import { type Columns, counted, formatAge, printResult, printRows, wantsJson } from '../output.ts';
 import { writeStdout } from '../stdout.ts';
+import { COMMON, withForward, YES } from './common.ts';
+import { deadLetterCommands } from './dead-letters.ts';
 
-const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
-const YES = { yes: { type: 'boolean', help: 'do it without a question' } } as const;
 const NONE_YET = 'There are no forwards. Add one with: sidelog serve --forward NAME=URL';
 
 const COLUMNS: Columns<ForwardStatus> = {
@@ -28,8 +19,9 @@ const COLUMNS: Columns<ForwardStatus> = {
   LOG: ({ log }) => log,
   STATE: ({ state }) => state,
   SENT: ({ sent }) => sent,
-  BEHIND: ({ behind }) => behind,
-  OLDEST: ({ behind, oldestAgeMs }) => formatAge(behind === 0 ? null : oldestAgeMs),
+  BEHIND: ({ behind }) => (Number.isNaN(behind) ? '?' : behind),
+  OLDEST: ({ behind, oldestAgeMs }) =>
+    Number.isNaN(behind) ? '?' : formatAge(behind === 0 ? null : oldestAgeMs),
   DEAD: ({ dead }) => dead,
   LOST: ({ lost }) => lost,
   TARGET: ({ target }) => target || '-',
@@ -52,9 +44,11 @@ export const forwardCommands: readonly Command[] = [
       ...COMMON,
     },
     details:
-      'Records that became dead letters or were lost count as passed. The result says how many there are.',
+      'It also waits for dead letters that are being sent again, and asks a sidelog whether it still has what ' +
+      'was sent. Records that became dead letters or were lost count as passed; the result says how many.',
     run: wait,
   },
+  ...deadLetterCommands,
   {
     name: 'forward skip',
     operands: 'FORWARD',
@@ -105,27 +99,6 @@ export const forwardCommands: readonly Command[] = [
   },
 ];
 
-async function withForward(
-  { values, operands }: CommandInput,
-  use: (client: Client, name: string) => Promise<void>,
-): Promise<ExitCode> {
-  const name = operands[0]!;
-  checkName('FORWARD', name);
-  await withClient(values, async (client) => {
-    try {
-      await use(client, name);
-    } catch (error) {
-      if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_NOT_FOUND) throw error;
-      // The usual advice is to create the log, which would then have neither a budget nor drop-read.
-      const { log, lastError } = await client.forwards.status(name);
-      throw new CliError(
-        printable(lastError) || `log ${log} of forward ${name} is not set up yet: try again`,
-      );
-    }
-  });
-  return Exit.ok;
-}
-
 async function list({ values }: CommandInput): Promise<ExitCode> {
   const forwards = await withClient(values, (client) => client.forwards.list());
   printRows(values, forwards, COLUMNS, NONE_YET);
@@ -136,10 +109,13 @@ async function list({ values }: CommandInput): Promise<ExitCode> {
 
 /** What is too long for a table. */
 function notesOf(status: ForwardStatus): string[] {
-  const { name, lastError, dead, lost, discarded, deadLetterLog } = status;
+  const { name, lastError, deadWaiting, resending, lost, discarded, deadLetterLog } = status;
+  const commands = `see "sidelog forward dead ${name}", and send them again with "sidelog forward retry-dead ${name}"`;
   return [
     lastError,
-    dead + lost === 0 ? '' : `see what has not arrived with: sidelog consume ${deadLetterLog} --format json`,
+    resending === 0 ? '' : `sending up to ${counted(resending, 'dead letter')} again`,
+    deadWaiting <= resending ? '' : `${counted(deadWaiting - resending, 'dead letter')} waiting: ${commands}`,
+    lost === 0 ? '' : `see which records were lost with: sidelog consume ${deadLetterLog} --format json`,
     discarded === 0 ? '' : `${counted(discarded, 'record')} discarded by hand`,
   ].flatMap((note) => (note === '' ? [] : [`${name}: ${note}`]));
 }
@@ -151,12 +127,12 @@ function wait(input: CommandInput): Promise<ExitCode> {
       if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) throw error;
       throw new CliError(`timed out: ${error.message}`);
     });
-    const { sent, dead, lost, deadLetterLog, lastError } = status;
+    const { sent, resent, deadWaiting: dead, lost, deadLetterLog, lastError } = status;
     const missing = dead + lost === 0 ? '' : `; ${dead} dead and ${lost} lost, see log ${deadLetterLog}`;
     printResult(
       input.values,
       status,
-      `Forward ${name} has caught up: ${counted(sent, 'record')} sent${missing}.`,
+      `Forward ${name} has caught up: ${counted(sent + resent, 'record')} sent${missing}.`,
       ...(lastError === '' ? [] : [printable(lastError)]),
     );
   });

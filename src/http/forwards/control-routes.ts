@@ -1,6 +1,7 @@
 // /v1/forwards: watching and steering forwards. Their targets are set in the node's settings only.
 import type { ForwardControl } from '../../forward/control.ts';
 import { parseDuration } from '../../text/units.ts';
+import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX, whyNotDone } from '../../wire/forward-control.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { refuseConditions } from '../conditions.ts';
@@ -32,12 +33,39 @@ const PLACE: Field<number | 'earliest' | 'next'> = {
 };
 export const MOVE_FIELDS = { offset: PLACE };
 
+export const DEAD_LETTER_QUERY = {
+  from: whole('The first letter to look at: the `next` of the page before.'),
+  limit: whole('At most so many.', 1, LETTERS_LISTED_MAX),
+};
+
+const LETTER = whole('An offset of the dead-letter log.');
+const LETTERS: Field<number[]> = {
+  schema: { type: 'array', items: LETTER.schema, maxItems: LETTERS_NAMED_MAX, description: 'Only these.' },
+  expected: `an array of at most ${LETTERS_NAMED_MAX} offsets of the dead-letter log`,
+  read(value) {
+    if (!Array.isArray(value) || value.length > LETTERS_NAMED_MAX) return undefined;
+    const letters = value.map((each) => LETTER.read(each));
+    return letters.every((letter) => letter !== undefined) ? letters : undefined;
+  },
+};
+export const RETRY_FIELDS = { letters: LETTERS, limit: whole('Only the oldest so many.', 1) };
+
+const LETTERS_OR_ALL: Field<number[] | 'all'> = {
+  schema: { anyOf: [LETTERS.schema, { enum: ['all'] }], description: 'The letters to discard.' },
+  expected: `"all" or ${LETTERS.expected}`,
+  read: (value) => (value === 'all' ? value : LETTERS.read(value)),
+};
+export const DISCARD_FIELDS = { letters: LETTERS_OR_ALL };
+
 export const FORWARDS: Methods = { GET: list, HEAD: list };
 export const FORWARD: Methods = { GET: status, HEAD: status, DELETE: forget };
 export const WAIT: Methods = { GET: wait, POST: wait };
 export const SKIP: Methods = { POST: skip };
 export const NEW_ORIGIN: Methods = { POST: newOrigin };
 export const MOVE: Methods = { POST: move };
+export const DEAD_LETTERS: Methods = { GET: deadLetters, HEAD: deadLetters };
+export const RETRY_DEAD: Methods = { POST: retryDead };
+export const DISCARD_DEAD: Methods = { POST: discardDead };
 
 function controlOf({ ports }: Call): ForwardControl {
   if (ports.forwards === undefined) throw notNow('forwards are not running yet: try again');
@@ -65,10 +93,8 @@ async function wait(call: Call): Promise<void> {
   call.identifyAgain();
   if (result.isDone) return answerJson(response, 200, result.status);
   if (logs.draining) throw notNow('the wait was ended early: try again');
-  const { name, state, position, lastError } = result.status;
-  const behind = result.until - position;
-  const why = lastError === '' || state === 'sending' ? '' : `: ${lastError}`;
-  const message = `forward ${name} has ${behind} of those records left to send (${state}${why})`;
+  const behind = Math.max(0, result.until - result.status.position);
+  const message = whyNotDone(result.status, result.until);
   throw new HttpError(504, message, {}, { outcomeUnknown: false, details: { behind } });
 }
 
@@ -103,4 +129,32 @@ async function forget(call: Call): Promise<void> {
   await bodyOf(call, {});
   await controlOf(call).forget(call.identity, call.names.forward!);
   answer(call.response, 204);
+}
+
+async function deadLetters(call: Call): Promise<void> {
+  const { from, limit } = queryOf(call, DEAD_LETTER_QUERY);
+  answerJson(
+    call.response,
+    200,
+    await controlOf(call).deadLetters(call.identity, call.names.forward!, from, limit),
+  );
+}
+
+async function retryDead(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  const choice = await bodyOf(call, RETRY_FIELDS);
+  answerJson(call.response, 200, await controlOf(call).retryDead(call.identity, call.names.forward!, choice));
+}
+
+async function discardDead(call: Call): Promise<void> {
+  refuseStrayConditions(call);
+  const { letters } = await bodyOf(call, DISCARD_FIELDS);
+  if (letters === undefined) {
+    throw new HttpError(400, 'the body needs the letters to discard: {"letters":[3,4]} or {"letters":"all"}');
+  }
+  answerJson(
+    call.response,
+    200,
+    await controlOf(call).discardDead(call.identity, call.names.forward!, letters),
+  );
 }

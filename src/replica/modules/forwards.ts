@@ -2,10 +2,12 @@
 // src/forward/; a change carries their result.
 //
 //   change   u8 kind, then  1 PUT: row   2 ADVANCE: str name, u64 position   3 FORGET: str name
-//                           4 RESTORED: id16 log_uid, u64 end
+//                           4 RESTORED: id16 log_uid, u64 end   5 REDRIVE: str name, state
 //   row      str name  id16 series  u64 revision, position, confirmed, sent, dead, lost, discarded, letters
 //            str origin  list { str origin  u64 end }  u8 is_dying [ u64 next  str reason, status, answer ]
-//   section  list of rows, by name
+//   section  list of rows, by name; then, only if there is one, list { str name  state }
+//
+// A state (forward-redrive.ts) needs active version 3.
 import { unreachable } from '../../wire/assert.ts';
 import { readList, writeList } from '../../wire/bytes.ts';
 import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
@@ -14,6 +16,8 @@ import { id16, list, str, struct, u64 } from '../../wire/layout.ts';
 import type { Field } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { StateError } from '../control.ts';
+import { NO_REDRIVE, orNull, redriveCodec } from './forward-redrive.ts';
+import type { RedriveState, Rejection } from './forward-redrive.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 /** No client can name a position with a colon. */
@@ -29,14 +33,13 @@ export interface FormerOrigin {
   readonly end: number;
 }
 
-/** The records from the position to `next` are given up. The position waits for their dead letter. */
-export interface DyingRange {
+/**
+ * The records from the position to `next` are given up, and the position waits for their dead letters. With the
+ * reason `lost` they are gone, and one stub stands for all. Otherwise each gets a letter, and more than one
+ * record needs active version 3.
+ */
+export interface DyingRange extends Rejection {
   readonly next: number;
-  /** `lost`: the records are gone, and one stub stands for all of them. Otherwise it is one record. */
-  readonly reason: string;
-  /** The upstream's status; '' = none. */
-  readonly status: string;
-  readonly answer: string;
 }
 
 export interface ForwardRow {
@@ -62,14 +65,15 @@ export interface ForwardRow {
   readonly dying: DyingRange | null;
 }
 
-export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4 } as const;
+export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4, REDRIVE: 5 } as const;
 type Kinds = typeof ForwardChangeKind;
 
 export type ForwardChange =
   | { readonly kind: Kinds['PUT']; readonly row: ForwardRow }
   | { readonly kind: Kinds['ADVANCE']; readonly name: string; readonly position: number }
   | { readonly kind: Kinds['FORGET']; readonly name: string }
-  | { readonly kind: Kinds['RESTORED']; readonly logUid: string; readonly end: number };
+  | { readonly kind: Kinds['RESTORED']; readonly logUid: string; readonly end: number }
+  | { readonly kind: Kinds['REDRIVE']; readonly name: string; readonly state: RedriveState };
 
 export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
@@ -78,16 +82,6 @@ export function originOf(logUid: string, forward: string): string {
 const hexId: Field<string> = {
   write: (w, hex) => id16.write(w, Buffer.from(hex, 'hex')),
   read: (r, field, sofar) => id16.read(r, field, sofar).toString('hex'),
-};
-
-const dyingRange = struct({ next: u64, reason: str, status: str, answer: str });
-
-const dyingOrNull: Field<DyingRange | null> = {
-  write(w, dying) {
-    w.u8(Number(dying !== null));
-    if (dying !== null) dyingRange.write(w, dying);
-  },
-  read: (r, field) => (r.u8(field) === 0 ? null : dyingRange.read(r)),
 };
 
 const rowCodec: Codec<ForwardRow> = struct({
@@ -103,11 +97,12 @@ const rowCodec: Codec<ForwardRow> = struct({
   letters: u64,
   origin: str,
   formerOrigins: list(struct({ origin: str, end: u64 })) as Field<readonly FormerOrigin[]>,
-  dying: dyingOrNull,
+  dying: orNull(struct({ next: u64, reason: str, status: str, answer: str })),
 });
 
 const advance = struct({ name: str, position: u64 });
 const restored = struct({ logUid: hexId, end: u64 });
+const redrive = struct({ name: str, state: redriveCodec });
 
 const changeCodec: Codec<ForwardChange> = {
   write(w: Writer, change: ForwardChange): void {
@@ -115,6 +110,7 @@ const changeCodec: Codec<ForwardChange> = {
     if (change.kind === ForwardChangeKind.PUT) rowCodec.write(w, change.row);
     else if (change.kind === ForwardChangeKind.ADVANCE) advance.write(w, change);
     else if (change.kind === ForwardChangeKind.FORGET) w.str(change.name);
+    else if (change.kind === ForwardChangeKind.REDRIVE) redrive.write(w, change);
     else restored.write(w, change);
   },
   read(r: Reader): ForwardChange {
@@ -123,6 +119,7 @@ const changeCodec: Codec<ForwardChange> = {
     if (kind === ForwardChangeKind.ADVANCE) return { kind, ...advance.read(r) };
     if (kind === ForwardChangeKind.FORGET) return { kind, name: r.str('name') };
     if (kind === ForwardChangeKind.RESTORED) return { kind, ...restored.read(r) };
+    if (kind === ForwardChangeKind.REDRIVE) return { kind, ...redrive.read(r) };
     throw new FieldError('kind');
   },
 };
@@ -130,6 +127,7 @@ const changeCodec: Codec<ForwardChange> = {
 /** A row is never changed, only replaced. */
 export class ForwardTable implements ModuleState<ForwardChange> {
   readonly #rows = new Map<string, ForwardRow>();
+  readonly #redrives = new Map<string, RedriveState>();
 
   get isEmpty(): boolean {
     return this.#rows.size === 0;
@@ -141,6 +139,10 @@ export class ForwardTable implements ModuleState<ForwardChange> {
 
   get(name: string): ForwardRow | undefined {
     return this.#rows.get(name);
+  }
+
+  redriveOf(name: string): RedriveState {
+    return this.#redrives.get(name) ?? NO_REDRIVE;
   }
 
   /** By name. */
@@ -158,6 +160,12 @@ export class ForwardTable implements ModuleState<ForwardChange> {
         break;
       case ForwardChangeKind.FORGET:
         this.#rows.delete(change.name);
+        this.#redrives.delete(change.name);
+        break;
+      case ForwardChangeKind.REDRIVE:
+        if (!this.#rows.has(change.name))
+          throw new StateError('BAD_ENTRY', `there is no forward ${change.name}`);
+        this.#redrives.set(change.name, change.state);
         break;
       case ForwardChangeKind.RESTORED:
         for (const row of this.list()) this.#restore(row, change.logUid, change.end);
@@ -185,10 +193,15 @@ export class ForwardTable implements ModuleState<ForwardChange> {
 
   write(w: Writer): void {
     writeList(w, this.list(), rowCodec.write);
+    const names = [...this.#redrives.keys()].sort();
+    const states = names.map((name) => ({ name, state: this.redriveOf(name) }));
+    if (states.length > 0) writeList(w, states, redrive.write);
   }
 
   read(r: Reader): void {
     for (const row of readList(r, 'forwards', rowCodec.read)) this.#rows.set(row.name, row);
+    if (r.remaining === 0) return;
+    for (const { name, state } of readList(r, 'redrives', redrive.read)) this.#redrives.set(name, state);
   }
 }
 

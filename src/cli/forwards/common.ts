@@ -1,0 +1,31 @@
+// What the `sidelog forward …` commands share.
+import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
+import { printable } from '../../text/printable.ts';
+import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
+import { CONNECTION_OPTIONS, withClient } from '../connection.ts';
+import { checkName } from '../operands.ts';
+import { JSON_OPTION } from '../output.ts';
+
+export const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
+export const YES = { yes: { type: 'boolean', help: 'do it without a question' } } as const;
+
+export async function withForward(
+  { values, operands }: CommandInput,
+  use: (client: Client, name: string) => Promise<void>,
+): Promise<ExitCode> {
+  const name = operands[0]!;
+  checkName('FORWARD', name);
+  await withClient(values, async (client) => {
+    try {
+      await use(client, name);
+    } catch (error) {
+      if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_NOT_FOUND) throw error;
+      // The usual advice is to create the log, which would then have neither a budget nor drop-read.
+      const { log, lastError } = await client.forwards.status(name);
+      throw new CliError(
+        printable(lastError) || `log ${log} of forward ${name} is not set up yet: try again`,
+      );
+    }
+  });
+  return Exit.ok;
+}

@@ -1,0 +1,130 @@
+// `sidelog forward dead`, `retry-dead` and `discard-dead`.
+import type { ForwardDeadLetter, ForwardLetterResult } from '../../client/forwards/forwards.ts';
+import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX } from '../../wire/forward-control.ts';
+import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
+import { numberOption } from '../connection.ts';
+import { confirm } from '../log.ts';
+import { type Columns, counted, formatAge, printResult, printRows } from '../output.ts';
+import { writeStderr } from '../stdout.ts';
+import { COMMON, withForward, YES } from './common.ts';
+
+const CELL_LENGTH_MAX = 40;
+/** They are gathered for one table. */
+const LISTED_MAX = 10_000;
+
+const COLUMNS: Columns<ForwardDeadLetter> = {
+  LETTER: ({ letter }) => letter,
+  OFFSET: ({ offset }) => offset,
+  AGE: ({ deadAt }) => formatAge(Date.now() - deadAt),
+  STATE: ({ isQueued }) => (isQueued ? 'queued' : 'waiting'),
+  REASON: ({ reason, status }) => `${reason} ${status}`.trim(),
+  ANSWER: ({ answer }) => shortened(answer),
+  VALUE: ({ preview }) => shortened(preview),
+};
+
+export const deadLetterCommands: readonly Command[] = [
+  {
+    name: 'forward dead',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'list the dead letters that wait, oldest first',
+    options: {
+      from: { type: 'string', hint: 'LETTER', help: 'begin at this letter' },
+      limit: { type: 'string', hint: 'N', help: `at most so many (default ${LETTERS_LISTED_MAX})` },
+      ...COMMON,
+    },
+    details: 'LETTER is its offset in the dead-letter log, where "sidelog consume" shows all of it.',
+    run: list,
+  },
+  {
+    name: 'forward retry-dead',
+    operands: 'FORWARD [LETTER...]',
+    arity: [1, 1 + LETTERS_NAMED_MAX],
+    summary: 'send dead letters again: all that wait, or those that are named',
+    options: { limit: { type: 'string', hint: 'N', help: 'only the oldest N' }, ...COMMON },
+    details:
+      'Each is sent once more, with the idempotency key that it had; "sidelog forward wait" covers them. One ' +
+      'that is refused again becomes a new letter. Partly accepted letters are sent only if they are named.',
+    run: retry,
+  },
+  {
+    name: 'forward discard-dead',
+    operands: 'FORWARD [LETTER...]',
+    arity: [1, 1 + LETTERS_NAMED_MAX],
+    summary: 'give up dead letters, so that they no longer wait',
+    options: { all: { type: 'boolean', help: 'all that wait or are queued' }, ...YES, ...COMMON },
+    details: 'They stay in the dead-letter log, and can no longer be retried.',
+    run: discard,
+  },
+];
+
+function shortened(text: string): string {
+  return text.length <= CELL_LENGTH_MAX ? text || '-' : `${text.slice(0, CELL_LENGTH_MAX - 1)}…`;
+}
+
+/** Undefined if none is named. */
+function namedLetters({ operands }: CommandInput): number[] | undefined {
+  const letters = operands.slice(1).map((text) => {
+    if (/^\d{1,15}$/.test(text)) return Number(text);
+    const message = `LETTER: "${text}" is not accepted; expected a number that "sidelog forward dead" shows`;
+    throw new CliError(message, Exit.usage);
+  });
+  return letters.length === 0 ? undefined : letters;
+}
+
+function list(input: CommandInput): Promise<ExitCode> {
+  const limit = numberOption(input.values, 'limit', 1, LISTED_MAX) ?? LETTERS_LISTED_MAX;
+  let from: number | null = numberOption(input.values, 'from') ?? 0;
+  return withForward(input, async (client, name) => {
+    const letters: ForwardDeadLetter[] = [];
+    while (from !== null && letters.length < limit) {
+      const wanted = Math.min(LETTERS_LISTED_MAX, limit - letters.length);
+      const page = await client.forwards.deadLetters(name, { from, limit: wanted });
+      letters.push(...page.letters);
+      from = page.next;
+    }
+    printRows(input.values, letters, COLUMNS, `No dead letter of forward ${name} waits.`);
+    if (from !== null) writeStderr(`There may be more: go on with --from ${from}\n`);
+  });
+}
+
+function retry(input: CommandInput): Promise<ExitCode> {
+  const options = { letters: namedLetters(input), limit: numberOption(input.values, 'limit', 1) };
+  return withForward(input, async (client, name) => {
+    const result = await client.forwards.retryDead(name, options);
+    const sentence =
+      result.letters === 0
+        ? `Forward ${name} has no further dead letter to send again.`
+        : `Forward ${name} sends ${counted(result.letters, 'dead letter')} again: "sidelog forward wait ${name}" waits for that.`;
+    printResult(input.values, result, sentence, ...leftOut(result, options.letters !== undefined));
+  });
+}
+
+function discard(input: CommandInput): Promise<ExitCode> {
+  const letters = namedLetters(input);
+  if ((letters === undefined) !== (input.values.all === true)) {
+    throw new CliError('name the letters to discard, or give --all', Exit.usage);
+  }
+  return withForward(input, async (client, name) => {
+    if (letters === undefined) {
+      const { deadWaiting } = await client.forwards.status(name);
+      await confirm(input.values, `forward ${name} will never send ${counted(deadWaiting, 'dead letter')}`);
+    }
+    const result = await client.forwards.discardDead(name, letters ?? 'all');
+    const sentence = `Discarded ${counted(result.letters, 'dead letter')} of forward ${name}.`;
+    printResult(input.values, result, sentence, ...leftOut(result, true));
+  });
+}
+
+function leftOut({ name, skipped, partlyAccepted }: ForwardLetterResult, wereNamed: boolean): string[] {
+  const why = wereNamed
+    ? 'not waiting'
+    : 'without a record, of another forward, or newer than the restored log';
+  const byName = `sent only by name: "sidelog forward dead ${name}" lists them`;
+  return [
+    ...(skipped === 0 ? [] : [`Skipped ${counted(skipped, 'letter')}: ${why}.`]),
+    ...(partlyAccepted === 0
+      ? []
+      : [`Left ${counted(partlyAccepted, 'partly accepted letter')}, ${byName}.`]),
+  ];
+}
