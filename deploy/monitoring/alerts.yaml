@@ -231,8 +231,17 @@ groups:
         annotations:
           summary: "Forward {{ $labels.forward }} has written dead letters"
           description: >-
-            The upstream rejected these records, or they were skipped. Delivery and writes continue. Read
-            the dead-letter log, which has each record with the reason.
+            The upstream rejected these records, or they were skipped. Delivery and writes continue.
+            `sidelog forward dead {{ $labels.forward }}` lists them with the reason.
+
+      - alert: SidelogForwardRefused
+        expr: sidelog_forward_refusals_in_a_row >= 10
+        labels: { severity: critical }
+        annotations:
+          summary: "The upstream of forward {{ $labels.forward }} refuses every record"
+          description: >-
+            That points at a wrong signing key, client certificate or URL. Writes continue. Correct the
+            setting, then run `sidelog forward retry-dead {{ $labels.forward }}`.
 
       - alert: SidelogForwardLostRecords
         expr: increase(sidelog_forward_lost_records_total[15m]) > 0

@@ -18,6 +18,7 @@ import { tuneEngine } from '../start/v8-flags.ts';
 import { parseAddress } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
+import { drain } from './forwards/drain.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { didYouMean } from '../text/nearest.ts';
@@ -131,7 +132,8 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
     const stop = (why: LogFields): void => {
       stoppingSinceMs = performance.now();
       logger.log('info', 'stopping', why);
-      stopWell(sidecar, logger).then(() => resolve(Exit.ok), reject);
+      const drained = settings.drain === null ? Promise.resolve() : drain(sidecar, settings.drain);
+      drained.then(() => stopWell(sidecar, logger)).then(() => resolve(Exit.ok), reject);
     };
     const onSignal = (signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM'): void => {
       const nowMs = performance.now();

@@ -62,6 +62,9 @@ export { serve } from './serve.ts';
 export type { EmbeddedSidecar, ServeOptions } from './serve.ts';
 export { Subscription } from './subscription.ts';
 export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
+export type {
+  ForwardDeadLetter, ForwardDeadLetterOptions, ForwardDeadLetterPage, ForwardLetterResult, ForwardRetryOptions,
+} from './forwards/forwards.ts';
 export type { LogAdmin } from './logs.ts';
 export type { PositionOptions, Positions } from './logs.ts';
 export type { RawProducerOptions } from './raw-producer.ts';

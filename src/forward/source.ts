@@ -37,7 +37,7 @@ export class ForwardSource {
 }
 
 /** Its parts are made when they are asked for: a request that waits may hold 10,000 records. */
-class RecordView implements SourceRecord {
+export class RecordView implements SourceRecord {
   readonly offset: number;
   readonly appendTime: number;
   readonly #body: Buffer;

@@ -14,7 +14,7 @@ type Metric<Row> = readonly [name: string, help: string, value: (row: Row) => nu
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
 
 /** Totals are known while the forward runs. A 0 in between would look like a reset, and then like a rise. */
-function total(field: 'sent' | 'dead' | 'lost' | 'discarded'): Metric<ForwardView>[2] {
+function total(field: 'sent' | 'dead' | 'lost' | 'discarded' | 'deadWaiting'): Metric<ForwardView>[2] {
   return (forward) => (forward.behind === null || forward.state === 'unconfigured' ? null : forward[field]);
 }
 
@@ -29,6 +29,8 @@ const FORWARD_METRICS: readonly Metric<ForwardView>[] = [
   ['dead_records_total', 'Records written to the dead-letter log instead.', total('dead')],
   ['lost_records_total', 'Records deleted or unreadable before they were sent.', total('lost')],
   ['discarded_records_total', 'Records that an administrator has dropped.', total('discarded')],
+  ['waiting_dead_letters', 'Dead letters that were neither sent again nor discarded.', total('deadWaiting')],
+  ['refusals_in_a_row', 'Records refused since the last accepted one.', (one) => one.refusalsInARow],
 ];
 
 const GROUP_METRICS: readonly Metric<GroupView>[] = [

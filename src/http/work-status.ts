@@ -2,6 +2,7 @@
 //
 // Invariant: a figure that is not known is null, never 0.
 import type { ForwardControl, ForwardStatus } from '../forward/control.ts';
+import { REFUSALS_IN_A_ROW } from '../forward/settings.ts';
 import type { LogGroupStats } from '../groups/service.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import type { GroupInfo } from '../wire/groups.ts';
@@ -32,6 +33,9 @@ export function forwardViewOf(status: ForwardStatus, isPublic: boolean): Forward
     dead,
     lost,
     discarded,
+    deadWaiting: status.deadWaiting,
+    refusalsInARow: status.refusalsInARow,
+    isRefused: status.refusalsInARow >= REFUSALS_IN_A_ROW,
     lastError: isPublic ? '' : status.lastError,
   };
 }

@@ -38,11 +38,12 @@ export function showProblems({ status, logs, nodes, isWell, forwards, groups }: 
   show('state', isGood ? badge('good', 'All is well') : badge('warn', 'Needs attention'));
 }
 
-function problemOf({ name, state, behind, lastError }: ForwardView): string | null {
+function problemOf({ name, state, behind, lastError, isRefused }: ForwardView): string | null {
   const reason = lastError || 'see sidelog forward list';
   const waiting = behind === null ? 'records wait' : `${counted(behind, 'record')} unsent`;
   if (state === 'retrying') return `delivery fails and is tried again, with ${waiting}: ${reason}`;
   if (state === 'held') return `delivery has stopped, with ${waiting}: ${reason}`;
+  if (isRefused) return `its records become dead letters: ${reason}`;
   if (state !== 'unconfigured') return null;
   const remedy = `add it to the settings of the log's leader, or run sidelog forward forget ${name}`;
   return `it is not configured, so nothing is sent → ${remedy}`;

@@ -49,6 +49,10 @@ export interface ForwardView {
   readonly dead: number;
   readonly lost: number;
   readonly discarded: number;
+  readonly deadWaiting: number;
+  readonly refusalsInARow: number;
+  /** They are so many that its settings are the likely cause. */
+  readonly isRefused: boolean;
   readonly lastError: string;
 }
 

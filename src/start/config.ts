@@ -89,6 +89,7 @@ export interface Settings {
   trashAfter: number;
   reserve: number | null;
   shutdownGrace: number;
+  drain: number | null;
   exitWhenIdleAfter: number | null;
   exitWithParent: boolean;
   logFormat: 'json' | 'pretty' | 'auto';
@@ -162,6 +163,10 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'trashAfter', kind: 'duration', fallback: '1h', min: 0, help: 'how long a deleted log can be undeleted' },
   { key: 'reserve', kind: 'size', fallback: null, hint: 'SIZE', help: 'free disk space below which records are refused (default: the smaller of 256MiB and 2 %)' },
   { key: 'shutdownGrace', kind: 'duration', fallback: '2s', min: 0, max: 600_000, help: 'time to finish open requests after SIGTERM' },
+  {
+    key: 'drain', kind: 'duration', fallback: null, min: 0,
+    help: 'after SIGTERM, first go on for up to this long while forwards have records to send',
+  },
   { key: 'exitWhenIdleAfter', kind: 'duration', fallback: null, min: 100, help: 'exit after this long without clients; probes do not count' },
   { key: 'exitWithParent', kind: 'flag', fallback: false, help: 'exit when the parent process has ended' },
   { key: 'logFormat', kind: 'choice', fallback: 'auto', choices: ['auto', 'json', 'pretty'], help: 'format of the log on stderr; auto is pretty on a terminal' },

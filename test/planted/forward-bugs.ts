@@ -3,10 +3,10 @@ import type { Patch } from './plant.ts';
 
 export const forwardBugs: readonly Patch[] = [
   {
-    file: 'src/forward/http-sender.ts',
-    find: 'failure = failureOf(request.answer);',
+    file: 'src/forward/http-outcome.ts',
+    find: 'if (status >= 200 && status < 300) {',
     replace:
-      "failure = MUT('wrong-password-counts-as-sent') && request.answer.status === 401 ? null : failureOf(request.answer);",
+      "if ((status >= 200 && status < 300) || (MUT('wrong-password-counts-as-sent') && status === 401)) {",
   },
   {
     file: 'src/forward/http-sender.ts',

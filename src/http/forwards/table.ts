@@ -11,7 +11,18 @@ import {
   ok,
   responses,
 } from '../openapi/parts.ts';
-import { answerOf, count, listOf, NAME, ref, requestOf, STRING, schemasOf } from '../openapi/schemas.ts';
+import {
+  answerOf,
+  count,
+  flag,
+  listOf,
+  NAME,
+  orNull,
+  ref,
+  requestOf,
+  STRING,
+  schemasOf,
+} from '../openapi/schemas.ts';
 import type { RouteEntry, RouteTable } from '../route-table.ts';
 import * as control from './control-routes.ts';
 import { SPOOL } from './spool.ts';
@@ -28,15 +39,39 @@ const STATUS = {
   leader: described('The node that leads the log, and so sends. Empty if it is not known.'),
   position: count('The next offset to send.'),
   end: count("The log's next offset."),
-  behind: count('Records that are not known to be upstream yet.'),
-  oldestAgeMs: count('The age of the oldest of them; 0 if there is none.'),
+  behind: orNull(count('Records that are not known to be upstream yet; null in the state unknown.')),
+  oldestAgeMs: orNull(count('The age of the oldest of them; 0 if there is none.')),
   sent: count('Records that were delivered.'),
   dead: count('Records that went to the dead-letter log.'),
   lost: count('Records that retention or a trim deleted before they were sent.'),
   discarded: count('Records that an administrator dropped.'),
   failures: count('Failed tries since this leader took over.'),
-  lastError: described('Why it retries or holds, or else a warning that the upstream lacks records.'),
+  lastError: described('Why it retries or holds, or else a warning. The words of the upstream take consume.'),
   lastErrorAt: count('Unix milliseconds; 0 = never.'),
+  deadWaiting: count('Of the dead records, those that were neither sent again with success nor discarded.'),
+  resending: count('Dead letters that are queued to be sent again, at most.'),
+  resent: count('Dead letters that the upstream has accepted.'),
+  refusalsInARow: count('Records that were refused since the last accepted one. Ten point at the settings.'),
+};
+
+const DEAD_LETTER = {
+  letter: count('Its offset in the dead-letter log, by which it is named.'),
+  offset: count('Of its record in the forwarded log.'),
+  deadAt: count('Unix milliseconds.'),
+  reason: described('refused, partly accepted, unsendable or skipped.'),
+  status: described("The upstream's; empty if there was none."),
+  answer: described("The start of the upstream's answer."),
+  isQueued: flag('It is about to be sent again.'),
+  size: count('Bytes of its value.'),
+  preview: described('The first 256 of them, read as UTF-8.'),
+};
+
+const LETTER_COUNTS = {
+  letters: count('How many this request has queued or discarded.'),
+  skipped: count(
+    'Without a record, of another forward, newer than a restored log, or named and not waiting.',
+  ),
+  partlyAccepted: count('Left out, because they were not named.'),
 };
 
 const FORWARD_NAME = inPath('forward', NAME, 'hooks');
@@ -130,6 +165,30 @@ export const FORWARD_ROUTES: RouteTable = {
         responses: responses(THE_FORWARD, OF_BODIES),
       },
     }),
+    '/v1/forwards/{forward}/dead-letters': forwardRoute(control.DEAD_LETTERS, {
+      get: {
+        operationId: 'listForwardDeadLetters',
+        summary: 'List the dead letters that wait, oldest first. It takes consume on both logs',
+        parameters: inQuery(control.DEAD_LETTER_QUERY),
+        responses: responses({ 200: ok('A page of them.', 'ForwardDeadLetters') }, [...OF_READS, 409, 504]),
+      },
+    }),
+    '/v1/forwards/{forward}/retry-dead': forwardRoute(control.RETRY_DEAD, {
+      post: {
+        operationId: 'retryForwardDeadLetters',
+        summary: 'Send dead letters once more: those that are named, or all but the partly accepted',
+        requestBody: bodyOf('ForwardRetryDead', false),
+        responses: responses({ 200: ok('They are queued.', 'ForwardLetterResult') }, OF_BODIES),
+      },
+    }),
+    '/v1/forwards/{forward}/discard-dead': forwardRoute(control.DISCARD_DEAD, {
+      post: {
+        operationId: 'discardForwardDeadLetters',
+        summary: 'Give up dead letters. They stay in their log, and can no longer be retried',
+        requestBody: bodyOf('ForwardDiscardDead', true),
+        responses: responses({ 200: ok('They are discarded.', 'ForwardLetterResult') }, OF_BODIES),
+      },
+    }),
     '/v1/forwards/{forward}/new-origin': forwardRoute(control.NEW_ORIGIN, {
       post: {
         operationId: 'renewOrigin',
@@ -144,5 +203,12 @@ export const FORWARD_ROUTES: RouteTable = {
     ForwardSkip: requestOf(schemasOf(control.SKIP_FIELDS)),
     SkippedRecord: answerOf({ ...STATUS, skipped: count('The offset of the record.') }),
     ForwardMove: requestOf(schemasOf(control.MOVE_FIELDS), ['offset']),
+    ForwardDeadLetters: answerOf({
+      letters: listOf(answerOf(DEAD_LETTER)),
+      next: orNull(count('The `from` of the next page; null = none. An empty page may have a next.')),
+    }),
+    ForwardRetryDead: requestOf(schemasOf(control.RETRY_FIELDS)),
+    ForwardDiscardDead: requestOf(schemasOf(control.DISCARD_FIELDS), ['letters']),
+    ForwardLetterResult: answerOf({ ...STATUS, ...LETTER_COUNTS }),
   },
 };

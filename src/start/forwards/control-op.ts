@@ -48,7 +48,7 @@ export function controlHandlers(control: ForwardControl): Handlers {
 async function carryOut(
   control: ForwardControl,
   { session }: Client,
-  { action, forward, offset: given, timeoutMs }: ForwardControlRequest,
+  { action, forward, offset: given, timeoutMs, letters, limit }: ForwardControlRequest,
 ): Promise<unknown> {
   const { identity } = session;
   if (action === ForwardAction.LIST) return control.list(identity);
@@ -78,6 +78,14 @@ async function carryOut(
       return control.move(identity, forward, 'next');
     case ForwardAction.FORGET:
       return control.forget(identity, forward);
+    case ForwardAction.LIST_DEAD:
+      return control.deadLetters(identity, forward, offset ?? 0, limit);
+    case ForwardAction.RETRY_DEAD:
+      return control.retryDead(identity, forward, { letters, limit });
+    case ForwardAction.DISCARD_DEAD:
+      return control.discardDead(identity, forward, letters ?? []);
+    case ForwardAction.DISCARD_ALL_DEAD:
+      return control.discardDead(identity, forward, 'all');
     default:
       throw invalid('action');
   }
