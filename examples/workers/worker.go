@@ -49,8 +49,10 @@ func post(path string, body any) (answer reply) {
 }
 
 func main() {
+	host, _ := os.Hostname()
+	claim := fmt.Sprintf("/claim?wait=2s&worker=%s:%d", host, os.Getpid())
 	for signal.Notify(stop, syscall.SIGTERM); len(stop) == 0; {
-		for _, record := range post("/claim?wait=2s", struct{}{}).Records {
+		for _, record := range post(claim, struct{}{}).Records {
 			result := map[string]any{"token": record["token"], "action": "done"}
 			if err := handle(record); err != nil {
 				result["action"], result["error"] = "again", err.Error()

@@ -1,7 +1,8 @@
 # A worker over HTTP: python3 worker.py LOG GROUP. Put your own work into handle().
-import http.client, json, os, signal, sys, threading, urllib.request
+import http.client, json, os, signal, socket, sys, threading, urllib.request
 
 GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.0.1:8400"), *sys.argv[1:3])
+NAME = "%s:%d" % (socket.gethostname(), os.getpid())
 stop = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stop.set())
 
@@ -18,7 +19,7 @@ def post(path, body):  # Tries again while the server is away. Both requests are
             if stop.wait(0.5): sys.exit("stopped while the server was away")
 
 while not stop.is_set():
-    for record in post("/claim?wait=2s", {})["records"]:
+    for record in post("/claim?wait=2s&worker=" + NAME, {})["records"]:
         result = {"action": "release" if stop.is_set() else "done"}
         try:
             if result["action"] == "done": handle(record)

@@ -1,4 +1,4 @@
-// docs/guides/workers.md, as a reader follows it: its commands in one shell, and then its programs.
+// The guides to job queues, as a reader follows them: their commands in one shell, and then their programs.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,10 +10,18 @@ import * as real from '../support/sidecar.ts';
 const test = suite('workers/guide');
 test.after(real.endAll);
 
-const PAGE = readFileSync('docs/guides/workers.md', 'utf8');
+const NAMES = [
+  'workers',
+  'workers-command',
+  'workers-typescript',
+  'workers-http',
+  'group-settings',
+  'failed-jobs',
+];
+const PAGES = NAMES.map((name) => readFileSync(`docs/guides/${name}.md`, 'utf8')).join('');
 
 function blocksOf(language) {
-  return [...PAGE.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].map(([, block]) => block);
+  return [...PAGES.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].map(([, block]) => block);
 }
 
 /** A comment shows what the command before it prints; … stands for anything. */

@@ -184,9 +184,7 @@ function remove(input: CommandInput): Promise<number> {
     if (deadWaiting > 0)
       writeStderr(`sidelog: its ${counted(deadWaiting, 'dead letter')} can be read, but no longer retried\n`);
     if (lowestOffset <= logStart) return;
-    const finished = counted(lowestOffset - logStart, 'finished record');
-    writeStderr(
-      `sidelog: a new group would run ${finished} again, unless it is made with --from ${lowestOffset}\n`,
-    );
+    const passed = `${counted(lowestOffset - logStart, 'record')} that this one had passed`;
+    writeStderr(`sidelog: a new group would run ${passed}, unless it is made with --from ${lowestOffset}\n`);
   });
 }

@@ -175,7 +175,7 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
 }
 
 function fateOf(error: unknown, { attempt, maxAttempts }: Job): string {
-  if (hasCode(error, ErrorCode.LEASE_LOST)) return '; another worker may get the record';
+  if (hasCode(error, ErrorCode.LEASE_LOST)) return '';
   return (error instanceof JobError && error.action === 'dead') || attempt >= maxAttempts
     ? '; it becomes a dead letter'
     : '; it comes again';

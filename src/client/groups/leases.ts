@@ -17,6 +17,8 @@ const EXTENSIONS_PER_LEASE = 3;
 const EXTEND_AFTER_MS_MAX = LEASE_MS_AFTER_DISCONNECT / EXTENSIONS_PER_LEASE;
 const TICKS_PER_EXTENSION = 3;
 
+const WHY_LOST = { ...OUTCOME_SENTENCES, 'already-settled': 'the job was canceled, or is finished already' };
+
 /** One record that the worker holds. */
 export class Lease {
   readonly token: Buffer;
@@ -247,7 +249,7 @@ export class Leases {
           const isLate =
             outcome === 'expired' && performance.now() + this.#tickMs >= (lease.timeoutAtMs ?? Infinity);
           if (isLate) lease.timeOut();
-          else this.lose(lease, OUTCOME_SENTENCES[outcome]);
+          else this.lose(lease, WHY_LOST[outcome]);
         }
       }
     } catch (error) {
