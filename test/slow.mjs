@@ -109,6 +109,7 @@ export const LONG = [
   'test/forward/kills',
   'test/raft-driver/soak',
   'test/releases/conformance',
+  'test/workers/older-server',
   'test/workers/proof',
 ];
 

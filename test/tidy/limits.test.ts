@@ -87,6 +87,8 @@ const CONSTANTS = [
   ['Error text of a settlement', 'wire/groups.ts', 'ERROR_SIZE_MAX'],
   ['Claims of a node', 'groups/claim.ts', 'WAITS_ELSEWHERE_MAX'],
   ['Decompressed records', 'replica/records/cache.ts', 'CACHE_BYTES_MAX'],
+  ['Logs of one worker', 'client/groups/options.ts', 'LOGS_PER_WORKER_MAX'],
+  ['Time for a handler to end', 'client/groups/timeout.ts', 'TIMEOUT_GRACE_MS'],
   ['Parallel commands', 'cli/groups/work.ts', 'PARALLEL_MAX'],
   ["Headers in a command's", 'cli/groups/environment.ts', 'HEADERS_SIZE_MAX'],
   ['Time from SIGTERM', 'cli/groups/program.ts', 'KILL_AFTER_MS'],
