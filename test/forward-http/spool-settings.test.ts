@@ -1,22 +1,27 @@
 // What the spool keeps, answers and tells on real servers: an edge, and a hub that sends on to an endpoint.
+import { cpSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { SpoolWatch } from '../../src/http/forwards/spool-watch.ts';
 import { HttpError } from '../../src/http/http-error.ts';
 import { MetricsText } from '../../src/http/metrics.ts';
-import { endAll, type Server, serve, until } from '../support/sidecar.ts';
+import { endAll, type Server, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { ask, drained, fileWith, Receiver, recordsOf } from './support.ts';
 
 const test = suite('forward-http/spool-settings');
 
 const GITHUB = { 'x-github-event': 'push', 'x-hub-signature-256': 'sha256=0a1b' };
+const LARGE = Buffer.alloc(1_150_000);
 let receiver: Receiver;
 let edge: Server;
 let hub: Server;
 
-function start(nodeName: string, forward: object): Promise<Server> {
-  return serve({ args: ['--config', fileWith(JSON.stringify({ nodeName, logFormat: 'json', forward }))] });
+function start(nodeName: string, forward: object, dataDir?: string): Promise<Server> {
+  return serve({
+    dataDir,
+    args: ['--config', fileWith(JSON.stringify({ nodeName, logFormat: 'json', forward }))],
+  });
 }
 
 test.before(async () => {
@@ -95,9 +100,31 @@ test('each hop stamps a record, also one that was compressed, and leaves the res
   assert.not.ok('sidelog-node' in copied.headers || 'x-github-event' in copied.headers);
 });
 
+test("a node with another name and stamps goes on at the hub's cursor, and tells of a record that no longer fits", async () => {
+  const url = `sidelog://${hub.address}`;
+  let box = await start('box2', { late: url });
+  for (const value of ['a', 'b']) await ask(box, 'POST', '/v1/spool/late', value);
+  await box.end();
+  // The copy has the records, and does not know that they were sent.
+  const copy = temporaryFolder();
+  cpSync(box.dataDir, copy, { recursive: true });
+  await ask(hub, 'PUT', '/v1/logs/late', '{}');
+  box = await start('box2', { late: { url, stamp: true } }, box.dataDir);
+  await drained(box, 'late');
+  await box.end();
+  box = await start('box3', { late: { url, stamp: true } }, copy);
+  const [, largest] = /at most (\d+) bytes/.exec((await ask(box, 'POST', '/v1/spool/late', LARGE)).text)!;
+  for (const value of [LARGE.subarray(0, Number(largest)), 'c']) {
+    assert.is((await ask(box, 'POST', '/v1/spool/late', value, { 'content-type': 'a/b' })).status, 200);
+  }
+  assert.is((await drained(box, 'late')).dead, 1);
+  const stored = (await recordsOf(hub, 'late')).map(({ value, headers }) => `${value} ${headers.at(-2)[1]}`);
+  assert.equal(stored, ['a box2', 'b box2', 'c box3']);
+  assert.match(box.output.stderr, /"level":"warn".*dead/);
+});
+
 test('what the spool refuses is counted and logged', async () => {
-  const large = Buffer.alloc(1_150_000);
-  for (const _ of [1, 2]) assert.is((await ask(edge, 'POST', '/v1/spool/plain', large)).status, 413);
+  for (const _ of [1, 2]) assert.is((await ask(edge, 'POST', '/v1/spool/plain', LARGE)).status, 413);
   assert.match((await ask(edge, 'PUT', '/v1/spool/plain', 'v')).text, 'allowPut');
   await ask(edge, 'POST', '/v1/spool/plain', 'v', { host: 'other.example' });
   for (const log of ['a', 'b']) await ask(edge, 'POST', `/v1/spool/${log}`, 'v');

@@ -6,23 +6,19 @@
 //
 // Everything listens on loopback. Ends with `N passed, N failed`.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { readOptions } from '../support/run-options.mjs';
+import { fileWith, judge, Sidecar } from './harness.mjs';
 
 const TIME_MS_MAX = 150_000;
-const PRODUCT = fileURLToPath(new URL('../../dist/sidelog.cjs', import.meta.url));
 
 const { packages } = readOptions({
   name: 'forward-judges',
@@ -35,17 +31,6 @@ const { Webhook } = foreign('standardwebhooks');
 const { BasicTracerProvider, BatchSpanProcessor } = foreign('@opentelemetry/sdk-trace-base');
 const { ExportTraceServiceRequest } = foreign('@opentelemetry/otlp-transformer/build/src/generated/root.js')
   .opentelemetry.proto.collector.trace.v1;
-
-const home = mkdtempSync(join(tmpdir(), 'sidelog-judges-'));
-let sidecar = null;
-process.on('exit', () => {
-  sidecar?.kill('SIGKILL');
-  rmSync(home, { recursive: true, force: true });
-});
-setTimeout(() => {
-  console.log('FAILED: out of time\n0 passed, 1 failed');
-  process.exit(1);
-}, TIME_MS_MAX);
 
 /** The upstream of all forwards. During an outage it resets, refuses the password or is busy, in turn. */
 const upstream = { isDown: false, refused: 0, taken: [] };
@@ -62,8 +47,7 @@ await once(receiver.listen(0, '127.0.0.1'), 'listening');
 const target = `http://127.0.0.1:${receiver.address().port}`;
 
 const keys = [0, 1].map(() => `whsec_${randomBytes(32).toString('base64')}`);
-writeFileSync(join(home, 'keys'), keys.join('\n'));
-const signingKeyFile = join(home, 'keys');
+const signingKeyFile = fileWith('keys', keys.join('\n'));
 const forward = {
   proto: `${target}/proto`,
   json: `${target}/json`,
@@ -72,27 +56,17 @@ const forward = {
   hooks: { url: `${target}/hooks`, signingKeyFile },
   batched: { url: `${target}/batched`, signingKeyFile, join: 'array' },
 };
-writeFileSync(join(home, 'settings.json'), JSON.stringify({ dataDir: join(home, 'data'), forward }));
-
-let address = '127.0.0.1:0';
-async function restart() {
-  if (sidecar?.kill('SIGKILL')) await once(sidecar, 'exit');
-  const flags = ['--config', join(home, 'settings.json'), '--listen', address, '--log-level', 'error'];
-  sidecar = spawn(process.execPath, [PRODUCT, 'serve', ...flags], { stdio: ['ignore', 'pipe', 'inherit'] });
-  address = JSON.parse((await once(createInterface(sidecar.stdout), 'line'))[0]).address;
-}
+const sidecar = new Sidecar('data', JSON.stringify({ forward }));
 
 /** What the upstream has taken from a forward, once that has sent everything. */
 async function delivered(name) {
-  const answer = await fetch(`http://${address}/v1/forwards/${name}/wait?timeout=60s`);
-  const { dead, lost, message } = await answer.json();
-  assert.deepEqual([answer.status, dead, lost], [200, 0, 0], message);
+  await sidecar.drained(name);
   return upstream.taken.filter(({ url }) => url.startsWith(`/${name}`));
 }
 
 /** An app that is set up by the standard variables alone. Returns a function that exports spans. */
 function tracedApp(exporterPackage, log) {
-  process.env.OTEL_EXPORTER_OTLP_ENDPOINT = `http://${address}/v1/spool/${log}`;
+  process.env.OTEL_EXPORTER_OTLP_ENDPOINT = `http://${sidecar.address}/v1/spool/${log}`;
   process.env.OTEL_EXPORTER_OTLP_COMPRESSION = 'gzip';
   process.env.OTEL_EXPORTER_OTLP_HEADERS = 'authorization=of-the-app';
   process.env.OTEL_EXPORTER_OTLP_TIMEOUT = '30000';
@@ -120,7 +94,7 @@ async function throughAnOutage(exporterPackage, log, exports) {
   const names = [];
   upstream.isDown = true;
   for (let i = 0; i < exports; i++) {
-    if (i === exports / 2) await restart();
+    if (i === exports / 2) await sidecar.restart();
     names.push(`span ${i} a`, `span ${i} ü`);
     await exportSpans(names.slice(-2));
   }
@@ -131,7 +105,7 @@ async function throughAnOutage(exporterPackage, log, exports) {
 }
 
 const post = (log, body) =>
-  fetch(`http://${address}/v1/spool/${log}`, {
+  fetch(`http://${sidecar.address}/v1/spool/${log}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body,
@@ -178,17 +152,7 @@ const CASES = {
   },
 };
 
-await restart();
-let failed = 0;
-for (const [name, check] of Object.entries(CASES)) {
-  try {
-    await check();
-    console.log(`ok     ${name}`);
-  } catch (error) {
-    failed++;
-    console.log(`FAILED ${name}\n  ${String(error?.stack ?? error).slice(0, 2000)}`);
-  }
+await sidecar.restart();
+await judge(CASES, TIME_MS_MAX, () => {
   upstream.isDown = false;
-}
-console.log(`${Object.keys(CASES).length - failed} passed, ${failed} failed`);
-process.exit(failed === 0 ? 0 : 1);
+});
