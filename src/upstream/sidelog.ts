@@ -9,7 +9,7 @@ import { formatAddress } from '../text/units.ts';
 import { batchCompression } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Compression } from '../wire/ops.ts';
-import { lookUp, rotated, serverNameOf } from './dial.ts';
+import { type Lookup, lookUp, rotated, serverNameOf } from './dial.ts';
 import { CONNECTION_AGE_MS_MAX } from './http-connections.ts';
 import { whyNotConnected } from './sidelog-advice.ts';
 
@@ -26,6 +26,9 @@ export interface SidelogTarget {
   readonly connect: () => ConnectOptions;
   /** Follows the reasons when no connection comes about. */
   readonly connectNote?: string;
+  /** The name servers and the monotonic clock of this host by default. */
+  readonly lookUp?: Lookup;
+  readonly clockMs?: () => number;
 }
 
 /** A client that does not dial again: the forward has pauses of its own, and shows why it waits. */
@@ -35,7 +38,6 @@ class Attempt {
   failure: Error | null = null;
   /** Requests under way. */
   uses = 0;
-  readonly #sinceMs = performance.now();
 
   constructor(options: ConnectOptions, connectTimeoutMs: number, requestTimeoutMs: number) {
     this.client = new Client({
@@ -46,11 +48,6 @@ class Attempt {
         if (state.event === 'failed') this.end(state.error);
       },
     });
-  }
-
-  endIfOld(): void {
-    const isOld = performance.now() - this.#sinceMs >= CONNECTION_AGE_MS_MAX;
-    if (isOld && this.uses === 0) this.end(new Error('the connection is renewed'));
   }
 
   end(why: Error): void {
@@ -69,6 +66,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
   /** Each connection begins at another address, so that one bad node cannot stop the forward. */
   #turn = 0;
   #connectMs = CONNECT_MS;
+  #connectedAtMs = 0;
   #isClosed = false;
 
   constructor(target: SidelogTarget) {
@@ -112,7 +110,8 @@ export class SidelogClientUpstream implements SidelogUpstream {
   }
 
   async #use<T>(work: (client: Client) => Promise<T>): Promise<T> {
-    this.#attempt?.endIfOld();
+    const isOld = this.#connecting === null && this.#nowMs() - this.#connectedAtMs >= CONNECTION_AGE_MS_MAX;
+    if (isOld && this.#attempt?.uses === 0) this.#attempt.end(new Error('the connection is renewed'));
     const attempt = await this.#connected();
     attempt.uses++;
     try {
@@ -123,6 +122,10 @@ export class SidelogClientUpstream implements SidelogUpstream {
     } finally {
       attempt.uses--;
     }
+  }
+
+  #nowMs(): number {
+    return this.#target.clockMs?.() ?? performance.now();
   }
 
   async #connected(): Promise<Attempt> {
@@ -145,7 +148,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
     // A host's addresses take turns each time that all hosts have had theirs.
     const round = Math.floor(turn / targets.length);
     for (const target of rotated(targets, turn)) {
-      for (const way of await waysTo(target, options, round).catch(noteReason)) {
+      for (const way of await waysTo(target, options, round, this.#target.lookUp).catch(noteReason)) {
         try {
           return await this.#open(way);
         } catch (error) {
@@ -166,6 +169,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
     this.#attempt = attempt;
     try {
       await attempt.client.opened();
+      this.#connectedAtMs = this.#nowMs();
       return attempt;
     } catch (error) {
       attempt.end(error as Error);
@@ -178,12 +182,17 @@ export class SidelogClientUpstream implements SidelogUpstream {
  * One for each address of the target. The client would look the name up on the thread pool, where a hung
  * resolver delays syncs, and would give each of several addresses too little time for a slow link.
  */
-async function waysTo(target: Target, options: ConnectOptions, turn: number): Promise<ConnectOptions[]> {
+async function waysTo(
+  target: Target,
+  options: ConnectOptions,
+  turn: number,
+  addressesOf: Lookup = lookUp,
+): Promise<ConnectOptions[]> {
   if (target.kind === 'unix') return [{ ...options, address: `unix:${target.path}` }];
   const { host, port } = target;
   const given = options.tls === true ? {} : options.tls;
   const tls = given && { ...given, servername: serverNameOf(given.servername ?? host) || undefined };
-  const addresses = rotated(await lookUp(host), turn);
+  const addresses = rotated(await addressesOf(host), turn);
   return addresses.map((ip) => ({ ...options, tls, address: formatAddress({ host: ip, port }) }));
 }
 

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { connect, createServer as createTcpServer } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UpstreamTimeout } from '../../src/forward/upstream.ts';
@@ -12,14 +13,16 @@ import { connectToAny, lookUp, patientResolver } from '../../src/upstream/dial.t
 import { type HttpTarget, NodeHttpUpstream } from '../../src/upstream/http.ts';
 import { CONNECTION_AGE_MS_MAX } from '../../src/upstream/http-connections.ts';
 import { proxyVariableFor } from '../../src/upstream/proxy.ts';
+import { SidelogClientUpstream } from '../../src/upstream/sidelog.ts';
 import { AUTHORITY, Pki, SERVER } from '../support/authority.ts';
-import { freePort, hasProgram, skipUnless, until } from '../support/sidecar.ts';
+import { endAll, freePort, hasProgram, serve, skipUnless, until } from '../support/sidecar.ts';
 import { Receiver } from './support.ts';
 import { closeOpened, delivery, faultOf, opened, record, setUp, upstreamTo } from './upstreams.ts';
 
 const test = suite('forward-http/connections');
 
 test.after.each(closeOpened);
+test.after(endAll);
 
 const ONE = delivery(record('v'));
 const hasMoreLoopback = () => skipUnless(process.platform === 'linux', 'it needs 127.0.0.2');
@@ -229,6 +232,43 @@ test('the variables of a proxy are not obeyed unasked, and a failed connection s
     () => upstreamTo(`https://${address}`, { proxy: 'env' }, wrong),
     /: HTTPS_PROXY is not accepted/,
   );
+});
+
+test('another sidelog is reached at a later address, and its name is looked up again after a while', async () => {
+  if (!hasMoreLoopback()) return;
+  const { port } = await serve();
+  let [lookUps, nowMs] = [0, 0];
+  const upstream = new SidelogClientUpstream({
+    log: 'default',
+    timeoutMs: 30_000,
+    connect: () => ({ address: [`hub.test:${port}`] }),
+    clockMs: () => nowMs,
+    lookUp: async () => {
+      lookUps++;
+      return ['127.0.0.2', '127.0.0.1'];
+    },
+  });
+  opened.push(upstream);
+  const counts = [];
+  for (nowMs of [0, CONNECTION_AGE_MS_MAX - 1, CONNECTION_AGE_MS_MAX, CONNECTION_AGE_MS_MAX + 1]) {
+    assert.match(await upstream.identify(), /^[0-9a-f]{32}$/);
+    counts.push(lookUps);
+  }
+  assert.equal(counts, [1, 1, 2, 2]);
+});
+
+test('another sidelog is not shown the final dot of its name', async () => {
+  const names: string[] = [];
+  const SNICallback = (name: string, done: (error: Error) => void): void => {
+    names.push(name);
+    done(new Error('that is all'));
+  };
+  const address = [`hub.test.:${await listening(createTlsServer({ SNICallback }))}`];
+  const target = { log: 'a', timeoutMs: 30_000, lookUp: async () => ['127.0.0.1'] };
+  const upstream = new SidelogClientUpstream({ ...target, connect: () => ({ address, tls: true }) });
+  opened.push(upstream);
+  assert.match(await faultOf(upstream.identify()), 'no connection to the upstream');
+  assert.equal(names, ['hub.test']);
 });
 
 test('NO_PROXY takes domains, ports, addresses and ranges', () => {

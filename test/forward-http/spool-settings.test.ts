@@ -50,13 +50,13 @@ const linesOf = (event: string) =>
     .filter((line) => line.includes(`"${event}"`))
     .map((line) => JSON.parse(line));
 
-test('a request that the app repeats keeps its key, and the loss of a signature is told once', async () => {
+test('a request that the app repeats arrives once with its key, and the loss of a signature is told once', async () => {
   const headers = { ...GITHUB, 'idempotency-key': 'order-17', 'x-scope-orgid': 'a' };
   for (const _ of [1, 2]) await ask(edge, 'POST', '/v1/spool/plain', 'v', headers);
   const requests = await arrived(edge, 'plain');
   assert.equal(
     requests.map(({ headers }) => headers['idempotency-key']),
-    ['order-17', 'order-17'],
+    ['order-17'],
   );
   assert.not.ok('x-hub-signature-256' in requests[0].headers);
   await until(() => linesOf('spool dropped a header').length >= 2);
