@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { forwardSightOf } from '../../src/http/work-status.ts';
+import { forwardViewOf } from '../../src/http/work-status.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
@@ -61,10 +61,10 @@ async function load(address) {
 test('a backlog that is not known is null, not 0', () => {
   const blank = { behind: 0, oldestAgeMs: 0, end: 0 };
   for (const state of ['starting', 'unknown', 'held']) {
-    assert.is(forwardSightOf({ ...blank, state }, false).behind, null);
+    assert.is(forwardViewOf({ ...blank, state }, false).behind, null);
   }
-  assert.is(forwardSightOf({ ...blank, state: 'idle' }, false).behind, 0);
-  assert.is(forwardSightOf({ ...blank, state: 'unconfigured', behind: 4 }, false).oldestAgeMs, null);
+  assert.is(forwardViewOf({ ...blank, state: 'idle' }, false).behind, 0);
+  assert.is(forwardViewOf({ ...blank, state: 'unconfigured', behind: 4 }, false).oldestAgeMs, null);
 });
 
 test('status and metrics have the figures, which never read 0 after a restart', async () => {
