@@ -223,4 +223,17 @@ test('two logs that are forwarded to each other do not copy a record for ever', 
   assert.match(second.local()[0].lastError, 'go round for ever');
 });
 
+test('a wait is done only once the upstream has answered since it began', async () => {
+  const { edge, hub } = await start();
+  const wait = async (timeoutMs) => (await edge.run(edge.forwards.wait(ADMIN, 'out', { timeoutMs }))).isDone;
+  await edge.produce(['a']);
+  await edge.advance(1000);
+  assert.is(await wait(0), true);
+  hub.isDown = true;
+  await edge.advance(1000);
+  assert.equal([await wait(3000), (await edge.status()).behind], [false, 0]);
+  hub.mend();
+  assert.is(await wait(10_000), true);
+});
+
 test.run();

@@ -1,9 +1,12 @@
 // The way from one process of the edge to a simulated hub. It stands in for src/upstream/sidelog.ts.
 import type { CursorAnswer, CursorAppend, SidelogUpstream } from '../../../src/forward/upstream.ts';
+import { LETTER_ORIGIN_SUFFIX } from '../../../src/forward/redrive/senders.ts';
+import { batchCount } from '../../../src/wire/batch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { appendOriginRequest, appendOriginResponse } from '../../../src/wire/origin.ts';
+import type { Prng } from '../../support/prng.ts';
 import type { SimProcess } from '../node/process.ts';
 import { App } from './app.ts';
 import type { Installation, Stage } from './stage.ts';
@@ -12,17 +15,26 @@ export const HUB_LOG = 'all-orders';
 const TIMEOUT_US = 3_000_000;
 const NO_BYTES = Buffer.alloc(0);
 
+/** What the world knows of the hub. */
+export interface HubWatcher {
+  /** The hub has vouched for this cursor of the log's records. */
+  hubHas(cursor: number): void;
+  /** Whether it refuses these records, as if one were too large. It takes their dead letters. */
+  hubRefuses(from: number, to: number): boolean;
+}
+
 export class HubUpstream implements SidelogUpstream {
   readonly kind = 'sidelog';
   readonly #app: App;
   readonly #process: SimProcess;
-  readonly #told: (cursor: number) => void;
+  readonly #watcher: HubWatcher;
+  readonly #prng: Prng;
 
-  /** `told` hears of each cursor that the hub has vouched for. */
-  constructor(stage: Stage, hub: Installation, process: SimProcess, told: (cursor: number) => void) {
+  constructor(stage: Stage, hub: Installation, process: SimProcess, watcher: HubWatcher) {
     this.#app = new App(stage, `${process.name}>hub`, hub.nodes);
     this.#process = process;
-    this.#told = told;
+    this.#watcher = watcher;
+    this.#prng = stage.prng.fork();
   }
 
   async identify(): Promise<string> {
@@ -31,26 +43,38 @@ export class HubUpstream implements SidelogUpstream {
 
   async cursor(origin: string) {
     const { cursor, check } = await this.#ask(origin);
-    this.#told(cursor);
+    this.#report(origin, cursor);
     return cursor === NONE ? null : { next: cursor, check };
   }
 
   async append(move: CursorAppend): Promise<CursorAnswer> {
+    const isLetter = move.origin.endsWith(LETTER_ORIGIN_SUFFIX);
+    const hasRecords = move.batch.length > 0 && !isLetter;
+    if (hasRecords && this.#watcher.hubRefuses(move.next - batchCount(move.batch, 0), move.next)) {
+      await new Promise<void>((resolve) => this.#process.later(1000, resolve));
+      return { outcome: 'refused', reason: 'the batch is too large' };
+    }
     const outcome = await this.#send({ ...move, expected: move.expected ?? NONE });
     if (outcome.ok) {
-      this.#told(move.next);
+      // Letters are so few that the faults of the network seldom hit one.
+      if (isLetter && this.#prng.chance(0.2)) throw new Error('the connection was reset');
+      this.#report(move.origin, move.next);
       return { outcome: 'appended' };
     }
     const { code, error } = outcome;
     if (code === ErrorCode.BATCH_TOO_LARGE) return { outcome: 'refused', reason: error.message };
     if (code !== ErrorCode.CURSOR_MISMATCH) throw error;
     const { nextOffset: next, check = NO_BYTES } = error.detail;
-    this.#told(next ?? NONE);
+    this.#report(move.origin, next ?? NONE);
     return { outcome: 'mismatch', cursor: next === undefined ? null : { next, check } };
   }
 
   close(): void {
     this.#app.link.close();
+  }
+
+  #report(origin: string, cursor: number): void {
+    if (!origin.endsWith(LETTER_ORIGIN_SUFFIX)) this.#watcher.hubHas(cursor);
   }
 
   async #ask(origin: string) {
