@@ -106,6 +106,7 @@ export const LONG = [
   'test/catalog/random-worlds',
   'test/deploy/install',
   'test/forward-http/proof',
+  'test/forward/dead-letter-commands',
   'test/forward/kills',
   'test/raft-driver/soak',
   'test/releases/conformance',

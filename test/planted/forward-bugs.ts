@@ -9,6 +9,34 @@ export const forwardBugs: readonly Patch[] = [
       "if ((status >= 200 && status < 300) || (MUT('wrong-password-counts-as-sent') && status === 401)) {",
   },
   {
+    file: 'src/forward/http-outcome.ts',
+    find: 'return answer.isPartial === true ?',
+    replace: "return answer.isPartial === true && !MUT('rejection-in-200-counts-as-sent') ?",
+  },
+  {
+    file: 'src/forward/redrive/redriver.ts',
+    find: "if (outcome?.kind === 'delivered') {",
+    replace:
+      "if (outcome?.kind === 'delivered' || (MUT('failed-letter-is-closed') && outcome?.kind === 'failed')) {",
+  },
+  {
+    file: 'src/forward/redrive/redriver.ts',
+    find: 'if (last === null || last.letter >= log.end) return false;',
+    replace:
+      "if (last === null || last.letter >= log.end || MUT('letter-with-lost-answer-sent-again')) return false;",
+  },
+  {
+    file: 'src/forward/letter-format.ts',
+    find: "kind: reason === PARTLY_ACCEPTED ? 'partial' : 'ordinary',",
+    replace:
+      "kind: reason === PARTLY_ACCEPTED && !MUT('partly-accepted-sent-again') ? 'partial' : 'ordinary',",
+  },
+  {
+    file: 'src/forward/wait.ts',
+    find: 'status.resending === 0;',
+    replace: "(status.resending === 0 || MUT('wait-ignores-letters'));",
+  },
+  {
     file: 'src/forward/http-sender.ts',
     find: "const open = this.#requests.find(({ state }) => state !== 'delivered');",
     replace:

@@ -83,6 +83,11 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'lost-answer-sent-again', 'records whose answer was lost are sent again under a new origin'),
   among('forwards', 'echoed-secret-shown', 'a secret that the upstream echoes is shown'),
   among('forwards', 'no-lag-while-retrying', 'a forward that retries reports no lag'),
+  among('forwards', 'rejection-in-200-counts-as-sent', 'a 200 that rejects a record counts as delivered'),
+  among('forwards', 'failed-letter-is-closed', 'a dead letter whose retry has failed counts as sent'),
+  among('forwards', 'letter-with-lost-answer-sent-again', 'a dead letter whose answer was lost goes to the hub again'),
+  among('forwards', 'partly-accepted-sent-again', 'retry-dead sends partly accepted letters that were not named'),
+  among('forwards', 'wait-ignores-letters', 'a wait ends while dead letters are still queued'),
 ];
 
 function among(kind: WorldKind, name: string, what: string): Mutant {

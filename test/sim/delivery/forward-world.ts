@@ -66,6 +66,8 @@ export class ForwardWorld {
       void this.endpoint.changeMoods(() => feeder.isStopping);
       void this.#look();
       for (const name of NAMES) void this.#keepAsking(name);
+      if (stage.prng.chance(0.4)) this.#deliveries.hubRefusesEvery = 23;
+      if (stage.prng.chance(0.8)) for (const name of NAMES) void this.#retrySometimes(name);
       for (const site of [this.edge, this.#hub]) site.beginFaults();
       await stage.pass(stage.options.seconds);
       await this.finish(feeding);
@@ -90,6 +92,9 @@ export class ForwardWorld {
     this.feeder.isStopping = true;
     await stage.finish(feeding, () => 'the feeder did not come to rest');
     for (const name of NAMES) await this.#drain(name);
+    for (const name of NAMES)
+      await stage.finish(this.#retryAndWait(name), () => `the letters of ${name} are not sent`);
+    const storedAtWait = new Set(this.endpoint.stored);
     for (const site of [edge, this.#hub]) site.cutPower();
     const [toHub, toHook] = [await this.#drain('hub'), await this.#drain('hook')];
     const read = ({ nodes }: Installation, log: string) =>
@@ -101,20 +106,18 @@ export class ForwardWorld {
       toHook,
       await read(edge, toHook.deadLetterLog),
       this.#hook.parallel === 1,
+      storedAtWait,
     );
   }
 
   #startForwards(node: SimNode): void {
     const { stage } = this;
     const process = node.process!;
-    const deliveries = this.#deliveries;
     const settingsOf = (name: string) => {
       const names = { name, log: LOG, target: name, deadLetterLog: defaultDeadLetterLog(name) };
       return { ...FORWARD_DEFAULTS, ...names, budgetBytes: 1 << 24 };
     };
-    const toHub = new HubUpstream(stage, this.#hub, process, (cursor) => {
-      deliveries.hubCursor = Math.max(deliveries.hubCursor, cursor);
-    });
+    const toHub = new HubUpstream(stage, this.#hub, process, this.#deliveries);
     const toHook = this.endpoint.upstreamFor(process, this.#hook.joinRecords > 1);
     const list = [
       { settings: settingsOf('hub'), upstream: toHub },
@@ -142,6 +145,20 @@ export class ForwardWorld {
       await this.#status(name);
       await this.#wait(name, 300);
     }
+  }
+
+  async #retrySometimes(name: string): Promise<void> {
+    const { stage, feeder } = this;
+    while (!feeder.isStopping) {
+      await stage.sleep(stage.prng.between(100, 3000));
+      const choice = { limit: stage.prng.pick([1, 5, undefined]) };
+      await this.#insist(async (forwards) => feeder.isStopping || forwards.retryDead(ADMIN, name, choice));
+    }
+  }
+
+  async #retryAndWait(name: string): Promise<void> {
+    await this.#insist((forwards) => forwards.retryDead(ADMIN, name, {}));
+    while (!(await this.#wait(name, 1000)));
   }
 
   async #status(name: string): Promise<ForwardStatus> {
