@@ -4,7 +4,7 @@
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
   'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'http/', 'page/', 'start/', 'upstream/',
-  'tls/', 'client/', 'forward/', 'groups/', 'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
+  'tls/', 'client/', 'bucket/', 'forward/', 'groups/', 'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
 ];
 
@@ -22,6 +22,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
   'groups/': ['groups/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'bucket/': ['bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
