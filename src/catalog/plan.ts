@@ -9,6 +9,7 @@ import { holdersOf, isNeededBy, memberOn, votingNodes } from './members.ts';
 import { countReplicas, noteMove, pickServers, placeLog, serversOf } from './placement.ts';
 import type { Health } from './placement.ts';
 import { KEEP_MS_UNKNOWN, sourcesOf } from './log-rules.ts';
+import { followTarget } from './schedule-logs.ts';
 import { takesReplicas } from './types.ts';
 import type { CatalogLog, CatalogNode, Id } from './types.ts';
 import { balance, isAlive, nextMembers, nextOwnVoters } from './wishes.ts';
@@ -167,7 +168,7 @@ export class Planner {
     if (log.phase === 'deleting') return canEnd(sight.catalog, log) ? null : { kind: 'deleteLog', uid: log.uid, force: true, keepMs: KEEP_MS_UNKNOWN };
     if (log.phase === 'deleted') return isExpired(sight.catalog, facts, log, this.#deletedSince.get(log.uid)!) ? { kind: 'purge', uid: log.uid } : null;
     const members = nextMembers(sight, log);
-    if (members === null) return null;
+    if (members === null) return log.phase === 'live' ? followTarget(sight.catalog, facts.health, log) : null;
     noteMove(sight.loads, log.members, members);
     return wish(log, members);
   }

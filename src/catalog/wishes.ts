@@ -3,6 +3,7 @@
 //
 // Invariant: no rule takes a vote away because its node is dead, unless a living one takes its place. A log without a
 // living majority is left alone, because nobody could follow a new wish.
+import { isScheduleLog } from '../wire/schedule-log.ts';
 import type { Catalog } from './catalog.ts';
 import type { MemberWish } from './commands.ts';
 import { isChanging, memberOn, votingNodes } from './members.ts';
@@ -142,7 +143,8 @@ export function balance(sight: Sight): { log: CatalogLog; members: MemberWish[] 
   const logs = [...catalog.logs.values()].filter((log) => log.uid !== catalog.logUid);
   if (logs.some((log) => isMoving(health, log))) return null;
   for (const log of logs) {
-    const moved = memberOn(log, from);
+    // A schedule log moves with its target.
+    const moved = isScheduleLog(log.name) ? null : memberOn(log, from);
     if (log.phase !== 'live' || moved === null || !log.members.every(({ nodeId }) => isAlive(health, nodeId))) continue;
     const others = log.members.filter((member) => member !== moved);
     const [to] = pickServers(catalog, health, loads, 1, others.map(({ nodeId }) => nodeId));

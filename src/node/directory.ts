@@ -49,6 +49,8 @@ export interface Directory {
   list(prefix: string): Place[];
   /** The same for deleted logs that can be restored. Of one name the latest deletion comes first. */
   listDeleted(prefix: string): DeletedLog[];
+  /** Whether such a log is in neither list for now, because it is being made, restored or moved to the trash. */
+  isUnsettled(prefix: string): boolean;
   /**
    * This and the next three resolve when the change is durable, and reject with ProtocolError or DiskError. LOG_EXISTS
    * is certain.
@@ -110,6 +112,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
 
   listDeleted(prefix: string): DeletedLog[] {
     return this.#replicas.trash.list(prefix);
+  }
+
+  isUnsettled(prefix: string): boolean {
+    return [...this.#creating.keys(), ...this.#replicas.trash.comingNames].some((name) => name.startsWith(prefix));
   }
 
   // What the replicas tell

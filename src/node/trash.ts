@@ -45,6 +45,11 @@ export class Trash {
     return this.#entries.size;
   }
 
+  /** Of the replicas that have ended and are not here yet. */
+  get comingNames(): string[] {
+    return [...this.#coming.values()].map(({ name }) => name);
+  }
+
   add(descriptor: LogDescriptor): void {
     this.#entries.set(descriptor.uid, { descriptor, isHeld: false, becomes: null });
   }

@@ -1,5 +1,6 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
+import { isScheduleLog } from '../wire/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 
@@ -21,13 +22,14 @@ export const OPEN_POLICY: Policy = {
 /** Under this identity the server reads what it forwards, and writes dead letters. */
 export const SERVER_IDENTITY: Identity = { name: '$server', mechanism: 'local', admin: true, isServer: true };
 
-/** The same policy, except that the server itself may do everything. */
+/** The same policy, except that the server itself may do everything, and only it sees schedule logs. */
 export function withServer(policy: Policy): Policy {
   return {
     get version(): number {
       return policy.version;
     },
-    allows: (identity, action, log) => identity.isServer === true || policy.allows(identity, action, log),
+    allows: (identity, action, log) =>
+      identity.isServer === true || (!isScheduleLog(log) && policy.allows(identity, action, log)),
   };
 }
 

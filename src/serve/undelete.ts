@@ -3,6 +3,7 @@
 import type { Directory } from '../node/directory.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
+import { SCHEDULE_LOG_PREFIX } from '../wire/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Action } from './policy.ts';
 import type { NodeService } from './service.ts';
@@ -18,6 +19,10 @@ export async function allowUndelete(
   uid: string,
 ): Promise<void> {
   const { policy, judged, directory } = service.parts;
+  // A schedule log comes back with its target, and in no other way.
+  if (directory.listDeleted(SCHEDULE_LOG_PREFIX).some((log) => log.uid === uid)) {
+    throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+  }
   // Else an administrator could read a log that it may only manage, by giving it another name.
   const needed: Action[] = policy.allows(identity, 'consume', name) ? ['manage', 'consume'] : ['manage'];
   const lacking = (log: string) => needed.find((action) => !policy.allows(identity, action, log));

@@ -4,7 +4,7 @@
 // Invariant: header_crc covers bytes 8..71 and with them body_crc, so the four fields that a leader
 // stamps are changed through stampBatch only.
 import { assert } from './assert.ts';
-import { getU64, readU16, readU32, readU64, setU64, viewOf, Writer, writeU16, writeU32, writeU64 } from './bytes.ts';
+import { copyBytes, getU64, readU16, readU32, readU64, setU64, viewOf, Writer, writeU16, writeU32, writeU64 } from './bytes.ts';
 import { crc32 } from './checksum.ts';
 import { ErrorCode } from './errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX, U64_MAX } from './limits.ts';
@@ -241,6 +241,13 @@ export class BatchBuilder {
   addBytes(record: RecordBytes): void {
     assert(this.count < BATCH_RECORDS_MAX, 'a batch has at most 65,535 records');
     encodeRecord(this.#writer, record);
+    this.count += 1;
+  }
+
+  /** Adds the record source[start, end), which was encoded before. */
+  addEncoded(source: Buffer, start: number, end: number): void {
+    const at = this.#writer.reserve(end - start);
+    copyBytes(source, start, end, this.#writer.buffer, at);
     this.count += 1;
   }
 

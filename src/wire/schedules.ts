@@ -3,7 +3,6 @@ import {
   answer,
   answerFlags,
   bytes,
-  bytesUpTo,
   checked,
   flags,
   id16,
@@ -22,6 +21,7 @@ import {
   u64OrNone,
 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
+import { idempotencyKeyField } from './idempotency.ts';
 import { logUidTlv } from './messages.ts';
 
 /** Records that one log can have pending. */
@@ -30,7 +30,6 @@ export const PENDING_MAX = 1_000_000;
 export const AHEAD_MS_MAX = 3653 * 24 * 3600 * 1000;
 /** Ids in one request, and records in one page of a list. */
 export const SCHEDULED_AT_ONCE_MAX = 1_000;
-const KEY_SIZE_MAX = 256;
 
 /** SCHEDULE request flag: `time` counts from the moment at which the request is accepted. */
 export const SCHEDULE_AFTER = 1;
@@ -41,13 +40,14 @@ export const CANCEL_ALL = 1;
 /** LIST_SCHEDULED answer flag: further records follow the last one. */
 export const LIST_HAS_MORE = 1;
 
-const keyField: Field<Buffer> = checked(bytesUpTo(KEY_SIZE_MAX), (key) =>
-  key.length > 0 ? null : { message: 'an idempotency key must not be empty' },
-);
-
 export const scheduleRequest = layoutWithTail(
   { log: name, flags: flags(SCHEDULE_AFTER), time: u64 },
-  { logUid: logUidTlv, fence: tlv(4, true, u64), idempotencyKey: tlv(6, true, keyField) },
+  {
+    logUid: logUidTlv,
+    fence: tlv(4, true, u64),
+    idempotencyKey: tlv(6, true, idempotencyKeyField),
+    fingerprint: tlv(8, true, id16),
+  },
   'batch',
 );
 export type ScheduleRequest = Values<typeof scheduleRequest>;

@@ -8,6 +8,7 @@ import { joinCommand, placeLog } from '../../catalog/placement.ts';
 import type { Health } from '../../catalog/placement.ts';
 import { Planner } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
+import { placeBesideTarget } from '../../catalog/schedule-logs.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -119,7 +120,7 @@ export class CatalogLeader {
         return request.command;
       case 'create': {
         const { uid, name, settings } = request;
-        const members = placeLog(catalog, this.#health(), settings);
+        const members = placeBesideTarget(catalog, name) ?? placeLog(catalog, this.#health(), settings);
         if (members.length === 0) return refuse(ErrorCode.NO_LEADER, { message: 'no server is there for it' });
         return { kind: 'createLog', uid, name, settings, members, logsMax };
       }

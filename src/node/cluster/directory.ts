@@ -8,7 +8,7 @@ import { sourcesOf } from '../../catalog/log-rules.ts';
 import { isOnlyVoter } from '../../catalog/members.ts';
 import { copiesAsked, serversOf } from '../../catalog/placement.ts';
 import { isSame } from '../../catalog/replica-steps.ts';
-import { CLUSTER_LOG } from '../../catalog/types.ts';
+import { CLUSTER_LOG, holdsName } from '../../catalog/types.ts';
 import type { CatalogLog } from '../../catalog/types.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -149,6 +149,10 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
       return { uid, name, createdMs, settings, deletedMs: deletion!.deletedMs, figures: deletion!.figures ?? undefined };
     });
     return deleted.sort((a, b) => (a.name === b.name ? b.deletedMs - a.deletedMs : a.name < b.name ? -1 : 1));
+  }
+
+  isUnsettled(prefix: string): boolean {
+    return [...this.#own.catalog.logs.values()].some((log) => holdsName(log) && log.name.startsWith(prefix));
   }
 
   // What the replicas tell

@@ -9,6 +9,8 @@ export interface NewScheduled {
   readonly batch: Buffer;
   readonly due: DueTime;
   readonly idempotencyKey?: Buffer | undefined;
+  /** 16 bytes that tell a repeat from another request, in place of the batch and the time. */
+  readonly fingerprint?: Buffer | undefined;
 }
 
 export interface Scheduled {

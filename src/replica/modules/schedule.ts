@@ -1,0 +1,70 @@
+// The state module of scheduled records. A target keeps the series that ties it to its schedule log, and the
+// cursor that counts the records which have entered. A schedule log keeps what a trim must not take with it.
+// A change is the whole new state, and so is the section of a snapshot:
+//
+//   str series  u64 next  u64 check  u64 next_id
+import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
+import type { ModuleState, StateModule } from './module.ts';
+
+/** Released records are numbered from 0 on. */
+export interface ScheduleCursor {
+  readonly next: number;
+  /** The running hash of the ids of those below `next`. */
+  readonly check: number;
+}
+
+export interface Checkpoint {
+  /** 0 in a target. */
+  readonly nextId: number;
+  readonly entered: ScheduleCursor;
+}
+
+export interface ScheduleChange extends Checkpoint {
+  readonly series: string;
+}
+
+const scheduleChange: Codec<ScheduleChange> = {
+  write(w: Writer, { series, entered, nextId }: ScheduleChange): void {
+    w.str(series);
+    w.u64(entered.next);
+    w.u64(entered.check);
+    w.u64(nextId);
+  },
+  read: (r: Reader): ScheduleChange => ({
+    series: r.str('series'),
+    entered: { next: r.u64('next'), check: r.u64('check') },
+    nextId: r.u64('next_id'),
+  }),
+};
+
+export class ScheduleState implements ModuleState<ScheduleChange>, ScheduleChange {
+  /** '' = nothing was ever scheduled. */
+  series = '';
+  entered: ScheduleCursor = { next: 0, check: 0 };
+  nextId = 0;
+
+  get isEmpty(): boolean {
+    return this.series === '';
+  }
+
+  apply({ series, entered, nextId }: ScheduleChange): void {
+    this.series = series;
+    this.entered = entered;
+    this.nextId = nextId;
+  }
+
+  write(w: Writer): void {
+    scheduleChange.write(w, this);
+  }
+
+  read(r: Reader): void {
+    this.apply(scheduleChange.read(r));
+  }
+}
+
+export const SCHEDULE: StateModule<ScheduleState, ScheduleChange> = {
+  id: 5,
+  activeVersion: 3,
+  codec: scheduleChange,
+  create: (): ScheduleState => new ScheduleState(),
+};

@@ -1,0 +1,201 @@
+// A world with scheduled records: apps schedule, cancel and run them on one node or a cluster while things go
+// wrong, and a reader trims the target, which is full in between. Then the faults end, a single node may get
+// an older copy of its schedule log, every node loses power, and each record must be accounted for.
+import { walkBatches } from '../../../src/client/batches.ts';
+import { ProtocolError } from '../../../src/wire/errors.ts';
+import * as messages from '../../../src/wire/messages.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../../../src/wire/ops.ts';
+import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedule-log.ts';
+import * as wire from '../../../src/wire/schedules.ts';
+import { filesBelow, putBack } from '../../support/folder-copy.ts';
+import { demand } from '../core/failure.ts';
+import { App } from '../delivery/app.ts';
+import { ADMIN, Installation, Stage } from '../delivery/stage.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { WorldResult } from '../world.ts';
+import { Fates, nameOf } from './fates.ts';
+import { Planner } from './planner.ts';
+
+const LOG = 'jobs';
+
+export class ScheduleWorld {
+  readonly scheduler;
+  readonly #stage: Stage;
+  readonly #site: Installation;
+  readonly #admin: App;
+  readonly #reader: App;
+  readonly #fates = new Fates();
+  #readTo = 0;
+  #planners = 0;
+  #isOver = false;
+
+  constructor(seed: number, lines: ((line: string) => void) | null) {
+    const stage = new Stage(seed, lines);
+    this.#stage = stage;
+    this.scheduler = stage.scheduler;
+    this.#site = new Installation(stage, 'n', stage.prng.pick([1, 1, 3, 3, 3, 5]));
+    this.#site.onUp = (node) => this.#watchClock(node);
+    this.#admin = new App(stage, 'admin', this.#site.nodes);
+    this.#reader = new App(stage, 'reader', this.#site.nodes);
+  }
+
+  run(): Promise<WorldResult> {
+    return this.#stage.run(() => this.#play());
+  }
+
+  async #play(): Promise<void> {
+    const [stage, site] = [this.#stage, this.#site];
+    site.start();
+    await stage.finish(this.#setUp(), () => 'the log could not be made');
+    const reading = this.#readOnAndOn();
+    const stopPlanners = this.#plan(stage.prng.between(1, 3));
+    site.beginFaults();
+    await stage.pass(stage.options.seconds);
+    site.heal();
+    await stopPlanners();
+    if (site.nodes.length === 1 && stage.prng.chance(0.6)) await this.#restore(site.nodes[0]!);
+
+    // After a start each node believes its clock, which is right by now.
+    site.cutPower();
+    await stage.finish(this.#drain(), () => 'records that were due did not enter');
+    this.#isOver = true;
+    await stage.finish(reading, () => 'the target could not be read');
+    await stage.finish(this.#readToEnd(), () => 'the target could not be read');
+    const [lost] = this.#fates.owed;
+    demand(lost === undefined, 'enters', () => `${nameOf(lost!)} was acked, and has never entered`);
+  }
+
+  async #setUp(): Promise<void> {
+    await this.#admin.create(LOG);
+    for (let isDone = this.#stage.prng.chance(0.5); !isDone; await this.#stage.sleep(100)) {
+      const logs = this.#admin.link.node!.service!.open(ADMIN);
+      try {
+        await logs.alter({ log: LOG }, { budgetBytes: 1 << 19 });
+        isDone = true;
+      } catch (error) {
+        if (!(error instanceof ProtocolError && error.retriable)) throw error;
+      }
+      logs.end();
+    }
+  }
+
+  #watchClock({ node }: SimNode): void {
+    const { dueClock } = node!.context;
+    const nowMs = dueClock.nowMs.bind(dueClock);
+    dueClock.nowMs = () => {
+      const ms = nowMs();
+      this.#fates.horizonMs = Math.max(this.#fates.horizonMs, ms ?? 0);
+      return ms;
+    };
+  }
+
+  /** Returns what stops them. */
+  #plan(count: number): () => Promise<unknown> {
+    const stage = this.#stage;
+    const planners = Array.from({ length: count }, () => {
+      return new Planner(stage, this.#site, `app${++this.#planners}`, LOG, this.#fates);
+    });
+    const running = Promise.all(planners.map((planner) => planner.run()));
+    return () => {
+      for (const planner of planners) planner.isStopping = true;
+      return stage.finish(running, () => 'the apps did not come to rest');
+    };
+  }
+
+  async #readOnAndOn(): Promise<void> {
+    const { prng } = this.#stage;
+    while (!this.#isOver) {
+      await this.#readToEnd();
+      if (prng.chance(0.03)) {
+        await this.#reader.call(
+          Op.TRIM,
+          messages.trimRequest,
+          { log: LOG, offset: this.#readTo },
+          messages.trimResponse,
+        );
+      }
+      await this.#stage.sleep(prng.between(20, 150));
+    }
+  }
+
+  async #readToEnd(): Promise<void> {
+    const limits = {
+      flags: FETCH_LINEARIZABLE,
+      positionName: '',
+      minBytes: 0,
+      maxBytes: 1 << 19,
+      maxWaitMs: 0,
+    };
+    for (let end = Infinity; this.#readTo < end; ) {
+      const request = { log: LOG, from: From.OFFSET, value: this.#readTo, ...limits };
+      const { batches, committedEnd } = await this.#reader.get(
+        Op.FETCH,
+        messages.fetchRequest,
+        request,
+        messages.fetchResponse,
+      );
+      const walk = walkBatches(batches, 0, batches.length, this.#readTo);
+      for (const span of walk.spans)
+        for (const { value } of await span.records()) this.#fates.entered(`${value}`);
+      this.#stage.counters.recordsRead += walk.nextOffset - this.#readTo;
+      [this.#readTo, end] = [walk.nextOffset, committedEnd];
+    }
+  }
+
+  /** As from a backup, which copies the schedule log some time before its target. */
+  async #restore(node: SimNode): Promise<void> {
+    const stage = this.#stage;
+    // The faults may have left a log that waits for a restart.
+    this.#site.cutPower();
+    await stage.finish(this.#list(0), () => 'the node did not come back');
+    if (node.node!.directory.list(SCHEDULE_LOG_PREFIX).length === 0) return;
+    const voidLater = this.#fates.backUp();
+    const files = await this.#withClosedLog(node, (folder) => filesBelow(node.disk, folder));
+    const stopPlanner = this.#plan(1);
+    await stage.pass(stage.prng.pick([0.1, 0.5, 2]));
+    await stopPlanner();
+    stage.say('the schedule log is put back');
+    await this.#withClosedLog(node, (folder) => putBack(node.disk, folder, files).then(voidLater));
+    const stopLast = this.#plan(1);
+    await stage.pass(2);
+    await stopLast();
+  }
+
+  #withClosedLog<T>({ node }: SimNode, work: (folder: string) => Promise<T>): Promise<T> {
+    const slot = node!.directory.list(SCHEDULE_LOG_PREFIX)[0]!.here!;
+    const { opener } = node!.replicas;
+    const tryOnce = async (): Promise<T> => {
+      const results: T[] = [];
+      await opener.close(slot);
+      await opener.change(slot, async () => {
+        if (slot.replica === null) results.push(await work(slot.directory));
+      });
+      return results.length > 0 ? results[0]! : tryOnce();
+    };
+    return this.#stage.finish(tryOnce(), () => 'the schedule log could not be closed');
+  }
+
+  #list(maxRecords: number): Promise<wire.ListScheduledResponse> {
+    const request = { log: LOG, afterDue: 0, afterId: 0, maxRecords };
+    return this.#admin.get(Op.LIST_SCHEDULED, wire.listScheduledRequest, request, wire.listScheduledResponse);
+  }
+
+  /** What is due must enter by itself. The rest is run. */
+  async #drain(): Promise<void> {
+    do await this.#stage.sleep(4500);
+    while ((await this.#list(0)).lateMs > 0);
+    for (const fate of this.#fates.all.values()) fate.mayBeEarly = true;
+    for (let page = await this.#list(1000); page.pending > 0; page = await this.#list(1000)) {
+      const request = { log: LOG, ids: page.records.map(({ id }) => id) };
+      if (request.ids.length > 0) {
+        await this.#admin.call(
+          Op.RUN_SCHEDULED,
+          wire.runScheduledRequest,
+          request,
+          wire.scheduledOutcomesResponse,
+        );
+      }
+      await this.#stage.sleep(100);
+    }
+  }
+}
