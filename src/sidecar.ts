@@ -194,6 +194,7 @@ async function bringUp(
   );
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
   const features = attachFeatures(node, service);
+  features.schedules.alarm = (ms, task) => void setTimeout(task, ms).unref();
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,

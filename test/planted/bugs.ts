@@ -4,10 +4,12 @@ import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
 import type { Patch } from './plant.ts';
+import { scheduleBugs } from './schedule-bugs.ts';
 
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...groupBugs,
+  ...scheduleBugs,
   ...forwardBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',
     replace: "new OffsetIndex(file, firstIndex, firstOffset, firstMs, MUT('index-trusted-by-length') ? file.blockCount * ENTRIES_PER_BLOCK : count)" },

@@ -21,6 +21,7 @@ which worlds
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --groups           workers share a log, under faults
+  --schedules        apps schedule and cancel records, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
 what is told
   --trace            the readable trace (long)

@@ -4,9 +4,15 @@ import { GroupWorld } from './delivery/group-world.ts';
 import { type Focus, withFocus } from './focus.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
+import { ScheduleWorld } from './schedules/world.ts';
 import { World } from './world.ts';
 
-const KINDS = { operator: OperatorWorld, groups: GroupWorld, forwards: ForwardWorld };
+const KINDS = {
+  operator: OperatorWorld,
+  groups: GroupWorld,
+  schedules: ScheduleWorld,
+  forwards: ForwardWorld,
+};
 
 export interface WorldWishes extends OptionWishes {
   readonly focus: Focus | undefined;

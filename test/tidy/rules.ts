@@ -4,7 +4,8 @@
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
   'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'http/', 'page/', 'start/', 'upstream/',
-  'tls/', 'client/', 'bucket/', 'forward/', 'groups/', 'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
+  'tls/', 'client/', 'bucket/', 'forward/', 'schedule/', 'groups/',
+  'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
 ];
 
@@ -21,12 +22,14 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'peers/': ['peers/', 'replica/group/ports.ts', 'raft/', 'wire/'],
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
   'groups/': ['groups/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'schedule/': ['schedule/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
+  'schedule/core/': ['schedule/core/', 'replica/modules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
   'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'bucket/': ['bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'forward/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/'],
   'text/': ['text/'],
 };

@@ -16,9 +16,10 @@ import { GROUPS } from './groups.ts';
 import { KEYS } from './keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './origins.ts';
+import { SCHEDULE } from './schedule.ts';
 
 /** In the order of their ids. */
-export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS, KEYS];
+export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS, KEYS, SCHEDULE];
 
 export class ModuleStates {
   /** Made at first use. */
