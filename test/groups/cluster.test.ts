@@ -1,6 +1,8 @@
 // Groups through any node of a simulated cluster, whose leaders move and die.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Errand } from '../../src/serve/client.ts';
+import { SERVER_IDENTITY } from '../../src/serve/policy.ts';
 import * as wire from '../../src/wire/groups.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { Op } from '../../src/wire/ops.ts';
@@ -180,6 +182,62 @@ test('a claim that waits for a node that has died takes no record', async () => 
     records.map(({ attempt }) => attempt),
     [1],
   );
+});
+
+test('a claim that its deposed leader sent to nobody costs no attempt', async () => {
+  const { story, leader, others } = await begin({ leaseMs: 600_000 }, ['a']);
+  const worker = await workerAt(story, leader);
+  await worker.show();
+  const names = others.map(({ name }) => name);
+  story.network.partition([leader.name], names, 'toLeft');
+  assert.is((await story.finish(worker.sendClaim())).code, 'LEADERSHIP_LOST');
+  story.network.heal();
+  const [again] = await (await workerAt(story, others[0])).claim({ waitMs: 10_000 });
+  assert.equal([again?.attempt, wire.fenceOf(again.token)], [1, 2]);
+});
+
+test('a deposed leader releases no claim of a later one, though that has the same number', async () => {
+  const { story, leader, others } = await begin({ leaseMs: 600_000 }, ['a']);
+  const { term } = replicaOn(leader, 'jobs').group;
+  await story.transfer('jobs', others[0]);
+  const worker = await workerAt(story, leader);
+  const held = await worker.claim();
+  for (const next of [others[0], others[1]]) {
+    if (story.leaderOf('jobs') !== next) await story.transfer('jobs', next);
+    const request = { ...NAMES, term, tokens: [held[0].token] };
+    const errand = new Errand(next.service, SERVER_IDENTITY);
+    await story.finish(errand.ask(Op.RELEASE_UNSEEN, (w) => wire.releaseUnseenRequest.write(w, request)));
+    await story.pass(0.1);
+    assert.equal(await worker.extend(held), [OK]);
+  }
+});
+
+test('a retry-dead that a change of leader interrupts may be repeated', async () => {
+  const { story, leader, others } = await begin();
+  await story.transfer('jobs.mail.dead', others[0]);
+  const worker = await workerAt(story, leader);
+  story.cutOff(others[0]);
+  const retrying = worker.send(
+    Op.RETRY_DEAD,
+    wire.retryDeadRequest,
+    { maxRecords: 0 },
+    wire.retryDeadResponse,
+  );
+  await story.pass(0.01);
+  await story.transfer('jobs', others[1]);
+  const { code, retriable } = await story.finish(retrying);
+  assert.equal([code, retriable], ['LEADERSHIP_LOST', true]);
+});
+
+test('a new leader goes on with a delay', async () => {
+  const { story, leader, others } = await begin({ delayMs: 40_000 }, ['a']);
+  const worker = await workerAt(story, others[0]);
+  await worker.settle(await worker.claim(), wire.Settle.AGAIN);
+  await story.pass(30);
+  kill(leader);
+  await story.pass(9);
+  assert.equal(await worker.claim(), []);
+  assert.is((await worker.claim({ waitMs: 9_500 })).length, 1);
 });
 
 test.run();

@@ -1,14 +1,16 @@
 // The history of one group as its workers saw it, and the four things that must never happen:
 //
-//   done       a record is handed out after its "done" was acknowledged
+//   done       a record is handed out after its "done", its cancel or its discard was acknowledged
 //   one claim  two valid claims exist for one record or, by key, for one key
-//   accounted  a record leaves without being done, dead or counted as lost
-//   attempts   attempts go down
+//   accounted  a record leaves without being done, dead, canceled or counted as lost
+//   attempts   attempts go down, but once for each of the record's dead letters
 //
 // Answers arrive in any order, so claims are compared by their numbers, which rise in the order of the log.
 import type { LogRecord } from '../../../src/client/types.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
-import { type GroupInfo, Settle } from '../../../src/wire/groups.ts';
+import type { GroupChanges } from '../../../src/wire/group-settings.ts';
+import { Settle } from '../../../src/wire/groups.ts';
+import type { GroupDetails, JobInfo } from '../../../src/wire/jobs.ts';
 import { demand } from '../core/failure.ts';
 import type { Feeder } from './feeder.ts';
 
@@ -18,7 +20,12 @@ export interface Claim {
   readonly number: number;
   readonly offset: number;
   readonly attempt: number;
+  /** It has come back from the dead letters. */
+  readonly isRetried: boolean;
+  readonly askedMs: number;
   readonly receivedMs: number;
+  /** Each extension gives it at least so long. */
+  leaseMs: number;
   /** The lease certainly lasts until then: it is counted from when the request was sent. */
   validUntilMs: number;
   /** The settlement that was sent, whether it arrived or not. */
@@ -27,9 +34,16 @@ export interface Claim {
 }
 
 export class ClaimHistory {
+  /** What an operator has asked for, whether it arrived or not. */
+  readonly mayBeCanceled = new Set<number>();
+  readonly mayBeDiscarded = new Set<number>();
+  mayBePurgedBelow = 0;
+  mayHaveTimeout = false;
   readonly #feeder: Feeder;
   readonly #byKey: boolean;
-  readonly #attemptsMax: number;
+  #attemptsMax: number;
+  /** When the cancel or discard of a record was acknowledged. */
+  readonly #endedMs = new Map<number, number>();
   readonly #numbers = new Set<number>();
   readonly #ofOffset = new Map<number, Claim[]>();
   /** Claims that exclude each other: those of a record or, by key, of a key. */
@@ -41,8 +55,26 @@ export class ClaimHistory {
     this.#attemptsMax = attemptsMax;
   }
 
+  altered({ maxAttempts = 0, timeoutMs = 0 }: GroupChanges): void {
+    this.#attemptsMax = Math.max(this.#attemptsMax, maxAttempts);
+    this.mayHaveTimeout ||= timeoutMs > 0;
+  }
+
+  ended(offset: number, nowMs: number): void {
+    if (!this.#endedMs.has(offset)) this.#endedMs.set(offset, nowMs);
+  }
+
+  /** Whether it may have left the group without any worker's doing. */
+  mayBeTaken(offset: number): boolean {
+    return (
+      offset < Math.max(this.#feeder.trimmedBelow, this.mayBePurgedBelow) || this.mayBeCanceled.has(offset)
+    );
+  }
+
   received(claim: Claim): void {
     const { number, offset, attempt } = claim;
+    const hasEnded = claim.askedMs > (this.#endedMs.get(offset) ?? Infinity);
+    demand(!hasEnded, 'done', () => `${describe(claim)} is of a record that was canceled or discarded`);
     demand(!this.#numbers.has(number), 'one claim', () => `two claims have the number ${number}`);
     demand(attempt <= this.#attemptsMax, 'attempts', () => `${describe(claim)} is beyond the last attempt`);
     this.#numbers.add(number);
@@ -61,62 +93,79 @@ export class ClaimHistory {
 
   #judgePair(earlier: Claim, later: Claim): void {
     const both = () => `${describe(later)} follows ${describe(earlier)}`;
-    const isVoid = earlier.sent !== null || earlier.offset < this.#feeder.trimmedBelow;
-    demand(
-      isVoid || earlier.validUntilMs <= later.receivedMs,
-      'one claim',
-      () => `${both()}, which is valid`,
-    );
-    demand(earlier.offset <= later.offset, 'one claim', () => `${both()} of the same key`);
+    const isOver = earlier.sent !== null || earlier.validUntilMs <= later.receivedMs;
+    demand(isOver, 'one claim', () => `${both()}, which is valid`);
+    demand(earlier.offset <= later.offset || later.isRetried, 'one claim', () => `${both()} of the same key`);
     if (earlier.offset !== later.offset) return;
     demand(!(earlier.isAcked && earlier.sent === Settle.DONE), 'done', () => `${both()}, which was done`);
-    const counted = earlier.sent === Settle.RELEASE ? 0 : 1;
-    demand(later.attempt >= earlier.attempt + counted, 'attempts', both);
+    demand(later.isRetried || !goesDown(earlier, later), 'attempts', both);
   }
 
-  /** Once the group has no backlog. */
-  finish(info: GroupInfo, letters: readonly LogRecord[]): void {
+  /** Once the group has no backlog. `waiting` are the jobs that it lists as dead. */
+  finish(info: GroupDetails, letters: readonly LogRecord[], waiting: readonly JobInfo[]): void {
     const feeder = this.#feeder;
-    const dead = this.#checkLetters(letters);
+    const deaths = this.#checkLetters(letters);
+    const listed = new Set(waiting.map(({ offset }) => offset));
     let unaccounted = 0;
     let maybeDone = 0;
     for (let offset = 0; offset < feeder.acked; offset++) {
-      const done = (this.#ofOffset.get(offset) ?? []).filter(({ sent }) => sent === Settle.DONE);
-      const isDone = done.some(({ isAcked }) => isAcked);
-      demand(!(isDone && dead.has(offset)), 'done', () => `record ${offset} was done, and is a dead letter`);
-      if (dead.has(offset)) continue;
-      if (done.length > 0) maybeDone++;
-      else unaccounted++;
-      const isExcused = done.length > 0 || offset < feeder.trimmedBelow;
-      demand(
-        isExcused,
-        'accounted',
-        () => `record ${offset} has left, and is neither done, dead nor trimmed`,
-      );
+      const claims = (this.#ofOffset.get(offset) ?? []).sort((a, b) => a.number - b.number);
+      const letterCount = deaths.get(offset) ?? 0;
+      this.#checkLives(offset, claims, letterCount, listed.has(offset));
+      if (listed.has(offset)) continue;
+      if (claims.some(({ sent }) => sent === Settle.DONE)) {
+        maybeDone++;
+        continue;
+      }
+      const isExcused = this.mayBeTaken(offset) || (letterCount > 0 && this.mayBeDiscarded.has(offset));
+      const what = `record ${offset} has left, and is neither done, dead, canceled nor trimmed`;
+      demand(isExcused, 'accounted', () => what);
+      if (letterCount === 0) unaccounted++;
     }
-    const counts = () => `done ${info.done}, dead ${info.dead}, lost ${info.lost}`;
-    const wanted = `${feeder.acked} records, ${dead.size} letters, ${unaccounted} unworked`;
-    const addsUp = info.done + info.dead + info.lost === feeder.acked;
-    const fits = info.lost >= unaccounted && info.done <= maybeDone && info.dead <= dead.size;
-    demand(addsUp && fits, 'accounted', () => `the group counts ${counts()} of ${wanted}`);
+    const { done, dead, retried, lost, canceled, deadWaiting } = info;
+    const counts = () => JSON.stringify({ done, dead, retried, lost, canceled, deadWaiting });
+    const wanted = `${feeder.acked} records, ${letters.length} letters, ${unaccounted} unworked`;
+    const addsUp = done + dead - retried + lost + canceled === feeder.acked;
+    const fits = lost + canceled >= unaccounted && done <= maybeDone && dead <= letters.length;
+    const isListed = deadWaiting === waiting.length && listed.size === waiting.length;
+    demand(addsUp && fits && isListed, 'accounted', () => `the group counts ${counts()} of ${wanted}`);
   }
 
-  #checkLetters(letters: readonly LogRecord[]): Set<number> {
-    const dead = new Set<number>();
-    for (const letter of letters) {
+  /** A record begins anew at most once for each of its letters, and has one letter at most that still waits. */
+  #checkLives(offset: number, claims: readonly Claim[], letterCount: number, isListed: boolean): void {
+    const returns = claims.filter((claim, at) => {
+      const earlier = claims[at - 1];
+      return claim.isRetried && (earlier?.isRetried !== true || goesDown(earlier, claim));
+    });
+    const what = () => `record ${offset} has come back ${returns.length} times from ${letterCount} letters`;
+    demand(returns.length + Number(isListed) <= letterCount, 'attempts', what);
+    const done = claims.find(({ sent, isAcked }) => sent === Settle.DONE && isAcked);
+    const isBoth = done !== undefined && (isListed || (letterCount > 0 && !done.isRetried));
+    demand(!isBoth, 'done', () => `record ${offset} was done, and is a dead letter`);
+  }
+
+  /** Returns how many letters each record has. */
+  #checkLetters(letters: readonly LogRecord[]): Map<number, number> {
+    const deaths = new Map<number, number>();
+    for (const [at, letter] of letters.entries()) {
       const { facts } = splitDeadHeaders(letter.headers);
       const offset = Number(facts.offset);
-      demand(!dead.has(offset), 'dead letters', () => `record ${offset} has two dead letters`);
-      dead.add(offset);
+      demand(facts.number === `${at}`, 'dead letters', () => `letter ${at} has the number ${facts.number}`);
+      deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
       if (facts.record === 'whole') this.#feeder.check(offset, letter, 'a dead letter');
       else demand(offset < this.#feeder.trimmedBelow, 'accounted', () => `letter ${offset} is a stub`);
     }
-    return dead;
+    return deaths;
   }
 
   #rivalsOf(offset: number): Claim[] {
     return listIn(this.#rivals, (this.#byKey && this.#feeder.keyOf(offset)) || `${offset}`);
   }
+}
+
+function goesDown(earlier: Claim, later: Claim): boolean {
+  const isUncounted = earlier.sent === Settle.RELEASE || earlier.sent === Settle.SNOOZE;
+  return later.attempt < earlier.attempt + (isUncounted ? 0 : 1);
 }
 
 function listIn<K>(lists: Map<K, Claim[]>, key: K): Claim[] {

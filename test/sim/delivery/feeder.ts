@@ -15,6 +15,8 @@ const RECORDS_MAX = 1500;
 export class Feeder {
   /** Records that are known to be in the log. */
   acked = 0;
+  /** The log has no record from this offset on. */
+  sentBelow = 0;
   /** Records below it may have been trimmed by hand. */
   trimmedBelow = 0;
   isStopping = false;
@@ -73,6 +75,7 @@ export class Feeder {
   async #append(): Promise<boolean> {
     const first = this.acked;
     const next = first + this.#stage.prng.between(1, 6);
+    this.sentBelow = Math.max(this.sentBelow, next);
     const records = Array.from({ length: next - first }, (_, i) => ({
       key: this.keyOf(first + i) || null,
       value: this.valueAt(first + i),

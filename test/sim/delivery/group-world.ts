@@ -2,12 +2,15 @@
 // wrong. Then the faults end, the backlog must drain, and after a power cut every record must be accounted for.
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import * as groups from '../../../src/wire/groups.ts';
+import * as jobs from '../../../src/wire/jobs.ts';
+import { NONE } from '../../../src/wire/limits.ts';
 import { From, Op } from '../../../src/wire/ops.ts';
 import { demand } from '../core/failure.ts';
 import type { WorldResult } from '../world.ts';
 import { App } from './app.ts';
 import { ClaimHistory } from './claims.ts';
 import { Feeder } from './feeder.ts';
+import { JobOperator } from './job-operator.ts';
 import { ADMIN, Installation, Stage } from './stage.ts';
 import { type Team, Worker } from './worker.ts';
 
@@ -43,6 +46,8 @@ export class GroupWorld {
       const count = stage.prng.between(1, 4);
       for (let i = 1; i <= count; i++) void new Worker(stage, site, `${team.group}${i}`, team).run();
     }
+    const operated = teams.filter(() => stage.prng.chance(0.75));
+    const operating = Promise.all(operated.map((team) => new JobOperator(stage, site, team).run()));
     site.beginFaults();
     await stage.pass(stage.options.seconds);
 
@@ -50,6 +55,7 @@ export class GroupWorld {
     feeder.isStopping = true;
     await stage.finish(feeding, () => 'the feeder did not come to rest');
     for (const team of teams) team.isCalm = true;
+    await stage.finish(operating, () => 'the operators did not come to rest');
     for (const team of teams) await this.#drain(team);
     site.cutPower();
     for (const team of teams) await stage.finish(this.#account(team), () => 'the group could not be read');
@@ -93,9 +99,20 @@ export class GroupWorld {
     }
   }
 
-  async #describe({ log, group }: Team): Promise<groups.GroupInfo> {
-    const { describeGroupsRequest: request, describeGroupsResponse: answer } = groups;
-    return (await this.#admin.get(Op.DESCRIBE_GROUPS, request, { log, group }, answer)).groups[0]!;
+  async #describe({ log, group }: Team): Promise<jobs.GroupDetails> {
+    const [request, answer] = [groups.describeGroupsRequest, jobs.inspectGroupsResponse];
+    return (await this.#admin.get(Op.INSPECT_GROUPS, request, { log, group }, answer)).groups[0]!;
+  }
+
+  async #deadJobs({ log, group }: Team): Promise<jobs.JobInfo[]> {
+    const dead: jobs.JobInfo[] = [];
+    for (let from = 0; from !== NONE; ) {
+      const request = { log, group, state: jobs.JobState.DEAD, from, limit: 0 };
+      const page = await this.#admin.get(Op.LIST_JOBS, jobs.listJobsRequest, request, jobs.listJobsResponse);
+      dead.push(...page.jobs);
+      from = page.next;
+    }
+    return dead;
   }
 
   async #drain(team: Team): Promise<void> {
@@ -113,6 +130,6 @@ export class GroupWorld {
     const info = await this.#describe(team);
     demand(info.backlog === 0, 'done', () => `${info.backlog} records are back after a power cut`);
     team.isOver = true;
-    team.history.finish(info, await this.#admin.readAll(info.deadLog));
+    team.history.finish(info, await this.#admin.readAll(info.deadLog), await this.#deadJobs(team));
   }
 }

@@ -1,4 +1,4 @@
-// A worker with every habit: it finishes, fails, gives back, gives up, extends, overruns its lease and dies.
+// A worker with every habit: it finishes, fails, gives back, snoozes, gives up, extends, overruns its lease and dies.
 import * as groups from '../../../src/wire/groups.ts';
 import { Outcome, Settle } from '../../../src/wire/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
@@ -12,6 +12,8 @@ import type { Installation, Stage } from './stage.ts';
 
 /** Of a lease, what is certain although clocks drift. */
 const CERTAIN_SHARE = 0.99;
+/** Longer than any group's lease, and shorter than what is left of one when its connection ends. */
+const LONG_LEASE_MS = 4_500;
 
 export interface Team {
   readonly log: string;
@@ -47,17 +49,20 @@ export class Worker {
   }
 
   async #claim(): Promise<Claim[]> {
-    const { log, group, feeder, history, leaseMs } = this.#team;
+    const { log, group, feeder, history } = this.#team;
     const prng = this.#prng;
     const limits = { maxRecords: prng.pick([1, 3, 20]), maxBytes: 0, waitMs: prng.pick([50, 1000, 3000]) };
     const request = { log, group, ...limits, leaseMs: 0 };
     const sentMs = this.#stage.nowMs;
     const outcome = await this.#app.call(Op.CLAIM, groups.claimRequest, request, groups.claimResponse);
     if (!outcome.ok) await this.#app.recover(Op.CLAIM, outcome);
-    return (outcome.ok ? outcome.value.records : []).map(({ token, offset, attempt, record }) => {
-      const times = { receivedMs: this.#stage.nowMs, validUntilMs: sentMs + leaseMs * CERTAIN_SHARE };
+    const { records, leaseMs } = outcome.ok ? outcome.value : { records: [], leaseMs: 0 };
+    return records.map(({ token, offset, attempt, flags, record }) => {
+      const times = { askedMs: sentMs, receivedMs: this.#stage.nowMs };
+      const lease = { leaseMs, validUntilMs: sentMs + leaseMs * CERTAIN_SHARE };
       const facts = { worker: this.#app.name, token, number: groups.fenceOf(token), offset, attempt };
-      const claim = { ...facts, ...times, sent: null, isAcked: false };
+      const isRetried = (flags & groups.CLAIMED_RETRIED) !== 0;
+      const claim = { ...facts, ...times, ...lease, isRetried, sent: null, isAcked: false };
       this.#stage.say(describe(claim));
       this.#stage.counters.recordsRead++;
       feeder.check(offset, groups.contentOf(record)!, describe(claim));
@@ -76,14 +81,22 @@ export class Worker {
       await this.#stage.sleep(leaseMs * 0.45);
       await this.#extend(claim);
     }
+    if (prng.chance(0.01)) {
+      await this.#extend(claim, LONG_LEASE_MS);
+      await this.#stage.sleep(prng.next(LONG_LEASE_MS));
+    }
+    if (prng.chance(0.01)) return this.#extend(claim, 0);
     if (claim.offset % 41 === 7) return this.#settle(claim, Settle.AGAIN);
-    const mishap = prng.pick([Settle.AGAIN, Settle.AGAIN, Settle.RELEASE, Settle.RELEASE, Settle.DEAD]);
-    return this.#settle(claim, prng.chance(0.15) ? mishap : Settle.DONE);
+    const { AGAIN, RELEASE, SNOOZE, DEAD, DONE } = Settle;
+    const action = prng.chance(0.2) ? prng.pick([AGAIN, AGAIN, RELEASE, SNOOZE, SNOOZE, DEAD]) : DONE;
+    await this.#settle(claim, action);
+    if (prng.chance(0.1)) await this.#settle(claim, action);
   }
 
-  async #extend(claim: Claim): Promise<void> {
-    const { log, group, leaseMs, history } = this.#team;
-    const request = { log, group, tokens: [claim.token] };
+  async #extend(claim: Claim, leaseMs?: number): Promise<void> {
+    const { log, group, history } = this.#team;
+    const request = { log, group, tokens: [claim.token], leaseMs };
+    if (leaseMs === 0) claim.sent = Settle.AGAIN;
     const sentMs = this.#stage.nowMs;
     const outcome = await this.#app.call(Op.EXTEND, groups.extendRequest, request, groups.outcomesResponse);
     if (!outcome.ok) return this.#app.recover(Op.EXTEND, outcome);
@@ -91,7 +104,8 @@ export class Worker {
     this.#stage.say(`${describe(claim)} is extended: ${result}`);
     this.#checkRefusal(claim, result!);
     if (result !== Outcome.OK) return;
-    claim.validUntilMs = sentMs + leaseMs * CERTAIN_SHARE;
+    claim.leaseMs = leaseMs ?? claim.leaseMs;
+    claim.validUntilMs = sentMs + claim.leaseMs * CERTAIN_SHARE;
     history.judge(claim);
   }
 
@@ -109,14 +123,16 @@ export class Worker {
     );
     this.#stage.say(`${describe(claim)} is settled with ${action}: ${outcomes[0]}`);
     this.#checkRefusal(claim, outcomes[0]!);
-    claim.isAcked = outcomes[0] === Outcome.OK;
+    claim.isAcked ||= outcomes[0] === Outcome.OK;
     history.judge(claim);
   }
 
   #checkRefusal(claim: Claim, result: Outcome): void {
     demand(result !== Outcome.UNKNOWN_TOKEN, 'one claim', () => `the group has forgotten ${describe(claim)}`);
     const mayBeOver = claim.sent !== null || claim.validUntilMs <= this.#stage.nowMs;
-    const isExcused = result === Outcome.OK || mayBeOver || claim.offset < this.#team.feeder.trimmedBelow;
+    const { history } = this.#team;
+    const isTimedOut = result === Outcome.EXPIRED && history.mayHaveTimeout;
+    const isExcused = result === Outcome.OK || mayBeOver || isTimedOut || history.mayBeTaken(claim.offset);
     demand(isExcused, 'one claim', () => `${describe(claim)} has ended early: ${result}`);
   }
 }
