@@ -85,6 +85,7 @@ export const SLOW = [
   'test/raft-driver/catch-up',
   'test/raft-driver/catch-up-flow',
   'test/releases/data',
+  'test/releases/jobs',
   'test/releases/programs',
   'test/releases/rolling',
   'test/releases/surface-complete',

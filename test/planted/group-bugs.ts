@@ -37,6 +37,57 @@ export const groupBugs: readonly Patch[] = [
       "for (const row of this.rows()) rowCodec.write(w, MUT('attempts-not-stored') && row.attempts > 1 ? { ...row, attempts: 1 } : row);",
   },
   {
+    file: 'src/replica/modules/group-rows.ts',
+    find: 'if (row.state === RowState.HELD) { row.ending = Ending.CANCELED;',
+    replace:
+      "if (row.state === RowState.HELD && !MUT('canceled-job-frees-its-key')) { row.ending = Ending.CANCELED;",
+  },
+  {
+    file: 'src/replica/modules/group-rows.ts',
+    find: 'if (!this.canceledAhead.delete(this.next))',
+    replace: "if (!this.canceledAhead.delete(this.next) || MUT('canceled-job-is-reached'))",
+  },
+  {
+    file: 'src/replica/modules/group-rows.ts',
+    find: 'const isKept = keepsHeldKeys &&',
+    replace: "const isKept = !MUT('trim-frees-held-key') && keepsHeldKeys &&",
+  },
+  {
+    file: 'src/replica/modules/group-rows.ts',
+    find: 'this.config = config; } open(',
+    replace:
+      "this.config = config; if (MUT('alter-forgets-attempts')) for (const row of this.rows()) row.attempts = Math.min(row.attempts, 1); } open(",
+  },
+  {
+    file: 'src/groups/schedule.ts',
+    find: '} else if (isGivenBack) {',
+    replace:
+      "} else if (isGivenBack && !(MUT('snooze-repeated') && action === Settle.SNOOZE && slot.row.attempts > 0)) {",
+  },
+  {
+    file: 'src/groups/schedule.ts',
+    find: 'if (leaseMs !== undefined) {',
+    replace:
+      "if (leaseMs !== undefined && MUT('lease-length-not-stored')) row.ms = leaseMs; else if (leaseMs !== undefined) {",
+  },
+  {
+    file: 'src/groups/schedule.ts',
+    find: 'this.slots.startLease(slot, nowMs + row.ms);',
+    replace:
+      "this.slots.startLease(slot, Math.min(nowMs + row.ms, MUT('timeout-cuts-lease') ? slot.heldSinceMs + (this.group.config.controls.timeoutMs || Infinity) : Infinity));",
+  },
+  {
+    file: 'src/groups/waiting-letters.ts',
+    find: 'return letters.outOfTurn.has(number) ?',
+    replace: "return letters.outOfTurn.has(number) && !MUT('letter-handled-twice') ?",
+  },
+  {
+    file: 'src/replica/modules/group-letters.ts',
+    find: 'for (const number of outOfTurn) this.outOfTurn.add(number);',
+    replace:
+      "if (!MUT('handled-letters-not-stored')) for (const number of outOfTurn) this.outOfTurn.add(number);",
+  },
+  {
     file: 'src/replica/modules/states.ts',
     find: 'if (isAnnouncement) return;',
     replace: "if (isAnnouncement && !MUT('cursor-moves-without-records')) return;",
