@@ -131,16 +131,27 @@ const SOON_MS = 30 * DAY_MS;
 /** Says once a day that the certificate in use ends soon, or has ended. */
 export class ExpiryWatch {
   #saidMs = -Infinity;
-  #of: TlsFiles | null = null;
+  #of: object | null = null;
+  readonly #forward: string | undefined;
 
-  tick(files: TlsFiles, logger: Logger): void {
+  /** Without `forward` it is the certificate that the node serves. */
+  constructor(forward?: string) {
+    this.#forward = forward;
+  }
+
+  tick(files: Pick<TlsFiles, 'expiresMs'>, logger: Logger): void {
     const nowMs = Date.now();
     if (files.expiresMs - nowMs >= SOON_MS || (files === this.#of && nowMs - this.#saidMs < DAY_MS)) return;
     this.#of = files;
     this.#saidMs = nowMs;
     const until = isoTime(files.expiresMs);
-    if (files.expiresMs <= nowMs) logger.log('warn', 'certificate expired', { since: until });
-    else logger.log('warn', 'certificate expires soon', { days: Math.floor((files.expiresMs - nowMs) / DAY_MS), until });
+    const days = Math.floor((files.expiresMs - nowMs) / DAY_MS);
+    const forward = this.#forward;
+    if (files.expiresMs <= nowMs) {
+      if (forward === undefined) logger.log('warn', 'certificate expired', { since: until });
+      else logger.log('warn', 'forward certificate expired', { forward, since: until });
+    } else if (forward === undefined) logger.log('warn', 'certificate expires soon', { days, until });
+    else logger.log('warn', 'forward certificate expires soon', { forward, days, until });
   }
 }
 

@@ -3,14 +3,15 @@
 //
 //   certs/ca.pem ca-key.pem           the authority; its key stays here
 //   certs/server.pem client.pem …     of this host
-//   certs/NAME/                       for somebody else: a folder to be copied to where it is used
+//   certs/NAME/                       for somebody else: a folder to be copied to where it is used; after --out
+//                                     only a copy of the certificate (certs/issued.ts)
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { makeRevocationList, readRevocationLists } from '../tls/revocation.ts';
 import type { Revocation } from '../tls/revocation.ts';
 import { makeCertificate, renewCertificate } from '../tls/x509.ts';
@@ -19,10 +20,11 @@ import { exactDuration, parseDuration } from '../text/units.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
 import { decodeText } from '../text/lines.ts';
 import { printable } from '../text/printable.ts';
+import { copiesOf, copyOf, originalOf, renewedFiles } from './certs/issued.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { choiceOption, parsedOption } from './connection.ts';
-import { printJson, writeStdout } from './stdout.ts';
+import { printJson, writeStderr, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
 const DAY_MS = 86_400_000;
@@ -60,7 +62,8 @@ export const certsCommands: readonly Command[] = [
     name: 'certs issue', operands: 'server|client NAME', arity: [2, 2], run: issue,
     summary: 'issue a certificate for another server or client, into its own folder',
     options: { ...DIR, out: { type: 'string', hint: 'DIR', help: 'where to put it (default NAME in the folder of the authority)' }, ...KINDS },
-    details: 'Copy the folder to its host and pass it as --tls-dir. It lacks the key of the authority.',
+    details: 'Copy the folder to its host and pass it as --tls-dir. It lacks the key of the authority.\n' +
+      'With --out the authority keeps a copy of the certificate, without its key, to renew and revoke it by name.',
   },
   {
     name: 'certs show', operands: '[DIR|FILE]', arity: [0, 1], run: show,
@@ -69,8 +72,8 @@ export const certsCommands: readonly Command[] = [
     details: 'Exits 1 if one is not valid now.',
   },
   {
-    name: 'certs renew', run: renew,
-    summary: 'extend the validity of the certificates in the folder of the authority',
+    name: 'certs renew', operands: '[NAME]', arity: [0, 1], run: renew,
+    summary: 'extend the validity of all certificates of the authority, or those of one name',
     options: {
       ...DIR, 'valid-for': KINDS['valid-for']!,
       authority: { type: 'boolean', help: 'renew the authority too; then distribute ca.pem again' },
@@ -129,8 +132,22 @@ async function issue({ values, operands }: CommandInput): Promise<ExitCode> {
     ...(kind === 'server' && existsSync(join(dir, LIST)) ? [{ path: join(out, LIST), text: readText(join(dir, LIST)), secret: false }] : []),
   ];
   writeAll(out, outputs, values['force'] === true);
+  if (resolve(out) !== resolve(dir, name)) keepCopy(dir, name, outputs[2]!);
   report(out, outputs, kind === 'server' ? `sidelog serve --tls-dir ${out}` : `sidelog log list --tls-dir ${out}`);
   return Exit.ok;
+}
+
+/** The folder of the authority may be read-only, and the certificate is good all the same. */
+function keepCopy(dir: string, name: string, certificate: Output): void {
+  try {
+    const isRevoked = revocationsIn(dir);
+    for (const path of copiesOf(dir, name)) if (isRevoked(readCertificate(path))) rmSync(path);
+    mkdirSync(join(dir, name), { recursive: true, mode: 0o700 });
+    replace({ ...copyOf(dir, name, certificate), secret: false });
+  } catch (error) {
+    const effect = `keep ${certificate.path}, since it cannot be renewed or revoked by name`;
+    writeStderr(`sidelog: no copy was kept in ${dir} (${printable((error as Error).message)}): ${effect}\n`);
+  }
 }
 
 /** Names go into URIs and lists with commas. */
@@ -337,26 +354,31 @@ function certificatesIn(dir: string, isTop = true): string[] {
   });
 }
 
-async function renew({ values }: CommandInput): Promise<ExitCode> {
+async function renew({ values, operands: [name] }: CommandInput): Promise<ExitCode> {
   const dir = folderOf(values);
   let issuer = readIssuer(dir);
   const lifeMs = parsedOption(values, 'valid-for', parseLife);
-  const files = certificatesIn(dir).filter((file) => file !== join(dir, 'ca.pem'));
+  const all = certificatesIn(dir).filter((file) => file !== join(dir, 'ca.pem'));
+  const files = all.filter((file) => name === undefined || describe(file, readCertificate(file)).name === name);
   const outputs: Output[] = [];
   if (values['authority'] === true) {
     const text = renewCertificate(issuer.certificate!, span(createPublicKey(issuer.key), AUTHORITY_MS, null, new X509Certificate(issuer.certificate!)), { certificate: null, key: issuer.key });
     issuer = { certificate: derOf(text), key: issuer.key };
-    const folders = new Set([dir, ...files.map((path) => dirname(path))]);
+    const folders = new Set([dir, ...withOriginals(all).map((path) => dirname(path))]);
     for (const folder of folders) outputs.push({ path: join(folder, 'ca.pem'), text, secret: false });
   }
   const { publicKey } = new X509Certificate(issuer.certificate!);
-  const revoked = new Set(revokedIn(dir).map(({ serial }) => serial.toLowerCase().replace(/^0+/, '')));
+  const isRevoked = revocationsIn(dir);
   for (const path of files) {
     const old = new X509Certificate(readText(path));
     // Of another authority, which would have to renew it; or taken back.
-    if (!old.verify(publicKey) || revoked.has(old.serialNumber.toLowerCase().replace(/^0+/, ''))) continue;
+    if (!old.verify(publicKey) || isRevoked(old)) continue;
     const oldLifeMs = Date.parse(old.validTo) - Date.parse(old.validFrom) - CLOCKS_DIFFER_MS;
-    outputs.push({ path, text: renewCertificate(old.raw, span(old.publicKey, lifeMs ?? Math.max(oldLifeMs, DAY_MS), issuer, old), issuer), secret: false });
+    const text = renewCertificate(old.raw, span(old.publicKey, lifeMs ?? Math.max(oldLifeMs, DAY_MS), issuer, old), issuer);
+    outputs.push(...renewedFiles({ path, text: readText(path) }, text).map((file) => ({ ...file, secret: false })));
+  }
+  if (outputs.length === 0 && name !== undefined) {
+    throw new CliError(`"${name}" has no certificate to renew in ${dir}, or it is revoked; see: sidelog certs show ${dir}`);
   }
   if (outputs.length === 0) throw new CliError(`there are no certificates of this authority in ${dir}`);
   inFolder(dir, () => outputs.forEach(replace));
@@ -367,12 +389,15 @@ async function renew({ values }: CommandInput): Promise<ExitCode> {
 async function revoke({ values, operands }: CommandInput): Promise<ExitCode> {
   const dir = folderOf(values);
   const { certificate: authority, key } = readIssuer(dir);
-  const certificate = certificateOf(dir, operands[0]!);
   const issuer = new X509Certificate(authority!);
-  if (!certificate.verify(issuer.publicKey)) throw new CliError(`${operands[0]} is not a certificate of the authority in ${dir}`);
+  const named = certificatesOf(dir, operands[0]!).filter((one) => one.verify(issuer.publicKey));
+  if (named.length === 0) throw new CliError(`${operands[0]} is not a certificate of the authority in ${dir}`);
+  // A file may be older than the authority's copy.
+  const renewed = readableIn(dir).filter((one) => named.some(({ publicKey }) => one.publicKey.equals(publicKey)));
+  const serials = new Set([...named, ...renewed].flatMap(formerSerials));
   const nowMs = Date.now();
-  const text = makeRevocationList([...revokedIn(dir), ...formerSerials(certificate).map((serial) => ({ serial, sinceMs: nowMs }))], nowMs - CLOCKS_DIFFER_MS, Date.parse(issuer.validTo), { certificate: authority!, key });
-  const servers = certificatesIn(dir).filter((path) => basename(path) === 'server.pem').map((path) => dirname(path));
+  const text = makeRevocationList([...revokedIn(dir), ...[...serials].map((serial) => ({ serial, sinceMs: nowMs }))], nowMs - CLOCKS_DIFFER_MS, Date.parse(issuer.validTo), { certificate: authority!, key });
+  const servers = withOriginals(certificatesIn(dir)).filter((path) => basename(path) === 'server.pem').map((path) => dirname(path));
   const outputs = [...new Set([dir, ...servers])].map((folder) => ({ path: join(folder, LIST), text, secret: false }));
   inFolder(dir, () => outputs.forEach(replace));
   report(dir, outputs, `sidelog certs issue … --force, if ${operands[0]} gets a new one`);
@@ -385,10 +410,38 @@ function revokedIn(dir: string): Revocation[] {
   return existsSync(path) ? parsedFile(path, 'a list of revoked certificates', readRevocationLists).flatMap(({ revoked }) => revoked) : [];
 }
 
-/** The certificate that is meant: by its file, or by the name of its folder. */
-function certificateOf(dir: string, named: string): X509Certificate {
-  const paths = [named, join(dir, named, 'client.pem'), join(dir, named, 'server.pem')];
-  const path = paths.find((candidate) => existsSync(candidate) && statSync(candidate).isFile());
-  if (path === undefined) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${dir}`);
+/** Tells whether a certificate is on the list in a folder. */
+function revocationsIn(dir: string): (certificate: X509Certificate) => boolean {
+  const plain = (serial: string): string => serial.toLowerCase().replace(/^0+/, '');
+  const revoked = new Set(revokedIn(dir).map(({ serial }) => plain(serial)));
+  return ({ serialNumber }) => revoked.has(plain(serialNumber));
+}
+
+/** Those that are meant: by a file, or by the name of their folder. */
+function certificatesOf(dir: string, named: string): X509Certificate[] {
+  const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile();
+  const own = [join(dir, named, 'client.pem'), join(dir, named, 'server.pem')].filter(isFile).slice(0, 1);
+  const paths = isFile(named) ? [named] : [...own, ...copiesOf(dir, named)];
+  if (paths.length === 0) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${dir}`);
+  return paths.map(readCertificate);
+}
+
+function readCertificate(path: string): X509Certificate {
   return parsedFile(path, 'a certificate', (text) => new X509Certificate(text));
+}
+
+/** A damaged file of somebody else must not hold up a revocation. */
+function readableIn(dir: string): X509Certificate[] {
+  return certificatesIn(dir).flatMap((path) => {
+    try {
+      return [readCertificate(path)];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/** The files, and for each copy the certificate where it was issued to, if it is still there. */
+function withOriginals(files: readonly string[]): string[] {
+  return [...files, ...files.flatMap((path) => originalOf(readText(path)) ?? [])];
 }

@@ -5,7 +5,7 @@ import type { Reader } from '../wire/bytes.ts';
 import { BATCH_RECORDS_MAX, NONE } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import { appendOriginRequest, appendOriginResponse, CHECK_SIZE_MAX } from '../wire/origin.ts';
-import { isServerOrigin, ORIGIN_SIZE_MAX } from '../wire/origin.ts';
+import { isClientOrigin, ORIGIN_SIZE_MAX } from '../wire/origin.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.ts';
 import { bytesOf, checkNumber, refused } from '../wire/record.ts';
 import { call, uidFor } from './call.ts';
@@ -142,8 +142,7 @@ export class Origins {
 }
 
 /** @throws TypeError */
-function checkOrigin(origin: unknown): string {
-  const isText = typeof origin === 'string' && origin.length <= ORIGIN_SIZE_MAX && /^[!-~]+$/.test(origin);
-  if (isText && !isServerOrigin(origin)) return origin;
+export function checkOrigin(origin: unknown): string {
+  if (typeof origin === 'string' && isClientOrigin(origin)) return origin;
   throw refused('origin', origin, `1 to ${ORIGIN_SIZE_MAX} visible ASCII characters with no $ in front`);
 }

@@ -2,5 +2,6 @@
 import { FORWARD_ROUTES } from './forwards/table.ts';
 import { GROUP_ROUTES } from './groups/table.ts';
 import type { RouteTable } from './route-table.ts';
+import { SENDER_ROUTES } from './senders/table.ts';
 
-export const ROUTE_TABLES: readonly RouteTable[] = [GROUP_ROUTES, FORWARD_ROUTES];
+export const ROUTE_TABLES: readonly RouteTable[] = [GROUP_ROUTES, FORWARD_ROUTES, SENDER_ROUTES];

@@ -21,6 +21,7 @@ import { figuresOf, latest, levels, oldest, rates, steps } from './history.ts';
 import { showProblems } from './problems.ts';
 import { showForwards, showGroups, showPositions } from './readers.ts';
 import { currentRoute, logLink } from './route.ts';
+import { showSenders } from './senders.ts';
 import { refreshSettings } from './settings.ts';
 import type { LogSight, Sight } from './sight.ts';
 
@@ -54,6 +55,7 @@ export function showSight(): void {
   if (log === '') showOverview(sight);
   else showLog(sight, log);
   showForwards(sight, log);
+  showSenders(sight, log);
   showGroups(sight, log);
   showPositions(sight, log);
   void refreshSettings(log);

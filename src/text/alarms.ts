@@ -238,6 +238,14 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     effect: 'new TLS connections fail',
     remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
   },
+  'forward certificate expires soon': {
+    effect: 'the forward delivers until then',
+    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
+  },
+  'forward certificate expired': {
+    effect: 'writes continue, but the upstream refuses the forward, so records wait here',
+    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
+  },
   'cluster secret includes formatting': {
     remedy: 'copy this file to every node unchanged',
   },

@@ -25,6 +25,9 @@ export const CHECK_SIZE_MAX = 64;
 /** The server's own origins begin with it. Clients cannot name them, and they are never forgotten. */
 export const SERVER_ORIGIN_PREFIX = '$';
 
+/** A forward sends dead letters again under the origin LOG_UID/FORWARD with this behind it. */
+export const LETTER_ORIGIN_SUFFIX = '/dead-letters';
+
 export interface Cursor {
   /** Where the origin goes on, in its own numbering. */
   readonly next: number;
@@ -34,6 +37,14 @@ export interface Cursor {
 
 export function isServerOrigin(origin: string): boolean {
   return origin.startsWith(SERVER_ORIGIN_PREFIX);
+}
+
+export function isLetterOrigin(origin: string): boolean {
+  return origin.endsWith(LETTER_ORIGIN_SUFFIX) && origin.split('/').length === 3;
+}
+
+export function isClientOrigin(origin: string): boolean {
+  return origin.length <= ORIGIN_SIZE_MAX && /^[!-~]+$/.test(origin) && !isServerOrigin(origin);
 }
 
 /** A server's origin holds two names, so it may be twice as long. */

@@ -3,7 +3,8 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { copyLog } from '../../src/cli/offline/log-copy.ts';
+import { yieldTurn } from '../../src/cli/offline/data-directory.ts';
+import { copyLog } from '../../src/node/backup/log-copy.ts';
 import { connect } from '../../src/client/client.ts';
 import { LogFiles } from '../../src/node/files.ts';
 import type { LogDescriptor } from '../../src/replica/settings.ts';
@@ -74,7 +75,7 @@ test('wherever a trim meets a copy, the copy is whole or says that it is not', a
         return disk[name](...args);
       }),
     });
-    const copy = await copyLog(meeting(world.disk), meeting(target), descriptor).catch(() => null);
+    const copy = await copyLog(meeting(world.disk), meeting(target), descriptor, yieldTurn).catch(() => null);
     isMet = calls >= step;
     if (isMet) outcomes.add(`${step <= 3 ? 'opening' : 'copying'}: ${copy?.fault === '' ? `${copy.state.logStart} to ${copy.state.nextOffset}` : 'failed'}`);
   }

@@ -1,5 +1,6 @@
 // The planted bugs that the simulator looks for (test/sim/mutants.ts says what each is), as changes of the sources. One that
 // no longer fits fails the build of the simulator, which names it: adapt `find`, so that the bug is still the same.
+import { backupBugs } from './backup-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
@@ -11,6 +12,7 @@ export const bugs: readonly Patch[] = [
   ...groupBugs,
   ...scheduleBugs,
   ...forwardBugs,
+  ...backupBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',
     replace: "new OffsetIndex(file, firstIndex, firstOffset, firstMs, MUT('index-trusted-by-length') ? file.blockCount * ENTRIES_PER_BLOCK : count)" },
   before('src/index/offset-index.ts', 'if (view.getUint16(12) !== INDEX_VERSION) return false;', "if (MUT('index-trusted-by-length')) return true;"),

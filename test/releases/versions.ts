@@ -16,8 +16,11 @@ export function upgrade(address, ...more) {
 
 /** The node is still at the version of the release. `options` are those of `checkRefused`. */
 export async function checkNotUpgraded(release, address, log, options) {
-  if (hasModules(release)) assert.is(await activeVersionAt(address), release.activeVersion);
-  else await checkRefused(address, log, options);
+  if (!hasModules(release)) return checkRefused(address, log, options);
+  assert.is(await activeVersionAt(address), release.activeVersion);
+  const error = await withClient(current, address, (client) => client.senders.list(log).catch((why) => why));
+  assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
+  assert.match(error.message, 'sidelog cluster upgrade');
 }
 
 /** At version 1 a producer is refused in words that name the command; with `groupsToo` so is all use of groups. */

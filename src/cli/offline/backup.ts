@@ -8,32 +8,27 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
-import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
+import { replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
+import { ATTEMPTS, copyLogs, nameOf, tryCopy } from '../../node/backup/copy-logs.ts';
+import type { CopiedLog } from '../../node/backup/copy-logs.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
-import type { FoundLog } from '../../node/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { becomeRestored } from '../../node/recover.ts';
-import { RestoreError } from '../../node/restore.ts';
-import { DamageError, messageOf } from '../../segment/damage.ts';
+import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
 import { readInputFileSync } from '../../start/input-file.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output.ts';
-import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
-import { copyLog } from './log-copy.ts';
-import type { LogCopy } from './log-copy.ts';
+import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId, yieldTurn } from './data-directory.ts';
 
 const MANIFEST = 'backup.json';
 const MANIFEST_SIZE_MAX = 64 * 1024 * 1024;
 const FORMAT = 1;
 /** Of a manifest that has `activeVersion`. Builds that would pass over that field refuse this format. */
 const FORMAT_WITH_VERSION = 2;
-/** A copy that fails may only have met a trim, so it is made again. */
-const ATTEMPTS = 6;
-const PAUSE_MS = 70;
 /** With less free space a replica may not have been able to write. */
 const FULL_BYTES = 4 * 1024 * 1024;
 
@@ -44,7 +39,7 @@ interface Manifest {
   readonly ofCluster: boolean;
   /** Missing = 1. */
   readonly activeVersion?: number | undefined;
-  readonly logs: { readonly log: string; readonly logUid: string; readonly logStart: number; readonly nextOffset: number; readonly lastIndex: number }[];
+  readonly logs: CopiedLog[];
   /** What is missing or damaged, a line each. */
   readonly faults: string[];
 }
@@ -55,6 +50,7 @@ export const backupCommands: readonly Command[] = [
     summary: 'copy the logs of a data directory into a new folder, also while its server runs',
     options: { 'data-dir': DATA_DIR_OPTION, ...JSON_OPTION },
     details: `Each log is copied as of one moment, with its positions, producers and settings, and every checksum of the copy is checked.
+A log is copied before the logs that it feeds, so a record that becomes a dead letter meanwhile is kept.
 Exits 1 when a log is damaged, or lies only on other nodes; all else is in the backup then.`,
   },
   {
@@ -77,15 +73,14 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
     // The catalog first: a log that it names is older than the list below.
     const own = (await new LogFiles(source).look()).find((found) => nameOf(found) === CLUSTER_LOG);
     const manifest: Manifest = { format: FORMAT, time, ofCluster: own !== undefined, logs: [], faults: [] };
-    const catalog = own && ((await tryCopy(source, target, own, manifest.faults, ATTEMPTS))?.state.machine as Catalog | undefined);
-    const here = await new LogFiles(source).look();
-    for (const found of here) {
-      const state = found.uid === own?.uid ? undefined : (await tryCopy(source, target, found, manifest.faults, ATTEMPTS))?.state;
-      if (state === undefined || state.isSealed) await new LogFiles(target).discard(found.uid);
-      else manifest.logs.push({ log: nameOf(found), logUid: found.uid, logStart: state.logStart, nextOffset: state.nextOffset, lastIndex: state.appliedIndex });
-    }
+    const ports = { source, target, yieldTurn, sleep };
+    const catalog = own && ((await tryCopy(ports, own, manifest.faults, ATTEMPTS))?.state.machine as Catalog | undefined);
+    if (own !== undefined) await new LogFiles(target).discard(own.uid);
+    const { logs, uids, faults } = await copyLogs(ports, own?.uid);
+    manifest.logs.push(...logs);
+    manifest.faults.push(...faults);
     for (const { uid, name, phase } of catalog?.logs.values() ?? []) {
-      if (phase === 'live' && !here.some((found) => found.uid === uid)) manifest.faults.push(`log "${name}" lies only on other nodes`);
+      if (phase === 'live' && uid !== own?.uid && !uids.has(uid)) manifest.faults.push(`log "${name}" lies only on other nodes`);
     }
     // A replica without room falls behind, while the others go on.
     if ((catalog?.nodes.size ?? 0) > 1 && (await source.space()).freeBytes < FULL_BYTES) {
@@ -129,7 +124,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
     const there = await new LogFiles(source).look();
     for (const { log, logUid, lastIndex } of logs) {
       const found = there.find(({ uid }) => uid === logUid);
-      const copy = found && (await tryCopy(source, target, found, faults, 1));
+      const copy = found && (await tryCopy({ source, target, yieldTurn, sleep }, found, faults, 1));
       if (copy?.state.appliedIndex !== lastIndex) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
       if (copy) restored.push(log);
       hasModules ||= copy?.state.modules.isEmpty === false;
@@ -157,32 +152,6 @@ function readManifest(folder: string): Manifest {
   } catch (error) {
     throw new CliError(`${folder} is no finished backup (${messageOf(error)}): give a folder that "sidelog backup" has made`, Exit.usage);
   }
-}
-
-function nameOf({ descriptor, folder }: FoundLog): string {
-  return typeof descriptor === 'string' ? folder : descriptor.name;
-}
-
-/** Null when there is no copy. Adds a line to `faults` unless the copy holds or the log was deleted. Rejects on a full disk. */
-async function tryCopy(source: Disk, target: Disk, found: FoundLog, faults: string[], attempts: number): Promise<LogCopy | null> {
-  const { descriptor, folder, uid } = found;
-  let copy: LogCopy | null = null;
-  let fault: string;
-  try {
-    if (typeof descriptor === 'string') throw new RestoreError(descriptor);
-    if (descriptor.deletedMs !== undefined) return null;
-    copy = await copyLog(source, target, descriptor);
-    fault = copy.fault;
-  } catch (error) {
-    if (!(error instanceof DiskError || error instanceof DamageError || error instanceof RestoreError) || isShortage(error)) throw error;
-    await new LogFiles(target).discard(uid);
-    const isRestoring = folder !== `${LOGS}/${uid}`;
-    if (!isRestoring && !(await source.exists(folder))) return null;
-    fault = isRestoring ? 'its restore ends when the server starts' : messageOf(error);
-  }
-  if (fault !== '' && attempts > 1) return sleep(PAUSE_MS).then(() => tryCopy(source, target, found, faults, attempts - 1));
-  if (fault !== '') faults.push(`log "${nameOf(found)}": ${fault}`);
-  return copy;
 }
 
 /** Runs `fill` on a folder that is new or empty, and removes the copied logs when that fails. Throws CliError. */

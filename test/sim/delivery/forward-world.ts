@@ -4,12 +4,14 @@
 import type { ForwardStatus } from '../../../src/forward/control.ts';
 import { Forwards } from '../../../src/forward/forwards.ts';
 import { defaultDeadLetterLog, FORWARD_DEFAULTS } from '../../../src/forward/settings.ts';
+import { FORWARDS } from '../../../src/replica/modules/forwards.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import { demand } from '../core/failure.ts';
 import type { SimProcess } from '../node/process.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
 import { App } from './app.ts';
+import { backUpSometimes } from './backups.ts';
 import { Deliveries } from './deliveries.ts';
 import { Endpoint } from './endpoint.ts';
 import { Feeder } from './feeder.ts';
@@ -65,6 +67,12 @@ export class ForwardWorld {
       if (stage.prng.chance(0.3)) void feeder.trimSometimes();
       void this.endpoint.changeMoods(() => feeder.isStopping);
       void this.#look();
+      void backUpSometimes(stage, this.edge, LOG, ({ modules }) =>
+        modules
+          .of(FORWARDS)
+          .list()
+          .map(({ name, letters }) => [defaultDeadLetterLog(name), letters]),
+      );
       for (const name of NAMES) void this.#keepAsking(name);
       if (stage.prng.chance(0.4)) this.#deliveries.hubRefusesEvery = 23;
       if (stage.prng.chance(0.8)) for (const name of NAMES) void this.#retrySometimes(name);

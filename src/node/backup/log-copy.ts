@@ -6,14 +6,13 @@
 //
 // Invariant: nothing is written to the source.
 import type { Disk, DiskFile } from '../../index/disk.ts';
-import { LogFiles, LOGS } from '../../node/files.ts';
-import { checkLog, stateAt } from '../../node/offline.ts';
+import { LogFiles, LOGS } from '../files.ts';
+import { checkLog, stateAt } from '../offline.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { describeDamage } from '../../segment/damage.ts';
 import { SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
-import { yieldTurn } from './data-directory.ts';
 
 const CHUNK_SIZE = 1024 * 1024;
 
@@ -25,22 +24,36 @@ export interface LogCopy {
 }
 
 /** The copy is synced, and replaces an earlier one. Rejects with DiskError, DamageError or RestoreError. */
-export async function copyLog(source: Disk, target: Disk, descriptor: LogDescriptor): Promise<LogCopy> {
+export async function copyLog(
+  source: Disk,
+  target: Disk,
+  descriptor: LogDescriptor,
+  yieldTurn: () => Promise<void>,
+): Promise<LogCopy> {
   const { uid, name } = descriptor;
   const folder = `${LOGS}/${uid}`;
   const files = new LogFiles(target);
   await files.discard(uid);
   await files.create(descriptor);
-  const [from, to] = [await new LogFiles(source).generationFolder(folder), await files.generationFolder(folder)];
-  const names = (await source.list(from)).filter((file) => isSnapshotName(file) || segmentFirstIndex(file) > 0);
+  const [from, to] = [
+    await new LogFiles(source).generationFolder(folder),
+    await files.generationFolder(folder),
+  ];
+  const names = (await source.list(from)).filter(
+    (file) => isSnapshotName(file) || segmentFirstIndex(file) > 0,
+  );
   const opened: DiskFile[] = [];
   try {
     for (const file of names) opened.push(await source.open(`${from}/${file}`, 'read'));
-    for (const [i, file] of opened.entries()) await copyFile(file, await target.open(`${to}/${names[i]}`, 'create'));
+    for (const [i, file] of opened.entries())
+      await copyFile(file, await target.open(`${to}/${names[i]}`, 'create'));
   } finally {
     for (const file of opened) await file.close();
   }
-  const { faults, report } = await checkLog({ folder, uid, descriptor }, { disk: target, yieldTurn, repairIndex: true, progress: () => {} });
+  const { faults, report } = await checkLog(
+    { folder, uid, descriptor },
+    { disk: target, yieldTurn, repairIndex: true, progress: () => {} },
+  );
   // As a start does, this cuts off half a write, marks the end and syncs the folder.
   const { state } = await stateAt(target, to, Buffer.from(uid, 'hex'), name, yieldTurn);
   return { state, fault: report?.damage.map(describeDamage)[0] ?? faults[0] ?? '' };
@@ -50,10 +63,13 @@ export async function copyLog(source: Disk, target: Disk, descriptor: LogDescrip
 async function copyFile(from: DiskFile, to: DiskFile): Promise<void> {
   const chunk = Buffer.allocUnsafe(CHUNK_SIZE);
   try {
-    for (let at = 0, count; (count = await from.read(chunk, 0, at === 0 ? SEGMENT_HEAD_SIZE : CHUNK_SIZE, at)) > 0; at += count) {
+    for (let at = 0; ; ) {
+      const count = await from.read(chunk, 0, at === 0 ? SEGMENT_HEAD_SIZE : CHUNK_SIZE, at);
+      if (count === 0) break;
       await to.write(chunk, 0, count, at);
       // The end was reached: what comes now is later than the call.
       if (at > 0 && count < CHUNK_SIZE) break;
+      at += count;
     }
     await to.sync();
   } finally {
