@@ -9,6 +9,7 @@ import { Access, openAccessFiles } from './access/access.ts';
 import { Audit } from './access/audit.ts';
 import { ACTIVE_VERSION_MAX } from './catalog/catalog.ts';
 import { ExpiryWatch, tlsPaths, tlsSource } from './access/certificate.ts';
+import { ForwardCertificates } from './access/forward-certificates.ts';
 import type { TlsFiles } from './access/certificate.ts';
 import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
@@ -199,6 +200,7 @@ async function bringUp(
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
     disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards,
+    forwardCertificates: new ForwardCertificates(configuredForwards),
   });
   await running.listen();
   await node.settleIn(config);
@@ -268,6 +270,7 @@ interface Parts {
   readonly node: Node;
   readonly service: NodeService;
   readonly features: Features;
+  readonly forwardCertificates: ForwardCertificates;
   readonly forwards: Forwards;
 }
 
@@ -455,6 +458,7 @@ class RunningSidecar implements Sidecar {
     this.#parts.trust.tls?.tick(nowMs);
     this.#parts.access.tick(nowMs);
     if (this.tls !== null) this.#expiry.tick(this.tls, this.#parts.logger);
+    this.#parts.forwardCertificates.tick(nowMs, this.#parts.logger);
     this.peers?.tick(nowMs);
     const isRetired = this.node.cluster?.standing.isRetired === true;
     if (isRetired && !this.#wasRetired) this.#retire();
@@ -492,6 +496,7 @@ class RunningSidecar implements Sidecar {
     return {
       settings, node, threadPool, listener: this.listener, peers: this.peers, gossip: this.#parts.gossip, indexBackend: disk.mapBackend, version: __SIDELOG_VERSION__,
       certificateExpiresMs: this.tls?.expiresMs ?? null,
+      forwardCertificates: this.#parts.forwardCertificates.expiries(),
       work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
       spool: this.#streams.spool,
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,

@@ -252,6 +252,27 @@ groups:
             Retention or a trim deleted them, or they were unreadable. Delivery and writes continue. The
             dead-letter log has their offsets. Give {{ $labels.log }} a budget in place of retention.
 
+      - alert: SidelogForwardCertificateEnds
+        expr: sidelog_forward_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of forward {{ $labels.forward }} expires within two weeks"
+          description: >-
+            After that its upstream refuses it, and records wait on {{ $labels.instance }}. Renew it with
+            `sidelog certs renew NAME`, and copy it there; no restart is needed.
+
+      # Every replica reports it, and the one that has heard last counts. Fit the hour to your senders.
+      - alert: SidelogSenderSilent
+        expr: min by (job, log, origin, identity) (sidelog_sender_silent_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.identity }} has sent nothing to {{ $labels.log }} for an hour"
+          description: >-
+            Writes continue. The sender is down, cut off or refused, or has nothing to send; its own
+            `sidelog forward list` says which. If it is gone permanently, run
+            `sidelog sender forget {{ $labels.log }} {{ $labels.origin }}`.
+
       - alert: SidelogGroupBehind
         expr: sidelog_group_oldest_age_seconds > 900
         for: 5m

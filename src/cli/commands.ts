@@ -10,6 +10,7 @@ import { dumpCommand } from './offline/dump.ts';
 import { groupCommands } from './groups/group.ts';
 import { workCommand } from './groups/work.ts';
 import { forwardCommands } from './forwards/commands.ts';
+import { senderCommands } from './senders/commands.ts';
 import { levelCommand } from './level.ts';
 import { logCommands } from './log.ts';
 import { nearest } from '../text/nearest.ts';
@@ -37,6 +38,7 @@ export const COMMANDS: readonly Command[] = [
   workCommand,
   ...groupCommands,
   ...forwardCommands,
+  ...senderCommands,
   statusCommand,
   readyCommand,
   levelCommand,

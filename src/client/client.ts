@@ -39,6 +39,7 @@ import {
   REMOVE_NODE, SUBSCRIBE, text, viewOf,
 } from './options.ts';
 import { Origins } from './origins.ts';
+import { Senders } from './senders.ts';
 import { Producer } from './producer.ts';
 import { receiptOf } from './producer-batch.ts';
 import { RawProducer } from './raw-producer.ts';
@@ -70,6 +71,8 @@ export type { PositionOptions, Positions } from './logs.ts';
 export type { RawProducerOptions } from './raw-producer.ts';
 export type { GroupAdmin } from './groups/admin.ts';
 export type { OriginCursor, OriginMove, OriginReceipt, Origins } from './origins.ts';
+export type { Senders } from './senders.ts';
+export type { Sender } from '../wire/senders.ts';
 export type * from './groups/types.ts';
 export type * from './types.ts';
 
@@ -108,6 +111,8 @@ export class Client {
   readonly groups: GroupAdmin;
   /** Appends that move a cursor of their sender, for copying records from elsewhere exactly once. */
   readonly origins: Origins;
+  /** Who forwards to a log, and when each sent last. */
+  readonly senders: Senders;
   readonly #workers: Workers;
   /** Watching and steering the forwards of the server. */
   readonly forwards: Forwards;
@@ -151,6 +156,7 @@ export class Client {
     this.positions = new Positions(this.#context);
     this.groups = new GroupAdmin(this.#context);
     this.origins = new Origins(this.#context);
+    this.senders = new Senders(this.#context);
     this.#workers = new Workers(this.#context);
     this.forwards = new Forwards(this.#context);
     if (options.direct) {

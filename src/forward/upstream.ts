@@ -108,4 +108,6 @@ export type Upstream = HttpUpstream | SidelogUpstream;
 export interface Forward {
   readonly settings: ForwardSettings;
   readonly upstream: Upstream;
+  /** The certificate that it presents now, in PEM. Throws RangeError while its files are bad. */
+  readonly certificate?: (() => string) | undefined;
 }

@@ -9,6 +9,7 @@ import { addKeys } from './logs/key-metrics.ts';
 import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
 import type { SidecarFacts } from './status.ts';
+import { addSenders } from './senders/metrics.ts';
 import { addWork } from './work-metrics.ts';
 
 /** Series of `sidelog_position_lag_records`. A node may have millions of positions, and a scrape must stay small. */
@@ -27,10 +28,14 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   if (facts.certificateExpiresMs !== null) {
     text.single('sidelog_certificate_expiry_timestamp_seconds', 'gauge', 'When the certificate that is served expires, in Unix time.', facts.certificateExpiresMs / 1000);
   }
+  const forwardExpiry = 'sidelog_forward_certificate_expiry_timestamp_seconds';
+  text.metric(forwardExpiry, 'gauge', 'When the certificate that a forward presents expires, in Unix time.');
+  for (const { forward, expiresMs } of facts.forwardCertificates) text.sample(forwardExpiry, expiresMs / 1000, { forward });
   addRequests(text, facts);
   addLogs(text, facts);
   addKeys(text, facts.node);
   addWork(text, facts.work);
+  addSenders(text, facts.work.senders);
   facts.spool.addMetrics(text);
   addRoom(text, facts);
   addPeers(text, facts);

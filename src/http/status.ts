@@ -4,6 +4,7 @@ import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/cluster/inspector.ts';
 import type { LogSlot } from '../node/opener.ts';
+import type { SenderStats } from '../node/sender-watch.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import type { Gossip } from '../membership/gossip.ts';
@@ -18,6 +19,7 @@ import type { Work } from './work-status.ts';
 
 /** In `sidelog status`. */
 const READERS_SHOWN = 100;
+const SENDERS_SHOWN = 100;
 export const GROUPS_SHOWN = 200;
 
 /** The answer of /status. `sidelog status` prints unknown fields of a newer server in JSON only. */
@@ -60,6 +62,9 @@ export interface Status {
   readonly groups: readonly GroupView[];
   /** The names of the other forwards in this node's settings. */
   readonly forwardsElsewhere: readonly string[];
+  /** Of the logs with a replica here: the senders that are silent longest, and how many each log has. */
+  readonly senders: SenderStats['silent'];
+  readonly senderCounts: SenderStats['counts'];
 }
 
 export interface SidecarFacts {
@@ -79,6 +84,8 @@ export interface SidecarFacts {
   readonly notReady: string | null;
   /** Unix ms; null without TLS. */
   readonly certificateExpiresMs: number | null;
+  /** The same for each forward that presents a certificate. */
+  readonly forwardCertificates: readonly { readonly forward: string; readonly expiresMs: number }[];
 }
 
 /** The replicas of this node. */
@@ -102,6 +109,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
   const slots = slotsByName(node);
   const forwards = localForwards(facts.work, settings.httpOpen);
   const configured = facts.work.forwards.configured.map(({ name }) => name);
+  const senders = facts.work.senders.stats(SENDERS_SHOWN);
   return {
     node: settings.nodeName,
     version: facts.version,
@@ -131,6 +139,8 @@ export function nodeStatus(facts: SidecarFacts): Status {
     forwards,
     groups: busiest(localGroups(facts.work), GROUPS_SHOWN),
     forwardsElsewhere: configured.filter((name) => !forwards.some((forward) => forward.name === name)),
+    senders: senders.silent,
+    senderCounts: senders.counts,
   };
 }
 

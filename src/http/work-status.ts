@@ -4,6 +4,7 @@
 import type { ForwardControl, ForwardStatus } from '../forward/control.ts';
 import { REFUSALS_IN_A_ROW } from '../forward/settings.ts';
 import type { LogGroupStats } from '../groups/service.ts';
+import type { SenderWatch } from '../node/sender-watch.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import type { GroupInfo } from '../wire/groups.ts';
 import type { Identity } from '../wire/session/ports.ts';
@@ -11,6 +12,7 @@ import type { Identity } from '../wire/session/ports.ts';
 export interface Work {
   readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
   readonly groups: { stats(): LogGroupStats[] };
+  readonly senders: Pick<SenderWatch, 'stats'>;
   /** Passes every policy. What is fetched with it is shown only to those who may describe all logs. */
   readonly identity: Identity;
 }

@@ -92,6 +92,13 @@ export interface Sight {
     readonly clockSuspect: boolean;
     readonly timeMs?: number | undefined;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];
+    readonly senders: readonly {
+      readonly log: string;
+      readonly origin: string;
+      readonly identity: string;
+      readonly silentMs: number;
+    }[];
+    readonly senderCounts: readonly { readonly log: string; readonly count: number }[];
     readonly readers: readonly {
       readonly log: string;
       readonly position: string;

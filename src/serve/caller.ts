@@ -17,6 +17,7 @@ import type { LogInfo, PositionInfo } from '../wire/messages.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
 import { appendOriginRequest, appendOriginResponse } from '../wire/origin.ts';
 import type { AppendOriginResponse } from '../wire/origin.ts';
+import { pageOf, SenderAction, type SenderPage, sendersRequest, sendersResponse } from '../wire/senders.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Answer } from '../wire/session/exchange.ts';
 import type {
@@ -235,6 +236,15 @@ export class Caller extends Exchange implements Logs {
 
   async putPosition({ log, logUid }: LogRef, name: string, offset: number, expected: number): Promise<void> {
     await this.#send(Op.PUT_POSITION, messages.putPositionRequest, { log, logUid, name, offset, expected });
+  }
+
+  async senders(ref: LogRef, after: string): Promise<SenderPage> {
+    const request = { ...ref, action: SenderAction.LIST, origin: after };
+    return pageOf(sendersResponse.read((await this.#read(Op.SENDERS, sendersRequest, request)).payload));
+  }
+
+  async forgetSender(ref: LogRef, origin: string): Promise<void> {
+    await this.#send(Op.SENDERS, sendersRequest, { ...ref, action: SenderAction.FORGET, origin });
   }
 
   get groups(): Groups {

@@ -18,6 +18,7 @@ import { appendOriginRequest, appendOriginResponse, isServerOrigin } from '../wi
 import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Client } from './client.ts';
+import { noteSender } from './senders.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { lacksVersion, repeatWithVersion } from './version.ts';
 
@@ -42,7 +43,8 @@ function handleAppend(service: NodeService, client: Client, id: number, payload:
   // The payload is valid only during this call, and the log may have to be opened first.
   const request = { ...given, check: ownCopy(given.check), batch: Buffer.from(given.batch) };
   service.withLog(client, op, id, request.log, request.logUid, 'produce', (replica, { deadlineMs }) => {
-    append(replica, request, deadlineMs).then(
+    const note = (): void => noteSender(service, replica, request.origin, client.session.identity);
+    append(replica, request, deadlineMs, note).then(
       (answer) => client.session.reply(id, op, (w) => appendOriginResponse.write(w, answer)),
       (error: unknown) => {
         if (!(error instanceof ProtocolError)) throw error;
@@ -73,6 +75,7 @@ async function append(
   replica: LogReplica,
   request: AppendOriginRequest,
   deadlineMs: number,
+  onAccepted: () => void,
 ): Promise<AppendOriginResponse> {
   const { modules, overlay, uid: logUid } = replica;
   const { origin, next, check, batch } = request;
@@ -86,6 +89,7 @@ async function append(
     return { cursor: stored.next, check: stored.check, baseOffset, nextOffset: baseOffset, logUid };
   }
   if (!hasRoom(replica, request)) throw refused(replica, ErrorCode.STORAGE_FULL);
+  onAccepted();
   if (batch.length === 0) modules.stage(ORIGINS, { origin, next, check });
   else modules.appendWith(ORIGINS, { origin, next, check }, batch);
   const { nextOffset } = overlay;

@@ -115,6 +115,8 @@ const OPS = {
   APPEND_EACH_ONCE: { code: 0x7b, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   LIST_FORWARD_LETTERS: { code: 0x78, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'none' },
   CHANGE_FORWARD_LETTERS: { code: 0x79, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
+  /** Private: the `sidelog sender` commands. */
+  SENDERS: { code: 0x7a, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: the `sidelog forward` commands. */
   FORWARD_CONTROL: { code: 0x7d, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */

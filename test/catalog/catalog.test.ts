@@ -255,7 +255,10 @@ test('a new type of control entry needs a new active version: an older follower 
   };
   assert.equal(Object.values(ControlType), typesOfVersion[ACTIVE_VERSION_MAX]);
   const modules = MODULES.map(({ id, activeVersion }) => `${id} from version ${activeVersion}`);
-  assert.equal(modules, ['1 from version 2', '2 from version 2', '3 from version 2']);
+  assert.equal(modules, [
+    '1 from version 2', '2 from version 2', '3 from version 2', '4 from version 3', '5 from version 3',
+    '6 from version 3',
+  ]);
 });
 
 test.run();

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/client.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { TestCluster } from '../support/cluster.ts';
 import {
@@ -72,6 +73,9 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_spool_refused: '7x55 8x5' }, 'SpoolRefuses'],
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
+  [{ sidelog_forward_certificate: '86400x60' }, 'ForwardCertificateEnds'],
+  [{ sidelog_sender_silent: '0+60x60' }],
+  [{ sidelog_sender_silent: '3000+60x60' }, 'SenderSilent'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
   [{ sidelog_group_blocked: '1x60' }, 'GroupBlocked'],
   [{ sidelog_group_dead: '0x55 1x5' }, 'GroupDeadLetters'],
@@ -94,15 +98,19 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
     const wanted = ['position="reader"', 'peer="n2"', 'peer="n3"', '\nsidelog_cluster_well 1\n'];
     return wanted.every((text) => scrape.includes(text));
   }, 60_000);
-  scrape += await samplesOfWork();
+  scrape += await samplesOfWork(certs);
   await endAll();
   // Which errors a start meets is chance.
   scrape = scrape.replace(/^sidelog_errors_total\{code="(?!LOG_NOT_FOUND).*\n/gm, '');
 });
 
-/** Of a node with an idle forward and a group. Only a log's leader has them. */
-async function samplesOfWork(): Promise<string> {
-  const { address } = await serve({ args: ['--forward', `out=http://127.0.0.1:${await freePort()}`] });
+/** Of a node with an idle forward, a group and a sender. Only a log's leader has them. */
+async function samplesOfWork(certs: string): Promise<string> {
+  const args = ['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`];
+  const { address } = await serve({ args });
+  const client = await connect(address);
+  await client.origins.append('default', [], { origin: 'box', expected: null, next: 1 });
+  await client.close();
   const create = ['group', 'create', 'out', 'mail', '--to', address];
   await until(async () => (await run(create)).code === 0, 60_000);
   await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
@@ -110,7 +118,7 @@ async function samplesOfWork(): Promise<string> {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(forward_|spool_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(forward_|spool_|sender|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

@@ -97,6 +97,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'wrong-password-counts-as-sent', 'a request that got 401 counts as delivered'),
   among('forwards', 'position-passes-open-requests', 'the position moves past parallel requests that have no answer yet'),
   among('forwards', 'lost-answer-sent-again', 'records whose answer was lost are sent again under a new origin'),
+  among('forwards', 'dead-letters-copied-first', 'a backup keeps a copy of a dead-letter log that is older than that of its source'),
   among('forwards', 'echoed-secret-shown', 'a secret that the upstream echoes is shown'),
   among('forwards', 'no-lag-while-retrying', 'a forward that retries reports no lag'),
   among('forwards', 'rejection-in-200-counts-as-sent', 'a 200 that rejects a record counts as delivered'),

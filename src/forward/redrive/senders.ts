@@ -2,6 +2,7 @@
 import { BatchBuilder } from '../../wire/batch.ts';
 import { Reader, Writer } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
+import { LETTER_ORIGIN_SUFFIX } from '../../wire/origin.ts';
 import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-outcome.ts';
 import { deliveryOf } from '../http-sender.ts';
 import type { OwnLetter } from '../letter-format.ts';
@@ -38,8 +39,6 @@ function httpLetterSender(
   };
 }
 
-/** After the forward's own origin. */
-export const LETTER_ORIGIN_SUFFIX = '/dead-letters';
 const CHECK_SIZE = 16;
 
 /** Exactly once, by a cursor of its own that counts the letters. Its check names the last of them. */

@@ -17,9 +17,10 @@ import { KEYS } from './keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './origins.ts';
 import { SCHEDULE } from './schedule.ts';
+import { SENDERS } from './senders.ts';
 
 /** In the order of their ids. */
-export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS, KEYS, SCHEDULE];
+export const MODULES: readonly AnyModule[] = [ORIGINS, GROUPS, FORWARDS, KEYS, SCHEDULE, SENDERS];
 
 export class ModuleStates {
   /** Made at first use. */

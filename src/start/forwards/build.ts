@@ -19,16 +19,23 @@ export function forwardsOf(settings: Settings, environment: Environment = proces
       checkDeadLetters(options, all);
       checkSpoolStatus(options, all);
       checkLoop(options, all, settings);
-      return { settings: options.settings, upstream: upstreamOf(options, settings.nodeName, environment) };
+      const tls = tlsOf(options);
+      const upstream = upstreamOf(options, tls, settings.nodeName, environment);
+      const certificate = options.usesTls && tls().cert !== undefined ? () => String(tls().cert) : undefined;
+      return { settings: options.settings, upstream, certificate };
     } catch (error) {
       throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
     }
   });
 }
 
-function upstreamOf(options: ForwardOptions, nodeName: string, environment: Environment): Upstream {
+function upstreamOf(
+  options: ForwardOptions,
+  tls: ReturnType<typeof tlsOf>,
+  nodeName: string,
+  environment: Environment,
+): Upstream {
   const { settings, target, timeoutMs, join, contentType, usesTls } = options;
-  const tls = tlsOf(options);
   const { proxy, connectNote } = chooseProxy(target, options.proxy, environment);
   if (target.kind === 'http') {
     if (proxy !== undefined && !usesTls && !options.allowsPlaintext && !isLoopback(hostOf(proxy))) {

@@ -10,6 +10,7 @@ import type * as jobs from '../jobs.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import { Durability, type From } from '../ops.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
+import type { SenderPage } from '../senders.ts';
 import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
 import type { Identity } from './ports.ts';
 import type { Schedules } from './schedules.ts';
@@ -202,6 +203,9 @@ export interface Logs {
   appendOnce(ref: LogRef, batches: KeyedBatch[], expectedOffset?: number): Promise<AppendEachOnceResponse>;
   /** Appends and moves an origin's cursor in one step (wire/origin.ts). */
   appendOrigin(ref: LogRef, append: OriginAppend): Promise<AppendOriginResponse>;
+  /** Those whose origins sort after `after`. */
+  senders(ref: LogRef, after: string): Promise<SenderPage>;
+  forgetSender(ref: LogRef, origin: string): Promise<void>;
   /** A node that is out of touch with the leader serves the records that it has, and fails at their end. */
   read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult>;
 

@@ -19,7 +19,7 @@ import { Connection } from '../../../src/tls/connection.ts';
 import { Turn } from '../../../src/tls/turn.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NodeService } from '../../../src/serve/service.ts';
-import { attachFeatures } from '../../../src/start/features.ts';
+import { attachFeatures, type Features } from '../../../src/start/features.ts';
 import { Session } from '../../../src/wire/session/session.ts';
 import type { SessionConfig } from '../../../src/wire/session/ports.ts';
 import { isOn } from '../mutants.ts';
@@ -86,6 +86,8 @@ export interface SimNodeEvents {
 }
 
 export class SimNode {
+  /** Of its last process. */
+  features: Features | null = null;
   readonly name: string;
   readonly clock: SimClock;
   readonly pace: DiskPace;
@@ -295,7 +297,7 @@ export class SimNode {
     if (process !== this.process) return;
     this.node = node;
     this.#service = new NodeService(node, { cluster: this.#nodeConfig(this.#identity), waitsMax: 16 });
-    attachFeatures(node, this.#service);
+    this.features = attachFeatures(node, this.#service);
     this.#trace.say(TraceKind.NODE, `${this.name} is up`);
     this.#tick(process);
     this.#events.up(this);
