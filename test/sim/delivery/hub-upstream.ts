@@ -1,11 +1,10 @@
 // The way from one process of the edge to a simulated hub. It stands in for src/upstream/sidelog.ts.
 import type { CursorAnswer, CursorAppend, SidelogUpstream } from '../../../src/forward/upstream.ts';
-import { LETTER_ORIGIN_SUFFIX } from '../../../src/forward/redrive/senders.ts';
 import { batchCount } from '../../../src/wire/batch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { appendOriginRequest, appendOriginResponse } from '../../../src/wire/origin.ts';
+import { appendOriginRequest, appendOriginResponse, LETTER_ORIGIN_SUFFIX } from '../../../src/wire/origin.ts';
 import type { Prng } from '../../support/prng.ts';
 import type { SimProcess } from '../node/process.ts';
 import { App } from './app.ts';
