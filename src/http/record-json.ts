@@ -44,16 +44,19 @@ export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16
 
 /** The JSON object of a record; headers as pairs, because a name may come twice. */
 export function formatJsonRecord(record: Omit<LogRecord, 'term'>): string {
-  return JSON.stringify({
-    offset: record.offset,
-    appendTime: record.appendTime,
+  return JSON.stringify({ offset: record.offset, appendTime: record.appendTime, ...jsonContentOf(record) });
+}
+
+/** The fields that a record has from its producer. */
+export function jsonContentOf(record: Omit<LogRecord, 'term' | 'offset' | 'appendTime'>): object {
+  return {
     ...(record.clientTime === 0 ? {} : { clientTime: record.clientTime }),
     ...(record.key === null ? {} : { key: textOf(record.key) }),
     ...(record.headers.length === 0
       ? {}
       : { headers: record.headers.map(([name, value]) => [name, textOf(value)]) }),
     value: record.value === null ? null : textOf(record.value),
-  });
+  };
 }
 
 function headersOf(headers: JsonValue | undefined, countMax: number): [string, Buffer][] | undefined {

@@ -14,7 +14,7 @@ import { NO_SLOT } from './core/slots.ts';
 import type { Journal } from './journal.ts';
 import type { EnterRequest, EnterResponse } from './messages.ts';
 
-/** Released records that have not entered. Others stay pending meanwhile, and can be cancelled. */
+/** Released records that have not entered. Others stay pending meanwhile, and can be canceled. */
 const ON_THEIR_WAY_MAX = 16_384;
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;

@@ -6,6 +6,7 @@ import type { LogReplica } from '../replica/replica.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../wire/bytes.ts';
 import { DIGEST_SIZE, digestOf } from '../wire/idempotency.ts';
 import type { ScheduleRequest } from '../wire/schedules.ts';
+import { fingerprintOfSchedule } from '../wire/schedules.ts';
 import type { RequestKey } from './core/keys.ts';
 
 /** Null for a request without a key. The hashes are short because a million of them are kept. */
@@ -17,7 +18,7 @@ export function identify(
   const digest = digestOf(idempotencyKey);
   digest[0] = 0;
   digest[1]! &= 0x1f;
-  const request = fingerprint ?? digestOf(`${flags} ${time} `, records);
+  const request = fingerprint ?? fingerprintOfSchedule({ flags, time }, records);
   return { hash: readU64(digest, 0) || 1, fingerprint: readU32(digestOf(request), 0) };
 }
 

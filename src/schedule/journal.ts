@@ -196,7 +196,7 @@ export class Journal {
       log: this.target,
       entries: end - from,
       reason,
-      effect: 'records that they scheduled are lost; those that they released or cancelled may enter again',
+      effect: 'records that they scheduled are lost; those that they released or canceled may enter again',
       remedy: 'check the disk, and look at "sidelog schedule list"',
     });
   }

@@ -90,7 +90,7 @@ function checkRoom({ book, replica, context, target }: Journal, count: number, s
 
 export function cancel(journal: Journal, ask: AskRequest, ids: number[]): Promise<wire.ScheduledOutcomes> {
   return change(journal, ask, ids, (granted) =>
-    journal.append([{ kind: EntryKind.CANCELLED, ids: granted }]),
+    journal.append([{ kind: EntryKind.CANCELED, ids: granted }]),
   );
 }
 
@@ -142,14 +142,14 @@ export async function cancelAll(journal: Journal): Promise<wire.ScheduledOutcome
     for (let from = 0; from < all.length; from += IDS_MAX) {
       journal.checkWrites();
       const ids = [...all.subarray(from, from + IDS_MAX)].filter((id) => table.findWaiting(id) !== NO_SLOT);
-      if (ids.length > 0) journal.append([{ kind: EntryKind.CANCELLED, ids }]);
+      if (ids.length > 0) journal.append([{ kind: EntryKind.CANCELED, ids }]);
       count += ids.length;
       await journal.committed();
     }
     if (count === 0) await journal.confirmed();
   } catch (error) {
     if (count === 0 || !(error instanceof ProtocolError) || error.outcomeUnknown) throw error;
-    const message = `only ${count} records were cancelled: ${error.message}`;
+    const message = `only ${count} records were canceled: ${error.message}`;
     throw new ProtocolError(ErrorCode.LEADERSHIP_LOST, { message });
   }
   return { count, outcomes: [] };

@@ -33,9 +33,7 @@ export function scheduleCalls(send: Send): Schedules {
 
   return {
     async add({ log, logUid }, { batch, due, idempotencyKey, fingerprint }) {
-      const when =
-        'at' in due ? { flags: 0, time: due.at } : { flags: wire.SCHEDULE_AFTER, time: due.afterMs };
-      const request = { log, logUid, ...when, idempotencyKey, fingerprint, batch };
+      const request = { log, logUid, ...wire.timeFieldsOf(due), idempotencyKey, fingerprint, batch };
       const { payload } = await send(Op.SCHEDULE, wire.scheduleRequest, request);
       const { flags, ...scheduled } = wire.scheduleResponse.read(payload);
       return { ...scheduled, isDuplicate: flags === wire.SCHEDULE_DUPLICATE };

@@ -21,7 +21,7 @@ import {
   u64OrNone,
 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
-import { idempotencyKeyField } from './idempotency.ts';
+import { digestOf, idempotencyKeyField } from './idempotency.ts';
 import { logUidTlv } from './messages.ts';
 
 /** Records that one log can have pending. */
@@ -30,6 +30,7 @@ export const PENDING_MAX = 1_000_000;
 export const AHEAD_MS_MAX = 3653 * 24 * 3600 * 1000;
 /** Ids in one request, and records in one page of a list. */
 export const SCHEDULED_AT_ONCE_MAX = 1_000;
+export const SCHEDULED_LISTED_DEFAULT = 100;
 
 /** SCHEDULE request flag: `time` counts from the moment at which the request is accepted. */
 export const SCHEDULE_AFTER = 1;
@@ -51,6 +52,18 @@ export const scheduleRequest = layoutWithTail(
   'batch',
 );
 export type ScheduleRequest = Values<typeof scheduleRequest>;
+
+export type DueTime = { readonly at: number } | { readonly afterMs: number };
+type TimeFields = Pick<ScheduleRequest, 'flags' | 'time'>;
+
+export function timeFieldsOf(due: DueTime): TimeFields {
+  return 'at' in due ? { flags: 0, time: due.at } : { flags: SCHEDULE_AFTER, time: due.afterMs };
+}
+
+/** What tells a repeat from another request, unless its sender gives a fingerprint. `records` are unpacked. */
+export function fingerprintOfSchedule({ flags, time }: TimeFields, records: Buffer): Buffer {
+  return digestOf(`${flags} ${time} `, records);
+}
 
 /** The records have the ids from `firstId` on, in their order. `due` is in Unix ms. */
 export const scheduleResponse = answer({
@@ -79,7 +92,7 @@ export const runScheduledRequest = layout({ log: name, ids: idsField }, { logUid
 
 export const ScheduledOutcome = {
   OK: 0,
-  /** It has entered its log or is on its way there, or was cancelled before, or there never was such a record. */
+  /** It has entered its log or is on its way there, or was canceled before, or there never was such a record. */
   NOT_PENDING: 1,
   /** Another identity has scheduled it, and this one is no administrator of the log. */
   NOT_YOURS: 2,

@@ -104,7 +104,7 @@ test('a book that is read from the log is the one that wrote it', () => {
     } else if (choice < 10 && life.waiting.size > 0) {
       // Also of a record that is released: that comes first, and counts.
       const id = prng.pick([...life.waiting.keys(), ...life.book.outbox.ids]);
-      life.append({ kind: EntryKind.CANCELLED, ids: [id] });
+      life.append({ kind: EntryKind.CANCELED, ids: [id] });
       life.waiting.delete(id);
     } else if (choice < 14) life.release(step, prng.between(1, 20));
     else if (choice < 17) life.book.entered(life.book.outbox.start.next + prng.between(0, 20));

@@ -200,7 +200,7 @@ test('a full target is waited for, and the budget of what waits refuses only new
   await shop.add(value, 1000);
 });
 
-test('scheduling takes produce, listing consume, and cancelling admin or the same identity', async () => {
+test('scheduling takes produce, listing consume, and canceling admin or the same identity', async () => {
   const rules = ['p,admin,*,admin', 'p,ann,jobs,produce', 'p,bob,jobs,produce', 'p,eve,jobs,consume'];
   const shop = await Shop.start({ policy: new FilePolicy(parseRules(rules.join('\n'))) });
   const [admin, ann, bob, eve] = ['admin', 'ann', 'bob', 'eve'].map((name) => shop.as(name).schedules);

@@ -22,6 +22,7 @@ import { itemsOf, jsonOf } from '../json-body.ts';
 import { afterByteOrderMark, batchOf, linesOf } from '../new-batch.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { formatJsonRecord, recordOf } from '../record-json.ts';
+import { DUE_QUERY, dueOf, scheduleRecords } from '../schedules/add.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { noteOf, traceOf } from '../stream-headers.ts';
 import { rangeError } from '../stream-read.ts';
@@ -59,6 +60,7 @@ export const APPEND_QUERY = {
     'lines',
   ]),
   expectedOffset: whole('Only if the log ends at this offset.'),
+  ...DUE_QUERY,
   logUid: LOG_UID,
 };
 
@@ -155,8 +157,11 @@ async function append(call: Call): Promise<void> {
   const {
     format = formatOf(headers['content-type']),
     expectedOffset = NONE,
+    at,
+    after,
     logUid,
   } = queryOf(call, APPEND_QUERY);
+  const due = dueOf(at, after);
   refuseConditions(headers, 'expectedOffset or logUid');
   if (headers['stream-expected-offset'] !== undefined) {
     throw new HttpError(400, 'Stream-Expected-Offset is for /v1/stream/: here it is ?expectedOffset=N');
@@ -166,6 +171,7 @@ async function append(call: Call): Promise<void> {
   const source = format === 'lines' ? linesOf(body) : jsonRecordsOf(body);
   const batch = call.keep(batchOf(source, note, traceOf(headers), ports.maxBatch));
   if (batch.length === 0) throw new HttpError(400, 'the body has no records: send one like {"value":"text"}');
+  if (due !== null) return scheduleRecords(call, { log, logUid }, { batch, expectedOffset }, source, due);
   const idempotency = idempotencyOf(headers, () => untracedFingerprint(headers, batch, source));
   const acked = await appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency);
   if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);

@@ -2,7 +2,7 @@
 // replicated. A leader makes it by reading the log, and then applies each entry that it appends.
 //
 // Invariant: of an id's release and its cancel, the first in the log counts. A record stays in the table
-// until it is cancelled or known to be in the target, and the log is needed from the lowest offset in it.
+// until it is canceled or known to be in the target, and the log is needed from the lowest offset in it.
 import type { Checkpoint, ScheduleCursor } from '../../replica/modules/schedule.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { BATCH_HEADER_SIZE, RECORD_FIXED_SIZE } from '../../wire/limits.ts';

@@ -8,7 +8,7 @@ import { readList, Reader, writeList, Writer } from '../../wire/bytes.ts';
 import { FieldError } from '../../wire/errors.ts';
 import type { RequestKey } from './keys.ts';
 
-export const EntryKind = { SCHEDULED: 1, RELEASED: 2, CANCELLED: 3 } as const;
+export const EntryKind = { SCHEDULED: 1, RELEASED: 2, CANCELED: 3 } as const;
 
 /** Of one entry, so that it fits the smallest batch that replicas take. */
 export const IDS_MAX = 4_096;
@@ -38,12 +38,12 @@ export interface ReleasedEntry {
   readonly ids: readonly number[];
 }
 
-export interface CancelledEntry {
-  readonly kind: typeof EntryKind.CANCELLED;
+export interface CanceledEntry {
+  readonly kind: typeof EntryKind.CANCELED;
   readonly ids: readonly number[];
 }
 
-export type Entry = ScheduledEntry | ReleasedEntry | CancelledEntry;
+export type Entry = ScheduledEntry | ReleasedEntry | CanceledEntry;
 
 export function encodeEntry(entry: Entry): Buffer {
   const w = new Writer(
@@ -92,7 +92,7 @@ export function decodeEntry(buffer: Buffer, start: number, end: number): Entry {
         entered: r.u64('entered'),
         ids: ids(),
       };
-    case EntryKind.CANCELLED:
+    case EntryKind.CANCELED:
       return { kind, ids: ids() };
     default:
       throw new FieldError('kind');

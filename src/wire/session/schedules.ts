@@ -1,8 +1,8 @@
 // The scheduled records of the typed service (logs.ts). Times are Unix ms.
-import type { ScheduledOutcome, ScheduledRecord, ScheduleStats } from '../schedules.ts';
+import type { DueTime, ScheduledOutcome, ScheduledRecord, ScheduleStats } from '../schedules.ts';
 import type { LogRef } from './logs.ts';
 
-export type DueTime = { readonly at: number } | { readonly afterMs: number };
+export type { DueTime };
 
 export interface NewScheduled {
   /** One batch, whose records are all due at the same time. */

@@ -9,7 +9,7 @@ export interface Fate {
   due: number;
   /** Whether it was stored: 'maybe' after an answer was lost. */
   stored: 'yes' | 'no' | 'maybe';
-  cancelled: 'yes' | 'no' | 'maybe';
+  canceled: 'yes' | 'no' | 'maybe';
   /** RUN_SCHEDULED has named it. */
   mayBeEarly: boolean;
   /** It was pending in a backup that was restored. */
@@ -28,7 +28,7 @@ export class Fates {
       id: 0,
       due,
       stored: 'maybe',
-      cancelled: 'no',
+      canceled: 'no',
       mayBeEarly: false,
       mayEnterTwice: false,
       entered: 0,
@@ -40,7 +40,7 @@ export class Fates {
   /** Those that must still enter, or are still pending. */
   get owed(): Fate[] {
     return [...this.all.values()].filter(
-      (fate) => fate.stored === 'yes' && fate.cancelled === 'no' && fate.entered === 0,
+      (fate) => fate.stored === 'yes' && fate.canceled === 'no' && fate.entered === 0,
     );
   }
 
@@ -58,12 +58,12 @@ export class Fates {
   }
 
   judge(fate: Fate): void {
-    const { entered, stored, cancelled, mayEnterTwice } = fate;
+    const { entered, stored, canceled, mayEnterTwice } = fate;
     demand(entered <= (mayEnterTwice ? 2 : 1), 'once', () => `${nameOf(fate)} has entered ${entered} times`);
     demand(
-      entered === 0 || cancelled !== 'yes',
+      entered === 0 || canceled !== 'yes',
       'cancel',
-      () => `${nameOf(fate)} was cancelled, and has entered`,
+      () => `${nameOf(fate)} was canceled, and has entered`,
     );
     demand(entered === 0 || stored !== 'no', 'I12', () => `${nameOf(fate)} was refused, and has entered`);
   }
@@ -75,7 +75,7 @@ export class Fates {
       for (const fate of this.all.values()) {
         const then = before.get(fate.value);
         if (then?.stored !== 'yes' && fate.stored === 'yes') fate.stored = 'maybe';
-        if (then?.cancelled !== 'yes' && fate.cancelled === 'yes') fate.cancelled = 'maybe';
+        if (then?.canceled !== 'yes' && fate.canceled === 'yes') fate.canceled = 'maybe';
         fate.mayEnterTwice = then !== undefined;
       }
     };

@@ -94,10 +94,10 @@ export class Planner {
       await this.#app.call(Op.RUN_SCHEDULED, wire.runScheduledRequest, request, answer);
       return;
     }
-    fate.cancelled = 'maybe';
+    fate.canceled = 'maybe';
     const outcome = await this.#app.call(Op.CANCEL_SCHEDULED, wire.cancelScheduledRequest, request, answer);
-    if (outcome.ok) fate.cancelled = outcome.value.outcomes[0] === wire.ScheduledOutcome.OK ? 'yes' : 'no';
-    else if (!outcome.error.outcomeUnknown) fate.cancelled = 'no';
+    if (outcome.ok) fate.canceled = outcome.value.outcomes[0] === wire.ScheduledOutcome.OK ? 'yes' : 'no';
+    else if (!outcome.error.outcomeUnknown) fate.canceled = 'no';
     this.#fates.judge(fate);
   }
 }

@@ -1,0 +1,67 @@
+// `sidelog produce --at` and `--after`: the server keeps the records until they are due. All of the input is one
+// request, so that it is scheduled whole or not at all.
+import type { Client } from '../../client/client.ts';
+import { TIMER_MS_MAX } from '../../client/options.ts';
+import { parseTime } from '../../text/units.ts';
+import type { DueTime } from '../../wire/schedules.ts';
+import type { ExitCode, OptionSpecs, OptionValues } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
+import { parsedOption } from '../connection.ts';
+import { parseMoment } from '../moment.ts';
+import { counted, printResult } from '../output.ts';
+import { formatDue } from '../schedules/describe.ts';
+import type { OncePlan } from './once.ts';
+import { batchOfInput, OF_STREAMS } from './once.ts';
+
+export const DUE_OPTIONS: OptionSpecs = {
+  at: { type: 'string', hint: 'TIME', help: 'enter the log at this time, as 2027-03-01T09:00Z (see below)' },
+  after: { type: 'string', hint: 'TIME', help: 'enter the log after this time, as 10m or 1h30m' },
+};
+
+export const DUE_DETAILS = `--at and --after schedule all of the input as one batch, and print
+{"records":N,"firstId":N,"due":MS,"duplicate":false}. A time without a zone is UTC, and one in the
+past means now. See: sidelog schedule list`;
+
+const A_DELAY = 'a duration with its unit, such as 30s, 10m or 1h30m; for a time of day use --at';
+
+/** Undefined for a plain append. Throws CliError. */
+export function dueOption(values: OptionValues): DueTime | undefined {
+  const option = Object.keys(DUE_OPTIONS).find((name) => values[name] !== undefined);
+  if (option === undefined) return undefined;
+  const other = ['after', 'expect', ...OF_STREAMS].find((name) => name !== option && values[name] !== undefined);
+  if (other !== undefined) throw new CliError(`--${option} and --${other} do not go together`, Exit.usage);
+  if (option === 'at') return { at: parsedOption(values, option, parseTime)! };
+  return { afterMs: parsedOption(values, option, parseDelay)! };
+}
+
+/** Throws RangeError. */
+function parseDelay(text: string): number {
+  if (text === '0') return 0;
+  const moment = parseMoment(text, A_DELAY);
+  if ('agoMs' in moment && !text.endsWith('ago')) return moment.agoMs;
+  throw new RangeError(A_DELAY);
+}
+
+export async function produceLater(
+  client: Client,
+  plan: OncePlan,
+  when: DueTime,
+  idempotencyKey: Buffer | undefined,
+  values: OptionValues,
+): Promise<ExitCode> {
+  const { log, fence } = plan;
+  const advice = 'with --at or --after all of the input is one batch; split a long input';
+  const batch = await batchOfInput(plan, client.server!.maxBatch, advice);
+  const timeoutMs = Math.max(1, Math.min(plan.timeoutMs, TIMER_MS_MAX));
+  const time = 'at' in when ? { at: new Date(when.at) } : when;
+  const receipt = await client.schedules.addBatch(log, batch, { ...time, idempotencyKey, fence, timeoutMs });
+  const { firstId, count: records, due, duplicate } = receipt;
+  const ids = records === 1 ? `id ${firstId}` : `ids ${firstId} to ${firstId + records - 1}`;
+  const hasPassed = 'at' in when && when.at < due;
+  const place = `due ${hasPassed ? 'at once, since that time has passed' : formatDue(due)}: ${ids}`;
+  const summary = duplicate
+    ? `Nothing was scheduled: log "${log}" has this request already, ${place}.`
+    : `Scheduled ${counted(records, 'record')} for log "${log}", ${place}.`;
+  printResult(values, { records, firstId, due, duplicate }, summary);
+  return Exit.ok;
+}

@@ -1,0 +1,155 @@
+// `sidelog schedule …`: list the pending records of a log, and cancel or run some.
+import type { Client, ScheduledRecord, ScheduleOutcome, SchedulePage } from '../../client/client.ts';
+import { jsonContentOf } from '../../http/record-json.ts';
+import { SCHEDULED_AT_ONCE_MAX, SCHEDULED_LISTED_DEFAULT } from '../../wire/schedules.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
+import { numberOption, withClient } from '../connection.ts';
+import { COMMON_OPTIONS, YES_OPTION } from '../groups/arguments.ts';
+import { confirm } from '../log.ts';
+import { counted, printResult, printRows, wantsJson } from '../output.ts';
+import { printJson, writeStderr } from '../stdout.ts';
+import { describeBlocked, SCHEDULED_COLUMNS } from './describe.ts';
+
+/** The rows of a table are kept until they are printed. */
+const LIMIT_MAX = 100_000;
+/** Of a key or value, for a table. */
+const SHOWN_SIZE = 256;
+
+const DONE = { cancel: 'is canceled', run: 'enters the log now' } as const;
+
+const WHY_NOT: Readonly<Record<Exclude<ScheduleOutcome, 'ok'>, string>> = {
+  'not-pending': 'is not pending: it has entered the log, was canceled, or never existed',
+  'not-yours': 'was scheduled by another identity: ask an administrator of the log',
+};
+
+const OF_IDS = `It takes admin on the log, or the identity that scheduled the record. A record that cannot be
+changed is named on stderr, the others are changed, and the exit code is 1.`;
+
+export const scheduleCommands: readonly Command[] = [
+  {
+    name: 'schedule list',
+    operands: 'LOG',
+    arity: [1, 1],
+    summary: 'list the records that wait for their time, the next one first',
+    options: {
+      limit: { type: 'string', hint: 'N', help: `records at most (default ${SCHEDULED_LISTED_DEFAULT})` },
+      ...COMMON_OPTIONS,
+    },
+    details: `Records are scheduled by produce:
+  sidelog produce jobs '{"remind":42}' --after 10m`,
+    run: list,
+  },
+  {
+    name: 'schedule cancel',
+    operands: 'LOG [ID…]',
+    arity: [1, Number.POSITIVE_INFINITY],
+    summary: 'cancel scheduled records, so that they never enter the log',
+    options: {
+      all: { type: 'boolean', help: 'all that are pending, in place of IDs' },
+      ...YES_OPTION,
+      ...COMMON_OPTIONS,
+    },
+    details: OF_IDS,
+    run: (input) => (input.values['all'] === true ? cancelAll(input) : change(input, 'cancel')),
+  },
+  {
+    name: 'schedule run',
+    operands: 'LOG ID…',
+    arity: [2, Number.POSITIVE_INFINITY],
+    summary: 'let scheduled records enter the log now',
+    options: COMMON_OPTIONS,
+    details: OF_IDS,
+    run: (input) => change(input, 'run'),
+  },
+];
+
+function list({ values, operands }: CommandInput): Promise<ExitCode> {
+  const log = operands[0]!;
+  const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? SCHEDULED_LISTED_DEFAULT;
+  return withClient(values, async (client) => {
+    const rows: ScheduledRecord[] = [];
+    const last = await eachPending(client, log, limit, (record) => {
+      if (wantsJson(values)) printJson(jsonOf(record));
+      else rows.push({ ...record, key: startOf(record.key), value: startOf(record.value), headers: [] });
+    });
+    if (!wantsJson(values)) printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no record that waits.`);
+    if (last.next !== null) {
+      writeStderr(`sidelog: ${counted(last.pending, 'record')} are pending; raise --limit to see more\n`);
+    }
+    if (last.blocked !== null) writeStderr(`sidelog: ${describeBlocked(log, last)}`);
+    return Exit.ok;
+  });
+}
+
+/** Resolves with the last page. */
+async function eachPending(
+  client: Client,
+  log: string,
+  limit: number,
+  visit: (record: ScheduledRecord) => void,
+): Promise<SchedulePage> {
+  let after: SchedulePage['next'] | undefined;
+  for (let left = limit; ; ) {
+    const query = { limit: Math.min(left, SCHEDULED_AT_ONCE_MAX), after: after ?? undefined };
+    const page = await client.schedules.list(log, query);
+    page.records.forEach(visit);
+    left -= page.records.length;
+    after = page.next;
+    if (after === null || left === 0) return page;
+  }
+}
+
+function jsonOf(record: ScheduledRecord): object {
+  const { id, due, scheduledBy, damaged } = record;
+  return { id, due, scheduledBy, ...jsonContentOf(record), ...(damaged && { damaged }) };
+}
+
+function startOf(bytes: Buffer | null): Buffer | null {
+  return bytes && Buffer.from(bytes.subarray(0, SHOWN_SIZE));
+}
+
+function change({ values, operands }: CommandInput, action: keyof typeof DONE): Promise<ExitCode> {
+  const [log, ...written] = operands as [string, ...string[]];
+  if (written.length === 0) throw new CliError('give the ID of a record, or --all', Exit.usage);
+  const ids = written.map(idOf);
+  return withClient(values, async (client) => {
+    let code: ExitCode = Exit.ok;
+    for (let from = 0; from < ids.length; from += SCHEDULED_AT_ONCE_MAX) {
+      const part = ids.slice(from, from + SCHEDULED_AT_ONCE_MAX);
+      for (const [i, outcome] of (await client.schedules[action](log, part)).entries()) {
+        tell(values, { log, id: part[i]!, action }, outcome);
+        if (outcome !== 'ok') code = Exit.failed;
+      }
+    }
+    return code;
+  });
+}
+
+function tell(
+  values: OptionValues,
+  result: { log: string; id: number; action: keyof typeof DONE },
+  outcome: ScheduleOutcome,
+): void {
+  if (outcome === 'ok') printResult(values, result, `Record ${result.id} ${DONE[result.action]}.`);
+  else writeStderr(`sidelog: record ${result.id} ${WHY_NOT[outcome]}\n`);
+}
+
+function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
+  const [log, id] = operands as [string, string?];
+  if (id !== undefined) throw new CliError('--all and an ID do not go together', Exit.usage);
+  return withClient(values, async (client) => {
+    const { pending } = await client.schedules.describe(log);
+    const loss = `log "${log}" has ${counted(pending, 'scheduled record')}, which will never enter it`;
+    if (pending > 0) await confirm(values, loss);
+    const canceled = pending > 0 ? await client.schedules.cancelAll(log) : 0;
+    printResult(values, { log, canceled }, `Canceled ${counted(canceled, 'record')}.`);
+    return Exit.ok;
+  });
+}
+
+/** Throws CliError (usage). */
+function idOf(text: string): number {
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new CliError(`ID: "${text}" is not accepted; expected an id as schedule list shows it`, Exit.usage);
+}
