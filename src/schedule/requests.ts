@@ -89,9 +89,7 @@ function checkRoom({ book, replica, context, target }: Journal, count: number, s
 }
 
 export function cancel(journal: Journal, ask: AskRequest, ids: number[]): Promise<wire.ScheduledOutcomes> {
-  return change(journal, ask, ids, (granted) =>
-    journal.append([{ kind: EntryKind.CANCELED, ids: granted }]),
-  );
+  return change(journal, ask, ids, (granted) => journal.append([{ kind: EntryKind.CANCELED, ids: granted }]));
 }
 
 export function run(

@@ -53,7 +53,10 @@ test('the client schedules, pages, cancels and runs', async () => {
   const receipt = await client.schedule(log, records, options);
   const { firstId: id } = receipt;
   assert.equal(receipt, { firstId: id, count: 3, due: NINE, duplicate: false });
-  assert.equal(await client.schedule(log, records, { ...options, at: NINE }), { ...receipt, duplicate: true });
+  assert.equal(await client.schedule(log, records, { ...options, at: NINE }), {
+    ...receipt,
+    duplicate: true,
+  });
   const first = await client.schedules.list(log, { limit: 2 });
   const second = await client.schedules.list(log, { after: first.next });
   assert.equal([first.records.length, `${second.records[0].value}`, second.next], [2, 'c', null]);
@@ -93,7 +96,13 @@ test('HTTP schedules, pages, cancels and runs', async () => {
   const last = (await http(`${path}?cursor=${page.cursor}`)).json;
   assert.equal([last.records.map(({ value }) => value), last.cursor], [['c'], null]);
   const statuses = [];
-  for (const [end, method] of [[id, 'DELETE'], [id, 'DELETE'], [id, 'GET'], [`${id + 1}/run`, 'POST'], ['x', 'GET']]) {
+  for (const [end, method] of [
+    [id, 'DELETE'],
+    [id, 'DELETE'],
+    [id, 'GET'],
+    [`${id + 1}/run`, 'POST'],
+    ['x', 'GET'],
+  ]) {
     statuses.push((await http(`${path}/${end}`, method)).status);
   }
   assert.equal(statuses, [204, 404, 404, 204, 400]);
@@ -104,12 +113,20 @@ test('HTTP schedules, pages, cancels and runs', async () => {
 test('a key is the same whichever way it comes in, and whatever its trace', async () => {
   const log = await newLog();
   const post = (query, headers) => {
-    return http(`/v1/logs/${log}/records?${query}`, 'POST', { value: 'a' }, { 'idempotency-key': 'k', ...headers });
+    return http(
+      `/v1/logs/${log}/records?${query}`,
+      'POST',
+      { value: 'a' },
+      { 'idempotency-key': 'k', ...headers },
+    );
   };
   const first = await post('after=10m', TRACE('1'));
   const again = await post('after=600s', TRACE('2'));
   assert.equal(again.json, { ...first.json, duplicate: true });
-  assert.equal([first, again].map(({ headers }) => headers.get('idempotency-status')), ['stored', 'duplicate']);
+  assert.equal(
+    [first, again].map(({ headers }) => headers.get('idempotency-status')),
+    ['stored', 'duplicate'],
+  );
   const receipt = await client.schedule(log, { value: 'a' }, { afterMs: 10 * MINUTE, idempotencyKey: 'k' });
   assert.equal([receipt.firstId, receipt.duplicate], [first.json.firstId, true]);
   assert.is((await post('after=11m')).status, 422);
@@ -141,7 +158,11 @@ test('the spool keeps a request until it is due, and its query and no Sidelog he
   const again = await http('/v1/spool/hooks/remind?after=x', 'POST', 'later', headers);
   assert.equal([first.status, again.headers.get('idempotency-status')], [200, 'duplicate']);
   for (const after of ['soon', '4000d']) {
-    assert.is((await http('/v1/spool/hooks', 'POST', 'never', { 'sidelog-after': after })).status, 400, after);
+    assert.is(
+      (await http('/v1/spool/hooks', 'POST', 'never', { 'sidelog-after': after })).status,
+      400,
+      after,
+    );
   }
   await http('/v1/spool/hooks', 'POST', 'soon', { 'sidelog-after': '50ms' });
   await until(() => receiver.requests.length === 1);
@@ -150,17 +171,28 @@ test('the spool keeps a request until it is due, and its query and no Sidelog he
   await client.schedules.run('hooks', id);
   await until(() => receiver.requests.length === 2);
   const got = receiver.requests.map(({ url, body, headers }) => [url, `${body}`, headers['sidelog-at']]);
-  assert.equal(got, [['/in', 'soon', undefined], ['/in/remind?after=x', 'later', undefined]]);
+  assert.equal(got, [
+    ['/in', 'soon', undefined],
+    ['/in/remind?after=x', 'later', undefined],
+  ]);
   assert.not.match(server.output.stderr, /sidelog-(at|after)/);
 });
 
 test('the command line schedules, lists, runs and cancels', async () => {
   const log = await newLog();
-  const produced = JSON.parse((await cli(['produce', log, '--at', `${NEXT_YEAR} 09:00`], 'a\nb\nc\n')).stdout);
+  const produced = JSON.parse(
+    (await cli(['produce', log, '--at', `${NEXT_YEAR} 09:00`], 'a\nb\nc\n')).stdout,
+  );
   const { firstId: id } = produced;
   assert.equal(produced, { records: 3, firstId: id, due: NINE, duplicate: false });
   const listed = await cli(['schedule', 'list', log, '--limit', '2']);
-  assert.equal(`${listed.stdout}`.trim().split('\n').map((line) => JSON.parse(line).value), ['a', 'b']);
+  assert.equal(
+    `${listed.stdout}`
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line).value),
+    ['a', 'b'],
+  );
   assert.match(listed.stderr, '3 records are pending');
   const ran = await cli(['schedule', 'run', log, '7', `${id + 1}`]);
   assert.equal([ran.code, JSON.parse(ran.stdout).id], [1, id + 1]);
@@ -175,7 +207,12 @@ test('produce reads --after as --since does, and refuses what could be misread',
   const before = Date.now();
   const { due } = JSON.parse((await cli(['produce', log, 'x', '--after', '1h30m'])).stdout);
   assert.is(Math.round((due - before) / (10 * MINUTE)), 9);
-  const wrong = [['--after', '10'], ['--after', '5m ago'], ['--at', '2031-02-30'], ['--after', '1s', '--expect', '0']];
+  const wrong = [
+    ['--after', '10'],
+    ['--after', '5m ago'],
+    ['--at', '2031-02-30'],
+    ['--after', '1s', '--expect', '0'],
+  ];
   for (const args of wrong) assert.is((await cli(['produce', log, 'x', ...args])).code, 2, args.join(' '));
   assert.is((await client.schedules.describe(log)).pending, 1);
 });
@@ -185,7 +222,10 @@ test('the status and the metrics tell what is pending, by the name of the target
   await client.schedule(log, [{ value: 'a' }, { value: 'b' }], { at: NINE });
   const { schedules } = (await http('/status')).json;
   const view = { log, pending: 2, nextDue: NINE, lateMs: 0, blocked: null };
-  assert.equal(schedules.find((one) => one.log === log), view);
+  assert.equal(
+    schedules.find((one) => one.log === log),
+    view,
+  );
   const { text } = await http('/metrics');
   assert.match(text, `sidelog_scheduled_records{log="${log}"} 2\n`);
   assert.match(text, `sidelog_scheduled_next_due_timestamp_seconds{log="${log}"} ${NINE / 1000}\n`);

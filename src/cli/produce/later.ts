@@ -28,7 +28,9 @@ const A_DELAY = 'a duration with its unit, such as 30s, 10m or 1h30m; for a time
 export function dueOption(values: OptionValues): DueTime | undefined {
   const option = Object.keys(DUE_OPTIONS).find((name) => values[name] !== undefined);
   if (option === undefined) return undefined;
-  const other = ['after', 'expect', ...OF_STREAMS].find((name) => name !== option && values[name] !== undefined);
+  const other = ['after', 'expect', ...OF_STREAMS].find(
+    (name) => name !== option && values[name] !== undefined,
+  );
   if (other !== undefined) throw new CliError(`--${option} and --${other} do not go together`, Exit.usage);
   if (option === 'at') return { at: parsedOption(values, option, parseTime)! };
   return { afterMs: parsedOption(values, option, parseDelay)! };

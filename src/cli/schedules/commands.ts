@@ -73,7 +73,8 @@ function list({ values, operands }: CommandInput): Promise<ExitCode> {
       if (wantsJson(values)) printJson(jsonOf(record));
       else rows.push({ ...record, key: startOf(record.key), value: startOf(record.value), headers: [] });
     });
-    if (!wantsJson(values)) printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no record that waits.`);
+    if (!wantsJson(values))
+      printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no record that waits.`);
     if (last.next !== null) {
       writeStderr(`sidelog: ${counted(last.pending, 'record')} are pending; raise --limit to see more\n`);
     }

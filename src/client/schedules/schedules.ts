@@ -171,9 +171,13 @@ async function outcomesOf(
   send: (ids: number[]) => Promise<wire.ScheduledOutcomes>,
 ): Promise<ScheduleOutcome | ScheduleOutcome[]> {
   const isList = Array.isArray(given);
-  const ids = isList ? Array.from(given, (id, i) => checkNumber(`ids[${i}]`, id)) : [checkNumber('id', given)];
+  const ids = isList
+    ? Array.from(given, (id, i) => checkNumber(`ids[${i}]`, id))
+    : [checkNumber('id', given)];
   if (ids.length > wire.SCHEDULED_AT_ONCE_MAX) {
-    throw new RangeError(`${ids.length} ids are not accepted; expected at most ${wire.SCHEDULED_AT_ONCE_MAX}`);
+    throw new RangeError(
+      `${ids.length} ids are not accepted; expected at most ${wire.SCHEDULED_AT_ONCE_MAX}`,
+    );
   }
   if (ids.length === 0) return [];
   const outcomes = (await send(ids)).outcomes.map((code) => OUTCOMES[code] ?? 'not-pending');

@@ -78,7 +78,10 @@ export async function scheduleRecords(
 ): Promise<void> {
   if (expectedOffset !== NONE || isNoted(batch, 0)) {
     const others = 'expectedOffset, Producer-Id, Stream-Seq or Stream-Closed';
-    throw new HttpError(400, `at and after do not go with ${others}: to repeat safely, send an Idempotency-Key`);
+    throw new HttpError(
+      400,
+      `at and after do not go with ${others}: to repeat safely, send an Idempotency-Key`,
+    );
   }
   // A retry has a trace of its own, and is a repeat all the same.
   const idempotency = idempotencyOf(call.request.headers, () => {

@@ -21,7 +21,11 @@ const GAUGES: readonly Gauge[] = [
     'When the first of them is due, in Unix time; no sample without one.',
     ({ nextDue }) => (nextDue === null ? null : nextDue / 1000),
   ],
-  ['sidelog_scheduled_late_seconds', 'For how long the first of them has been due.', (view) => view.lateMs / 1000],
+  [
+    'sidelog_scheduled_late_seconds',
+    'For how long the first of them has been due.',
+    (view) => view.lateMs / 1000,
+  ],
 ];
 
 /** By the name of the log. */

@@ -1,7 +1,17 @@
 // The routes of scheduled records, with their part of the OpenAPI document.
 import { LOG_QUERY } from '../logs/log-routes.ts';
 import { inQuery, LOG_NAME, OF_BODIES, OF_READS, ok, responses } from '../openapi/parts.ts';
-import { answerOf, count, flag, LOG_UID, listOf, orNull, RECORD_PARTS, ref, STRING } from '../openapi/schemas.ts';
+import {
+  answerOf,
+  count,
+  flag,
+  LOG_UID,
+  listOf,
+  orNull,
+  RECORD_PARTS,
+  ref,
+  STRING,
+} from '../openapi/schemas.ts';
 import type { RouteTable } from '../route-table.ts';
 import { ALL_SCHEDULED, LIST_QUERY, ONE_SCHEDULED, RUN_SCHEDULED, SCHEDULED_ID } from './routes.ts';
 
