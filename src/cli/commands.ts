@@ -21,6 +21,7 @@ import { produceCommand } from './produce.ts';
 import { readyCommand } from './ready.ts';
 import { recoverCommand } from './offline/recover.ts';
 import { runCommand } from './run.ts';
+import { scheduleCommands } from './schedules/commands.ts';
 import { serveCommand } from './serve.ts';
 import { statusCommand } from './status.ts';
 import { tokenCommands } from './token.ts';
@@ -33,6 +34,7 @@ export const COMMANDS: readonly Command[] = [
   completionCommand(() => COMMANDS),
   produceCommand,
   consumeCommand,
+  ...scheduleCommands,
   ...logCommands,
   ...positionCommands,
   workCommand,

@@ -15,6 +15,7 @@ import { formattingIn, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
 import { counted, JSON_OPTION, printResult } from './output.ts';
+import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater } from './produce/later.ts';
 import { idempotencyKeyOption, produceOnce } from './produce/once.ts';
 import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
@@ -53,6 +54,7 @@ export const produceCommand: Command = {
     producer: { type: 'string', hint: 'NAME', help: 'idempotent producer: retries and reconnects never double a record' },
     resume: { type: 'string', hint: 'NAME', help: 'the input starts at its first line again: leave out what is stored of it (see below)' },
     'idempotency-key': { type: 'string', hint: 'KEY', help: 'a repeat with this key stores nothing (see below)' },
+    ...DUE_OPTIONS,
     expect: { type: 'string', hint: 'OFFSET', help: 'append only if the next offset is this one' },
     fence: { type: 'string', hint: 'N', help: "the log's fence token" },
     input: { type: 'string', hint: 'FORMAT', choices: INPUT_FORMATS, help: INPUT_HELP },
@@ -82,13 +84,18 @@ input from its first line; the server knows how many lines it has under NAME. A 
 without a newline is skipped until it is complete. Each line is a batch of its own.
 
 --idempotency-key KEY makes all of the input one append. A repeat within the log's window (10m
-unless set) stores nothing and prints "duplicate":true. Other input with that key is refused.`,
+unless set) stores nothing and prints "duplicate":true. Other input with that key is refused.
+
+${DUE_DETAILS}`,
   run(input) {
     const plan = planOf(input);
     const connectTimeoutMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, plan.timeoutMs));
     const key = idempotencyKeyOption(input.values);
-    const send = (client: Client): Promise<ExitCode> =>
-      key === undefined ? produce(client, plan, input.values) : produceOnce(client, plan, key, input.values);
+    const due = dueOption(input.values);
+    const send = (client: Client): Promise<ExitCode> => {
+      if (due !== undefined) return produceLater(client, plan, due, key, input.values);
+      return key === undefined ? produce(client, plan, input.values) : produceOnce(client, plan, key, input.values);
+    };
     return withClient(input.values, send, { connectTimeoutMs });
   },
 };

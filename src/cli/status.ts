@@ -8,6 +8,7 @@ import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.t
 import type { ServerOptions } from './connection.ts';
 import { formatAge } from './output.ts';
 import { fetchPage } from './page.ts';
+import { describeSchedules } from './schedules/describe.ts';
 import { describeWork } from './status-work.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
@@ -65,7 +66,7 @@ function describe(status: Status): string {
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
   ];
-  return formatTable(rows) + describeWork(status) + describeReaders(status);
+  return formatTable(rows) + describeWork(status) + describeSchedules(status) + describeReaders(status);
 }
 
 function describeClock({ timeMs }: Status): string {

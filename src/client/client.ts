@@ -45,6 +45,8 @@ import { receiptOf } from './producer-batch.ts';
 import { RawProducer } from './raw-producer.ts';
 import type { RawProducerOptions } from './raw-producer.ts';
 import { Routes } from './routes.ts';
+import { Schedules } from './schedules/schedules.ts';
+import type { ScheduleOptions, ScheduleReceipt } from './schedules/types.ts';
 import { Subscription } from './subscription.ts';
 import type {
   AppendOptions, CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProducerOptions, Receipt,
@@ -73,7 +75,9 @@ export type { GroupAdmin } from './groups/admin.ts';
 export type { OriginCursor, OriginMove, OriginReceipt, Origins } from './origins.ts';
 export type { Senders } from './senders.ts';
 export type { Sender } from '../wire/senders.ts';
+export type { Schedules } from './schedules/schedules.ts';
 export type * from './groups/types.ts';
+export type * from './schedules/types.ts';
 export type * from './types.ts';
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 10_000;
@@ -113,6 +117,8 @@ export class Client {
   readonly origins: Origins;
   /** Who forwards to a log, and when each sent last. */
   readonly senders: Senders;
+  /** Listing, canceling and running the records that wait for their time. */
+  readonly schedules: Schedules;
   readonly #workers: Workers;
   /** Watching and steering the forwards of the server. */
   readonly forwards: Forwards;
@@ -157,6 +163,7 @@ export class Client {
     this.groups = new GroupAdmin(this.#context);
     this.origins = new Origins(this.#context);
     this.senders = new Senders(this.#context);
+    this.schedules = new Schedules(this.#context);
     this.#workers = new Workers(this.#context);
     this.forwards = new Forwards(this.#context);
     if (options.direct) {
@@ -222,13 +229,17 @@ export class Client {
    * BATCH_TOO_LARGE, and CONNECTION_LOST with `outcomeUnknown`.
    */
   async produce(log: string, records: RecordInput | readonly RecordInput[], options?: AppendOptions): Promise<Receipt> {
-    const list = isList(records) ? records : [records];
-    if (list.length === 0 || list.length > BATCH_RECORDS_MAX) {
-      throw new RangeError(`${list.length} records are not accepted; expected 1 to ${BATCH_RECORDS_MAX}`);
-    }
-    const builder = new BatchBuilder(1024);
-    for (const record of list) builder.add(record);
-    return this.produceBatch(log, builder.finish(), options);
+    return this.produceBatch(log, batchOf(records), options);
+  }
+
+  /**
+   * Hands records to the server, which appends each to the log once when it is due. Resolves when they are kept as
+   * safely as produced ones. It is sent again only if it certainly had no effect, or has an `idempotencyKey`.
+   */
+  async schedule(
+    log: string, records: RecordInput | readonly RecordInput[], options: ScheduleOptions,
+  ): Promise<ScheduleReceipt> {
+    return this.schedules.addBatch(log, batchOf(records), options);
   }
 
   /** Writes a ready-made batch (see BatchBuilder), which must not change until the promise settles. */
@@ -370,6 +381,16 @@ export class Client {
     checkNumber('version', version, U16_MAX, 1);
     await exchange(this.#context, { op: Op.UPGRADE_CLUSTER, request: upgradeClusterRequest, answer: emptyResponse, retry: 'certain' }, { version });
   }
+}
+
+function batchOf(records: RecordInput | readonly RecordInput[]): Buffer {
+  const list = isList(records) ? records : [records];
+  if (list.length === 0 || list.length > BATCH_RECORDS_MAX) {
+    throw new RangeError(`${list.length} records are not accepted; expected 1 to ${BATCH_RECORDS_MAX}`);
+  }
+  const builder = new BatchBuilder(1024);
+  for (const record of list) builder.add(record);
+  return builder.finish();
 }
 
 function isList(records: RecordInput | readonly RecordInput[]): records is readonly RecordInput[] {

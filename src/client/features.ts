@@ -1,7 +1,13 @@
 // The parts of the protocol that not every server has. HELLO offers their bits, and the answer tells which
 // of them may be used on that connection.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_ORIGIN } from '../wire/features.ts';
+import {
+  FEATURE_GROUPS,
+  FEATURE_IDEMPOTENCY,
+  FEATURE_JOBS,
+  FEATURE_ORIGIN,
+  FEATURE_SCHEDULES,
+} from '../wire/features.ts';
 import type { ServerFeatures, ServerInfo } from './types.ts';
 
 export type Feature = keyof ServerFeatures;
@@ -10,6 +16,7 @@ const NAMES: Readonly<Record<Feature, string>> = {
   originCursor: 'origin cursors',
   groups: 'groups',
   jobs: 'the management of groups and jobs',
+  schedules: 'scheduled records',
   idempotencyKeys: 'idempotency keys',
 };
 
@@ -18,6 +25,7 @@ export function featuresOf(bits: number): ServerFeatures {
     originCursor: (bits & FEATURE_ORIGIN) !== 0,
     groups: (bits & FEATURE_GROUPS) !== 0,
     jobs: (bits & FEATURE_JOBS) !== 0,
+    schedules: (bits & FEATURE_SCHEDULES) !== 0,
     idempotencyKeys: (bits & FEATURE_IDEMPOTENCY) !== 0,
   };
 }

@@ -86,6 +86,7 @@ export interface ServerFeatures {
   readonly groups: boolean;
   /** Altering groups, snoozing, and handling single jobs. */
   readonly jobs: boolean;
+  readonly schedules: boolean;
   readonly idempotencyKeys: boolean;
 }
 

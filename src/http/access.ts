@@ -50,11 +50,11 @@ function isListed(origin: string, origins: ReadonlySet<string>): boolean {
 const REQUEST_HEADERS =
   'Authorization, Cache-Control, Content-Encoding, Content-Type, If-Match, If-None-Match, Last-Event-ID, ' +
   'Producer-Epoch, Producer-Id, Producer-Seq, Stream-Closed, Stream-Expected-Offset, Stream-Expires-At, ' +
-  'Stream-Seq, Stream-TTL, Traceparent, Tracestate, Idempotency-Key';
+  'Stream-Seq, Stream-TTL, Traceparent, Tracestate, Idempotency-Key, Sidelog-At, Sidelog-After';
 const ANSWER_HEADERS =
   'ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, Producer-Seq, Retry-After, ' +
   'Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, Stream-SSE-Data-Encoding, ' +
-  'Stream-TTL, Stream-Up-To-Date, WWW-Authenticate, Idempotency-Status';
+  'Stream-TTL, Stream-Up-To-Date, WWW-Authenticate, Idempotency-Status, Sidelog-Scheduled-Id';
 const PREFLIGHT_SECONDS = 600;
 
 /** Says which pages may read the answer: those of listed origins (the Fetch standard's CORS protocol). Call it after `refusalOf`. */

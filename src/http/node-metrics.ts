@@ -10,6 +10,7 @@ import { MetricsText } from './metrics.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
 import type { SidecarFacts } from './status.ts';
 import { addSenders } from './senders/metrics.ts';
+import { addSchedules } from './schedules/status.ts';
 import { addWork } from './work-metrics.ts';
 
 /** Series of `sidelog_position_lag_records`. A node may have millions of positions, and a scrape must stay small. */
@@ -36,6 +37,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   addKeys(text, facts.node);
   addWork(text, facts.work);
   addSenders(text, facts.work.senders);
+  addSchedules(text, facts.work);
   facts.spool.addMetrics(text);
   addRoom(text, facts);
   addPeers(text, facts);

@@ -14,6 +14,8 @@ import { addressWarning } from '../tls/own-address.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
+import { localSchedules } from './schedules/status.ts';
+import type { ScheduleView, ScheduleWork } from './schedules/status.ts';
 import { busiest, localForwards, localGroups } from './work-status.ts';
 import type { Work } from './work-status.ts';
 
@@ -65,13 +67,15 @@ export interface Status {
   /** Of the logs with a replica here: the senders that are silent longest, and how many each log has. */
   readonly senders: SenderStats['silent'];
   readonly senderCounts: SenderStats['counts'];
+  /** Of the logs whose scheduled records this node releases. */
+  readonly schedules: readonly ScheduleView[];
 }
 
 export interface SidecarFacts {
   readonly settings: Settings;
   readonly node: Node;
   readonly listener: Listener;
-  readonly work: Work;
+  readonly work: Work & ScheduleWork;
   readonly spool: SpoolWatch;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
@@ -141,6 +145,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     forwardsElsewhere: configured.filter((name) => !forwards.some((forward) => forward.name === name)),
     senders: senders.silent,
     senderCounts: senders.counts,
+    schedules: localSchedules(facts.work),
   };
 }
 

@@ -22,7 +22,7 @@ export interface OncePlan {
 }
 
 const OPTION = 'idempotency-key';
-const OF_STREAMS = ['producer', 'resume', 'batch', 'compression'];
+export const OF_STREAMS = ['producer', 'resume', 'batch', 'compression'];
 
 /** Undefined if none is given. Throws CliError. */
 export function idempotencyKeyOption(values: OptionValues): Buffer | undefined {
@@ -44,7 +44,8 @@ export async function produceOnce(
 ): Promise<ExitCode> {
   const startedMs = performance.now();
   const { log, fence, expect: expectedOffset } = plan;
-  const batch = await batchOfInput(plan, client.server!.maxBatch);
+  const advice = `with --${OPTION} all of the input is one batch; for a long input see --resume`;
+  const batch = await batchOfInput(plan, client.server!.maxBatch, advice);
   const timeoutMs = Math.min(plan.timeoutMs, TIMEOUT_MS_MAX);
   const receipt = await client.produceBatch(log, batch, { idempotencyKey, expectedOffset, fence, timeoutMs });
   const { baseOffset: firstOffset, nextOffset, duplicate } = receipt;
@@ -58,8 +59,12 @@ export async function produceOnce(
   return Exit.ok;
 }
 
-/** Rejects with CliError. */
-async function batchOfInput({ value, split, parse }: OncePlan, sizeMax: number): Promise<Buffer> {
+/** `advice` is for input that does not fit. Rejects with CliError. */
+export async function batchOfInput(
+  { value, split, parse }: OncePlan,
+  sizeMax: number,
+  advice: string,
+): Promise<Buffer> {
   const builder = new BatchBuilder();
   let number = 1;
   try {
@@ -76,7 +81,6 @@ async function batchOfInput({ value, split, parse }: OncePlan, sizeMax: number):
     if (syscall === 'read')
       throw new CliError(`cannot read stdin: ${message}`, Exit.failed, { cause: error });
     if (!(error instanceof RangeError || error instanceof TypeError)) throw error;
-    const advice = `with --${OPTION} all of the input is one batch; for a long input see --resume`;
     throw new CliError(`line ${number}: ${message}, and nothing was stored: ${advice}`);
   }
   if (builder.count === 0) throw new CliError('the input has no records, so nothing was stored');

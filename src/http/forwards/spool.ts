@@ -20,6 +20,7 @@ import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import { batchOf } from '../new-batch.ts';
+import { dueInHeaders, isDueHeader, schedule } from '../schedules/add.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { refusalOf } from '../stream-write.ts';
 import { digestOf } from '../../wire/idempotency.ts';
@@ -41,6 +42,7 @@ async function spool(call: Call): Promise<void> {
   if (request.method === 'PUT' && !settings.allowsPut) {
     throw new HttpError(409, `log ${log} takes no PUT: send a POST, or set its forward's allowPut`);
   }
+  const due = dueInHeaders(request.headers);
   const value = await call.bodyAsSent();
   const headers = storedHeaders(call, settings);
   const record = headers.length === 0 ? { value } : { value, headers };
@@ -48,6 +50,10 @@ async function spool(call: Call): Promise<void> {
   const isForwarded = forwarded !== undefined;
   try {
     await (isForwarded ? ports.forwards!.ensurePositions(log) : refuseUnsynced(call));
+    if (due !== null) {
+      const scheduled = await schedule(call, { log }, batch, due, idempotencyOfRequest(call, value));
+      return answerStored(call, settings.status ?? 200, scheduled.headers);
+    }
     const append = { batch, note: NO_NOTE, expectedOffset: NONE };
     const acked = await appendOnce(call.logs, { log }, append, idempotencyOfRequest(call, value));
     if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, NO_NOTE);
@@ -84,7 +90,7 @@ function storedHeaders(
   if (queryAt >= 0 && queryAt < url.length - 1) texts.push([QUERY_HEADER, url.slice(queryAt + 1)]);
   for (const name in headers) {
     if (isKept(name, settings)) texts.push([name, String(headers[name])]);
-    else spool.dropped(log, name);
+    else if (!isDueHeader(name)) spool.dropped(log, name);
   }
   return texts.map(([name, text]) => [name, Buffer.from(text, 'latin1')]);
 }
@@ -102,7 +108,7 @@ function spoolErrorOf(error: ProtocolError, log: string, isForwarded: boolean): 
     return new HttpError(404, message, {}, usual.facts);
   }
   const lasts = [401, 403, 413, 422].includes(usual.status) || (usual.status < 500 && !isForwarded);
-  if (lasts) return usual;
+  if (lasts || error.detail.field === 'time') return usual;
   const isUnknown = usual.facts.outcomeUnknown === true;
   const message = isUnknown ? 'the request may or may not have been stored: send it again' : usual.message;
   return new HttpError(503, message, { 'Retry-After': '1', ...usual.headers }, usual.facts);

@@ -24,6 +24,7 @@ import {
   schemasOf,
 } from '../openapi/schemas.ts';
 import type { RouteEntry, RouteTable } from '../route-table.ts';
+import { DUE_HEADER_PARAMETERS } from '../schedules/add.ts';
 import * as control from './control-routes.ts';
 import { SPOOL } from './spool.ts';
 import { KEY_PARAMETER } from '../logs/idempotency.ts';
@@ -98,9 +99,10 @@ function spoolRoute(operationId: string, summary: string, ...parameters: object[
     operationId: `${operationId}ByPut`,
     summary: "The same as a PUT, with the forward's allowPut",
   };
+  const headers = [KEY_PARAMETER, ...DUE_HEADER_PARAMETERS];
   return {
     methods: SPOOL,
-    document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters, KEY_PARAMETER], post, put },
+    document: { parameters: [inPath('log', NAME, 'hooks'), ...parameters, ...headers], post, put },
   };
 }
 

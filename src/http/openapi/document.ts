@@ -89,7 +89,13 @@ const RECORDS = {
         'text/plain': { schema: { type: 'string', minLength: 1, description: 'A value on each line.' } },
       },
     },
-    responses: responses({ 200: ok('The records are committed.', 'Appended') }, [...OF_BODIES, 422]),
+    responses: responses(
+      {
+        200: ok('The records are committed.', 'Appended'),
+        202: ok('With at or after: they are committed, and enter the log when they are due.', 'Scheduled'),
+      },
+      [...OF_BODIES, 422],
+    ),
   },
 };
 

@@ -62,6 +62,13 @@ const ANY_BYTES =
   'A string is stored as UTF-8, {"base64":"…"} as those bytes, any other value as its JSON text.';
 const HEADER_VALUE: Schema = { not: { type: 'null' }, description: ANY_BYTES };
 
+/** What a record in an answer may have besides its value. */
+export const RECORD_PARTS: Properties = {
+  key: ref('Bytes'),
+  headers: listOf(pairOf(STRING, ref('Bytes'))),
+  clientTime: COUNT,
+};
+
 const RECORD_SCHEMAS: Properties = {
   Bytes: {
     description: 'A string if the bytes are UTF-8.',
@@ -91,7 +98,7 @@ const RECORD_SCHEMAS: Properties = {
       appendTime: count('Unix milliseconds.'),
       value: { oneOf: [ref('Bytes'), { type: 'null' }] },
     },
-    { key: ref('Bytes'), headers: listOf(pairOf(STRING, ref('Bytes'))), clientTime: COUNT },
+    RECORD_PARTS,
   ),
   Records: answerOf({
     records: listOf(ref('Record')),
