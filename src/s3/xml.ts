@@ -1,0 +1,28 @@
+// Reads the flat XML of S3 and STS: elements by their names, none of which holds another of the same name.
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+const CODE_POINT_MAX = 0x10ffff;
+
+/** The markup inside each element of that name. One that is not closed is left out. */
+export function elementsOf(xml: string, name: string): string[] {
+  const opening = new RegExp(`<${name}(?:\\s[^<>]*)?>`, 'g');
+  const found: string[] = [];
+  for (let tag = opening.exec(xml); tag !== null; tag = opening.exec(xml)) {
+    const end = xml.indexOf(`</${name}>`, opening.lastIndex);
+    if (end < 0) break;
+    found.push(xml.slice(opening.lastIndex, end));
+    opening.lastIndex = end;
+  }
+  return found;
+}
+
+/** The text of the first element of that name. */
+export function textOf(xml: string, name: string): string | undefined {
+  return elementsOf(xml, name)[0]?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, resolved);
+}
+
+function resolved(whole: string, entity: string | undefined, number: string | undefined): string {
+  if (entity !== undefined) return ENTITIES[entity]!;
+  const codePoint = Number(`0${number}`);
+  return codePoint <= CODE_POINT_MAX ? String.fromCodePoint(codePoint) : whole;
+}
