@@ -33,6 +33,8 @@ export interface Waits {
   readonly timeoutMs: number;
   /** For the whole body of the answer. */
   readonly answerBodyMs: number;
+  /** For an answer whose body is the point: its limit. `answerBodyMs` then counts time without progress. */
+  readonly downloadSizeMax?: number;
 }
 
 export class Exchange implements Dialer {
@@ -70,6 +72,11 @@ export class Exchange implements Dialer {
     return this.#dialing === null;
   }
 
+  /** Whether the body of the answer has come to its end. */
+  get isComplete(): boolean {
+    return this.#response?.complete === true;
+  }
+
   async dial(open: (signal: AbortSignal) => Promise<Socket>): Promise<Socket> {
     this.#dialing = new AbortController();
     const socket = await open(this.#dialing.signal);
@@ -92,7 +99,8 @@ export class Exchange implements Dialer {
   }
 
   #body(): Buffer {
-    return Buffer.concat(this.#chunks).subarray(0, ANSWER_SIZE_MAX);
+    const body = Buffer.concat(this.#chunks);
+    return this.#waits.downloadSizeMax === undefined ? body.subarray(0, ANSWER_SIZE_MAX) : body;
   }
 
   #timeout(): Error {
@@ -123,11 +131,13 @@ export class Exchange implements Dialer {
     this.#response = response;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.end(null), this.#waits.answerBodyMs);
+    const { downloadSizeMax } = this.#waits;
     let size = 0;
     response.on('data', (chunk: Buffer) => {
       size += chunk.length;
       this.#chunks.push(chunk);
-      if (size > ANSWER_SIZE_MAX) this.end(null);
+      if (size > (downloadSizeMax ?? ANSWER_SIZE_MAX)) this.end(null);
+      else if (downloadSizeMax !== undefined && !this.#isOver) this.#timer.refresh();
     });
     response.on('error', (error) => this.end(error));
     response.on('end', () => this.end(null));
@@ -149,22 +159,25 @@ function parseHttpDate(text: string): number {
   return Date.parse(/[a-z+-]/i.test(zone) ? text : `${text}Z`);
 }
 
-const ADVICE: readonly (readonly [RegExp, string])[] = [
+/** What helps, by the code of an error. */
+export type Advice = readonly (readonly [RegExp, string])[];
+
+const ADVICE: Advice = [
   [/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_)/, "if it has its own authority, set the forward's tlsCa or tlsDir"],
   [/^ERR_TLS_CERT_ALTNAME/, "use a name that the certificate covers, or set the forward's tlsServername"],
   [/CERTIFICATE_REQUIRED/, "set the forward's tlsCert and tlsKey"],
 ];
 
 /** Why there was no answer, in a few words. */
-export function explain(error: NodeJS.ErrnoException): string {
+export function explain(error: NodeJS.ErrnoException, remedies = ADVICE): string {
   // Each address of a name has its own error.
-  if (error instanceof AggregateError) return error.errors.map(explain).join(', ');
+  if (error instanceof AggregateError) return error.errors.map((each) => explain(each, remedies)).join(', ');
   const { code = '', message } = error;
   if (code.startsWith('HPE_')) return `the answer is not HTTP (${message})`;
   if (/wrong version number|packet length too long/.test(message)) return 'the target does not speak TLS';
   if (code === 'ECONNRESET' || code === 'EPIPE')
     return `the connection was closed without an answer (${code})`;
-  const advice = ADVICE.find(([pattern]) => pattern.test(code))?.[1];
+  const advice = remedies.find(([pattern]) => pattern.test(code))?.[1];
   const said = code.startsWith('ERR_SSL_') ? `TLS failed (${code})` : message;
   return advice === undefined ? said : `${said}; ${advice}`;
 }

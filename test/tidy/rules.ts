@@ -3,8 +3,8 @@
 
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
-  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'http/', 'page/', 'start/', 'upstream/',
-  'tls/', 'client/', 'bucket/', 'forward/', 'schedule/', 'groups/',
+  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'http/', 'page/', 'start/',
+  'upstream/', 'tls/', 'client/', 'pool/', 'bucket/', 'forward/', 'schedule/', 'groups/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
 ];
@@ -26,6 +26,8 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'schedule/core/': ['schedule/core/', 'replica/modules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
   'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'bucket/': ['bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
+  's3/': ['s3/', 'bucket/store.ts', 'upstream/', 'start/input-file.ts', 'client/types.ts', 'text/'],
+  'pool/': ['pool/', 'bucket/', 'forward/', 'node/', 'replica/', 'wire/', 'text/'],
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
@@ -40,6 +42,7 @@ export const ROOTS: readonly string[] = ['main.ts', 'cli/', 'embedded.ts', 'side
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
   ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'upstream/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
+  's3/',
 ];
 
 export interface Ban {
