@@ -1,0 +1,3 @@
+module sidelog
+
+go 1.22

@@ -1,0 +1,119 @@
+package sidelog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+)
+
+const noFence = 0
+
+// A Producer appends to a log in order. Its batches have numbers, so that one which is sent again is stored once.
+// Goroutines that share one take turns.
+type Producer struct {
+	client    *Client
+	log, name string
+
+	turn     chan struct{} // a lock for the rest, which a context can stop waiting for
+	sameLog  message
+	next     sequence
+	maxBatch int
+	failure  error // of a batch whose outcome is unknown
+}
+
+// NewProducer is NewProducerContext without a context.
+func (c *Client) NewProducer(log, name string) (*Producer, error) {
+	return c.NewProducerContext(context.Background(), log, name)
+}
+
+// NewProducerContext shuts out whoever has used this name for this log before. An empty name means a new one.
+func (c *Client) NewProducerContext(ctx context.Context, log, name string) (*Producer, error) {
+	name = cmp.Or(name, fmt.Sprintf("go-%016x%016x", rand.Uint64(), rand.Uint64()))
+	p := &Producer{client: c, log: log, name: name, turn: make(chan struct{}, 1)}
+	if err := p.begin(ctx); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Append is AppendContext without a context.
+func (p *Producer) Append(records ...Record) error {
+	return p.AppendContext(context.Background(), records...)
+}
+
+// AppendContext stores records in order, in as few batches as the server takes. When it returns nil, all are on disk.
+// After an error some of the first may be, and after ErrOutcomeUnknown the producer is of no more use.
+func (p *Producer) AppendContext(ctx context.Context, records ...Record) error {
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	var body message
+	count := 0
+	for _, record := range records {
+		encoded, err := record.encode()
+		if err != nil {
+			return err
+		}
+		if count > 0 && (batchHead+len(body)+len(encoded) > p.maxBatch || count == math.MaxUint16) {
+			if _, err := p.send(ctx, body, count); err != nil {
+				return err
+			}
+			body, count = nil, 0
+		}
+		body, count = body.raw(encoded), count+1
+	}
+	if count == 0 {
+		return nil
+	}
+	_, err := p.send(ctx, body, count)
+	return err
+}
+
+func (p *Producer) begin(ctx context.Context) error {
+	r := &request{op: opInitProducer, payload: message{}.text(p.log).text(p.name).sized(p.sameLog)}
+	var next sequence
+	var ext map[uint16][]byte
+	r.parse = func(answer *reader) {
+		next.producer, next.epoch, next.seq, _, ext = answer.u64(), answer.u16(), answer.u64(), answer.u16(), answer.end()
+	}
+	if err := p.client.call(ctx, r); err != nil {
+		return certainError{err}
+	}
+	p.next, p.sameLog, p.maxBatch = next, sameLog(ext, p.sameLog), r.connection.maxBatch
+	return nil
+}
+
+// send stores one batch, and returns the offset of its first record.
+func (p *Producer) send(ctx context.Context, body message, count int) (uint64, error) {
+	if p.failure != nil {
+		return 0, permanent(ProducerFailed, "an earlier batch of this producer has failed: %v", p.failure)
+	}
+	offset, wasInDoubt, err := p.produce(ctx, body, count)
+	// A log remembers only its latest producers. If this was the first sending, it has stored nothing.
+	if errors.Is(err, UnknownProducer) && !wasInDoubt {
+		if err = p.begin(ctx); err == nil {
+			offset, _, err = p.produce(ctx, body, count)
+		}
+	}
+	if errors.Is(err, ErrOutcomeUnknown) {
+		p.failure = err
+	}
+	return offset, err
+}
+
+func (p *Producer) produce(ctx context.Context, body message, count int) (offset uint64, wasInDoubt bool, err error) {
+	head := message{}.text(p.log).u16(0).u32(uint32(wholeMs(commitTimeout))).u64(none).u64(noFence).sized(p.sameLog)
+	r := &request{op: opProduce, payload: head.raw(encodeBatch(body, count, p.next))}
+	r.parse = func(answer *reader) { offset = readReceipt(answer).Offset }
+	if err = p.client.call(ctx, r); err == nil {
+		p.next.seq++
+		p.maxBatch = r.connection.maxBatch
+	}
+	return offset, r.wasInDoubt, err
+}

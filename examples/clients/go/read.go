@@ -1,0 +1,186 @@
+package sidelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+)
+
+// Earliest makes a read begin with the first record that is left.
+const Earliest uint64 = math.MaxUint64
+
+const fromOffset, fromEarliest, fromEnd = 0, 1, 2
+
+// A ReadOption is Follow or OnDamage.
+type ReadOption func(*reading)
+
+// Follow makes a read wait for new records at the end, and for a server that is away, until its context ends.
+func Follow() ReadOption { return func(r *reading) { r.follows = true } }
+
+// OnDamage is told of each batch that cannot be read. If it returns nil, the read goes on after that batch.
+// Without it the read ends with that error, CorruptBatch or UnsupportedCompression.
+func OnDamage(report func(error) error) ReadOption { return func(r *reading) { r.onDamage = report } }
+
+// Consume is Read without a context.
+func (c *Client) Consume(log string, from uint64, each func(Record) error) error {
+	return c.Read(context.Background(), log, from, each)
+}
+
+// Read calls each for the records from an offset on, or from Earliest, up to the end or the first error.
+func (c *Client) Read(ctx context.Context, log string, from uint64, each func(Record) error, with ...ReadOption) error {
+	return (&reading{client: c, log: log, next: from}).run(ctx, each, with)
+}
+
+type reading struct {
+	client   *Client
+	log      string
+	next     uint64
+	sameLog  message
+	follows  bool
+	onDamage func(error) error
+}
+
+func (r *reading) run(ctx context.Context, each func(Record) error, options []ReadOption) error {
+	for _, option := range options {
+		option(r)
+	}
+	for {
+		origin, offset := uint8(fromOffset), r.next
+		if r.next == Earliest {
+			origin, offset = fromEarliest, 0
+		}
+		batches, err := r.fetch(ctx, origin, offset)
+		if err != nil || len(batches.rest) == 0 && !r.follows {
+			return err
+		}
+		for len(batches.rest) > 0 {
+			if err := r.deliver(ctx, batches, each); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// fetch returns batches, and notes the offset to begin with and which log it is.
+func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*reader, error) {
+	const linearizable = 1 // answer with all that was acknowledged before, whichever node it is
+	const minBytes, maxBytes = 1, 1 << 20
+	q, batches := &request{op: opFetch}, &reader{}
+	if r.follows {
+		q.wait, q.patience = longPoll, math.MaxInt64
+	}
+	q.payload = message{}.text(r.log).u8(origin).u8(linearizable).u64(offset).text("").
+		u32(minBytes).u32(maxBytes).u32(uint32(wholeMs(q.wait))).sized(r.sameLog)
+	q.parse = func(answer *reader) {
+		r.next = answer.u64()
+		answer.take(16) // log_start, committed_end
+		r.sameLog = sameLog(answer.ext(), r.sameLog)
+		batches.rest = answer.rest
+	}
+	return batches, r.client.call(ctx, q)
+}
+
+// deliver hands out the next batch.
+func (r *reading) deliver(ctx context.Context, batches *reader, each func(Record) error) error {
+	records, next, err := readBatch(batches)
+	if err != nil {
+		err = fmt.Errorf("the batch of offset %d: %w", r.next, err)
+		if r.onDamage == nil || next <= r.next {
+			return err
+		}
+		r.next = next
+		return r.onDamage(err)
+	}
+	for _, record := range records {
+		if record.Offset < r.next {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := each(record); err != nil {
+			return err
+		}
+		r.next = record.Offset + 1
+	}
+	return nil
+}
+
+// A Position is a reader's next offset, stored in the log under a name. Its methods are safe for many goroutines.
+type Position struct {
+	Offset uint64 // Earliest until one is stored; Store changes it
+
+	client    *Client
+	log, name string
+	sameLog   message
+	mu        sync.Mutex
+}
+
+// OpenPosition is OpenPositionContext without a context.
+func (c *Client) OpenPosition(log, name string) (*Position, error) {
+	return c.OpenPositionContext(context.Background(), log, name)
+}
+
+// OpenPositionContext reads the position of this name.
+func (c *Client) OpenPositionContext(ctx context.Context, log, name string) (*Position, error) {
+	// An empty read at the end tells which log this is. An offset means nothing in another one.
+	probe := &reading{client: c, log: log}
+	_, err := probe.fetch(ctx, fromEnd, 0)
+	if err != nil {
+		return nil, err
+	}
+	p := &Position{client: c, log: log, name: name, sameLog: probe.sameLog}
+	if p.Offset, err = p.stored(ctx); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Consume is Read without a context.
+func (p *Position) Consume(each func(Record) error) error { return p.Read(context.Background(), each) }
+
+// Read calls each for the records from here up to the end or the first error. It stores nothing.
+func (p *Position) Read(ctx context.Context, each func(Record) error, with ...ReadOption) error {
+	p.mu.Lock()
+	from := p.Offset
+	p.mu.Unlock()
+	return (&reading{client: p.client, log: p.log, next: from, sameLog: p.sameLog}).run(ctx, each, with)
+}
+
+// Store is StoreContext without a context.
+func (p *Position) Store(offset uint64) error { return p.StoreContext(context.Background(), offset) }
+
+// StoreContext is called after the work is done, with the last record's offset + 1.
+// It fails with PositionMismatch if another reader has moved the position.
+func (p *Position) StoreContext(ctx context.Context, offset uint64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	expected := p.Offset
+	if expected == Earliest {
+		expected = 0 // what a position that does not exist is compared as
+	}
+	payload := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(p.sameLog)
+	err := p.client.call(ctx, &request{op: opPutPosition, payload: payload, parse: func(r *reader) { r.u64(); r.end() }})
+	if errors.Is(err, PositionMismatch) {
+		// After a lost answer, the repeated request finds its own change.
+		if present, readErr := p.stored(ctx); readErr != nil || present == offset {
+			err = readErr
+		}
+	}
+	if err == nil {
+		p.Offset = offset
+	}
+	return err
+}
+
+func (p *Position) stored(ctx context.Context) (offset uint64, err error) {
+	payload := message{}.text(p.log).text(p.name).sized(p.sameLog)
+	parse := func(r *reader) { offset, _ = r.u64(), r.end() }
+	err = p.client.call(ctx, &request{op: opGetPosition, payload: payload, parse: parse})
+	if errors.Is(err, PositionNotFound) {
+		return Earliest, nil
+	}
+	return offset, err
+}

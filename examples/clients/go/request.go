@@ -1,0 +1,149 @@
+package sidelog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	commitTimeout = 5 * time.Second
+	answerTimeout = commitTimeout + 10*time.Second
+	longPoll      = 20 * time.Second // of a read at the end, and of a claim
+)
+
+// A request must be safe to repeat.
+type request struct {
+	op       uint8
+	payload  message
+	parse    func(*reader)
+	needs    uint64        // feature bits
+	wait     time.Duration // for how long it asks the server to wait
+	timeout  time.Duration // for each answer, beyond wait; 0 = answerTimeout
+	patience time.Duration // for how long it is repeated; 0 = the client's
+	// In place of payload, for a server with featureJobs.
+	jobsPayload message
+	// When the context ends, the answer may be on its way. It is then still awaited for a moment.
+	needsAnswer bool
+
+	connection *connection // the one that it was sent on last
+	wasInDoubt bool        // an earlier sending may have had its effect
+}
+
+// call sends a request until it is answered or refused for good, or the context or the patience ends.
+func (c *Client) call(ctx context.Context, r *request) error {
+	began, closings, pause := time.Now(), c.closings.Load(), 25*time.Millisecond
+	patience := cmp.Or(r.patience, c.patience())
+	var failingSince time.Time
+	for {
+		var err error
+		if c.closings.Load() != closings {
+			err = errClosed
+		} else if r.connection, err = c.connection(ctx); err == nil {
+			err = r.sendOnce(ctx, r.connection)
+		}
+		if err == nil {
+			return nil
+		}
+		if r.wasInDoubt {
+			err = inDoubt(err)
+		}
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		wait := rand.N(pause)
+		var refusal *ServerError
+		if errors.As(err, &refusal) {
+			c.moveOnAfter(refusal, r.connection, time.Since(failingSince))
+			wait = cmp.Or(refusal.RetryAfter, wait)
+		}
+		spent, wasThere := max(time.Since(failingSince), time.Since(began)-r.wait), c.present.Load() != nil
+		if !IsRetriable(err) || !wasThere || spent+wait > patience {
+			return err
+		}
+		if !sleep(ctx, wait) {
+			return fmt.Errorf("%w, after: %w", ctx.Err(), err)
+		}
+		r.wasInDoubt, pause = errors.Is(err, ErrOutcomeUnknown), min(2*pause, 2*time.Second)
+	}
+}
+
+func (c *Client) patience() time.Duration { return cmp.Or(c.Patience, time.Minute) }
+
+// moveOnAfter leaves a node that stops, names a better one, or cannot reach a leader.
+func (c *Client) moveOnAfter(refusal *ServerError, used *connection, failingFor time.Duration) {
+	const codeNotLeader, codeLeadershipLost = 400, 403
+	if used == nil {
+		return
+	}
+	if usable, _ := used.state(); !usable {
+		return
+	}
+	namesLeader := refusal.Class&classRedirect != 0 && refusal.leader != ""
+	if namesLeader {
+		c.leader.Store(&refusal.leader)
+	}
+	isCutOff := codeNotLeader <= refusal.Code && refusal.Code <= codeLeadershipLost && len(c.Addresses) > 1
+	if namesLeader || errors.Is(refusal, ShuttingDown) || isCutOff && failingFor >= time.Second {
+		used.drain()
+	}
+}
+
+func (r *request) sendOnce(ctx context.Context, on *connection) error {
+	payload := r.payload
+	if r.jobsPayload != nil && on.features&featureJobs != 0 {
+		payload = r.jobsPayload
+	}
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case r.needs&^on.features != 0:
+		return permanent(UnsupportedFeature, "the server is too old for this request: upgrade it")
+	case len(payload)+8 > on.maxFrame:
+		return permanent(BatchTooLarge, "the server takes at most %d bytes at once", on.maxBatch)
+	}
+	s, err := on.send(r.op, payload)
+	if err != nil {
+		return err
+	}
+	giveUp := func() { on.end(temporary(TimedOut, "no answer from the server in time")) }
+	timer := time.AfterFunc(r.wait+cmp.Or(r.timeout, answerTimeout), giveUp)
+	defer timer.Stop()
+	select {
+	case <-s.filled:
+	case <-ctx.Done():
+		if r.wait > 0 {
+			on.cancel(s)
+		}
+		if !r.needsAnswer {
+			return inDoubt(ctx.Err())
+		}
+		timer.Reset(silence)
+		<-s.filled
+	}
+	if s.err != nil {
+		return s.err
+	}
+	answer := &reader{rest: s.payload}
+	if r.parse(answer); answer.err != nil {
+		err := violation("its answer to op %02x: %w", r.op, answer.err)
+		on.end(err)
+		return inDoubt(err)
+	}
+	return nil
+}
+
+// sleep returns false if the context has ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
