@@ -2,7 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const PAGES = ['docs/protocol.md', 'docs/protocol-origin.md', 'docs/protocol-groups.md'];
+const PAGES = [
+  'docs/protocol.md',
+  'docs/protocol-origin.md',
+  'docs/protocol-groups.md',
+  'docs/protocol-idempotency.md',
+];
 
 export function readSpecification(root = '.') {
   return PAGES.map((page) => readFileSync(join(root, page), 'utf8')).join('\n');

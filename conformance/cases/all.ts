@@ -27,6 +27,7 @@ import { sessionCases } from './session.ts';
 import { alterCases, nodeCases, retentionCases, trashCases } from './settings.ts';
 import { streamingCases } from './streaming.ts';
 import { vectorCases } from './vectors.ts';
+import { idempotencyKeyCases } from './idempotency-keys.ts';
 
 export const allCases: readonly Case[] = [
   ...listenerCases, ...prefaceCases, ...frameCases, ...requestCases, ...helloCases, ...sessionCases, ...idleCases, ...pressureCases,
@@ -34,6 +35,7 @@ export const allCases: readonly Case[] = [
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases,
+  ...idempotencyKeyCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

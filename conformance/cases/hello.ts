@@ -6,7 +6,7 @@ import type { Client } from '../net/client.ts';
 import { batchOf } from '../wire/batch.ts';
 import type { ErrorTlvs } from '../wire/errors.ts';
 import { buildFrame, buildPreface } from '../wire/frame.ts';
-import { FEATURE_BITS, LAYOUTS, OP_NAMES, U64_MAX, featureBitOf } from '../wire/layouts.ts';
+import { ALL_FEATURE_BITS, FEATURE_BITS, LAYOUTS, OP_NAMES, U64_MAX, featureBitOf } from '../wire/layouts.ts';
 import type { InputOf } from '../wire/layouts.ts';
 import { holds, put } from './help.ts';
 
@@ -69,7 +69,7 @@ export const helloCases = [
 
   define('features-offered', 'A feature is active, with minor 1, if the server has it and the client offers it.', 'HELLO-3 HELLO-4 HELLO-5',
     { kills: ['answer:HELLO.features', 'answer:HELLO.minor'] }, async (t) => {
-      const all = FEATURE_BITS.origin | FEATURE_BITS.groups;
+      const all = ALL_FEATURE_BITS;
       const known = (await t.ready({ hello: { minor: 1, features: all } })).hello.features & all;
       for (const [name, bit] of Object.entries(FEATURE_BITS)) {
         if (t.has(name)) t.equal(known & bit, bit, `the bit of ${name}`);

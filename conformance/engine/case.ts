@@ -2,6 +2,7 @@
 // never reused; a renamed case keeps its old id in `was`.
 import type { Profile } from '../wire/layouts.ts';
 import type { Context } from './context.ts';
+import { FEATURES, isFeature } from '../wire/layouts.ts';
 
 /** What a target must have for a case to mean anything; a missing one makes the case a skip. */
 export type Need =
@@ -52,7 +53,7 @@ export function area(name: string, profile: Profile, always: readonly Need[] = [
 
 function featureOf(profile: Profile): Need[] {
   if (profile === 'idempotence' || profile === 'conditional' || profile === 'streaming' || profile === 'http') return [`feature:${profile}`];
-  if (profile === 'origin' || profile === 'groups') return [`feature:${profile}`];
+  if (isFeature(profile)) return [`feature:${profile}`];
   if (profile === 'auth') return ['auth'];
   return profile === 'tls' ? ['tls'] : [];
 }
@@ -61,7 +62,7 @@ export type Status = 'pass' | 'fail' | 'warn' | 'info' | 'skip' | 'disabled' | '
 export type Level = 'must' | 'should' | 'may';
 export const PROFILES: readonly Profile[] = [
   'core', 'tls', 'idempotence', 'conditional', 'streaming', 'durability', 'http', 'peer-refusal', 'auth', 'cluster',
-  'origin', 'groups',
+  ...FEATURES,
 ];
 
 /** `*` is one component, `**` any number of them. */

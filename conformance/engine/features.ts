@@ -4,12 +4,17 @@ import type { Need } from './case.ts';
 import { Context } from './context.ts';
 import type { RunState } from './context.ts';
 import type { Client } from '../net/client.ts';
-import { CRITICAL, FEATURE_BITS } from '../wire/layouts.ts';
-import type { OpName } from '../wire/layouts.ts';
+import { CRITICAL, FEATURE_BITS, FEATURES } from '../wire/layouts.ts';
+import type { Feature, OpName } from '../wire/layouts.ts';
 import { Prng } from './prng.ts';
 
 const PROBES: Readonly<Record<string, OpName>> = {
   idempotence: 'INIT_PRODUCER', conditional: 'FENCE', streaming: 'SUBSCRIBE', 'transfer-leader': 'TRANSFER_LEADER', 'remove-node': 'REMOVE_NODE',
+};
+const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
+  origin: ['APPEND_ORIGIN', { origin: 'o' }],
+  groups: ['DESCRIBE_GROUPS', {}],
+  idempotency: ['APPEND_ONCE', { idempotency_key: Buffer.from('k') }],
 };
 const NO_LOG = 'no-such-log-anywhere';
 
@@ -22,7 +27,7 @@ export async function findFeatures(run: RunState): Promise<string> {
   try {
     const client = await t.ready({ label: 'first contact' });
     for (const [feature, op] of Object.entries(PROBES)) if (unknown(feature)) run.features.set(feature, await offered(client, op));
-    for (const feature of ['origin', 'groups'] as const) {
+    for (const feature of FEATURES) {
       if (unknown(feature)) run.features.set(feature, await hasFeatureBit(t, feature));
     }
     if (unknown('trash')) run.features.set('trash', await hasTrash(client));
@@ -40,11 +45,11 @@ async function offered(client: Client, op: OpName): Promise<boolean> {
 }
 
 /** A server that has not switched the feature on yet counts as one without it. */
-async function hasFeatureBit(t: Context, feature: keyof typeof FEATURE_BITS): Promise<boolean> {
+async function hasFeatureBit(t: Context, feature: Feature): Promise<boolean> {
   const client = await t.ready({ label: feature, hello: { minor: 1, features: FEATURE_BITS[feature] } });
   if (client.hello.features !== FEATURE_BITS[feature]) return false;
-  const op = feature === 'origin' ? 'APPEND_ORIGIN' : 'DESCRIBE_GROUPS';
-  return (await client.call(op, { log: NO_LOG, origin: 'o' } as never)).status !== 'UNSUPPORTED_FEATURE';
+  const [op, fields] = FEATURE_PROBES[feature];
+  return (await client.call(op, { log: NO_LOG, ...fields } as never)).status !== 'UNSUPPORTED_FEATURE';
 }
 
 async function hasTrash(client: Client): Promise<boolean> {

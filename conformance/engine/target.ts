@@ -7,6 +7,7 @@ import type { Endpoint } from '../net/conn.ts';
 import { Skip } from './failure.ts';
 import type { Hooks } from './hooks.ts';
 import { ArgvHooks, HOOK_NAMES } from './hooks.ts';
+import { FEATURES } from '../wire/layouts.ts';
 
 export interface TlsMaterial {
   readonly ca?: Buffer;
@@ -54,7 +55,7 @@ const KEYS = {
   auth: ['token', 'guest_token'],
   features: [
     'idempotence', 'conditional', 'streaming', 'http', 'trash', 'tls', 'transfer-leader', 'remove-node', 'peers',
-    'origin', 'groups',
+    ...FEATURES,
   ],
   limits: ['logs'],
   timing: ['restart_ms', 'election_ms'],

@@ -8,13 +8,14 @@ import { originMutants } from './mutants-origins.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
+import { keyMutants } from './mutants-keys.ts';
 
 export interface Fault extends Patch {
   /** Name → what is wrong then. */
   readonly faults: Readonly<Record<string, string>>;
 }
 
-export const patches: readonly Fault[] = [...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants];
+export const patches: readonly Fault[] = [...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants, ...keyMutants];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */
 export function patchedFaults(): Set<string> {

@@ -10,10 +10,18 @@ export type FieldType =
 export type Field = readonly [name: string, type: FieldType];
 export type Profile =
   | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster'
-  | 'origin' | 'groups';
+  | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, idempotency: 16n } as const;
+export type Feature = keyof typeof FEATURE_BITS;
+export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
+export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
+
+export function isFeature(profile: Profile): profile is Feature {
+  return profile in FEATURE_BITS;
+}
+
 export const TOKEN_SIZE = 40;
 
 export interface OpLayout {
@@ -161,6 +169,15 @@ export const LAYOUTS = {
     response: [['cursor', 'u64n'], ['check', 'bytes'], ['base_offset', 'u64'], ['next_offset', 'u64'],
       ['log_uid', 'id16'], EXT],
   },
+  APPEND_ONCE: {
+    op: 0x28, profile: 'idempotency', tlvs: { ...UID, 4: ['fingerprint', 'id16'] }, answersUid: true,
+    request: [LOG, ['idempotency_key', 'bytes'], ['expected_offset', 'u64n'], ['fence', 'u64'], EXT, ['batch', 'batch']],
+    response: [['base_offset', 'u64n'], ['next_offset', 'u64n'], ['append_time', 'u64'], ['term', 'u64'],
+      ['durability', 'u8'], ['copies', 'u8'], ['flags', 'u8'], ['reserved', 'reserved'], EXT],
+  },
+  SET_KEY_WINDOW: {
+    op: 0x29, profile: 'idempotency', tlvs: UID, request: [LOG, ['window_ms', 'u64'], EXT], response: [EXT],
+  },
   CREATE_GROUP: {
     op: 0x40, profile: 'groups', tlvs: UID,
     request: [LOG, GROUP, ['flags', 'u8'], ['from', 'u8'], ['value', 'u64'], ['lease_ms', 'u32'],
@@ -208,7 +225,7 @@ export function layoutOf(name: OpName): OpLayout {
 /** The feature bit that an op belongs to; 0 = none. */
 export function featureBitOf(name: OpName): bigint {
   const { profile } = layoutOf(name);
-  return profile === 'origin' || profile === 'groups' ? FEATURE_BITS[profile] : 0n;
+  return isFeature(profile) ? FEATURE_BITS[profile] : 0n;
 }
 
 type ValueOf<T> =

@@ -60,8 +60,10 @@ function handler<Request extends LogRef>(
     // Before it is passed on, because the leader may run a build that cannot say what is missing.
     if (lacksVersion(service, KEYS.activeVersion)) {
       const version = KEYS.activeVersion;
-      const need: VersionNeed = { version, what: 'an idempotency key', mayRaise: action === 'manage' };
-      if (service.findLog(client, op, id, request.log, request.logUid, action) === null) return;
+      // The version cannot be lowered again, so a mistyped name must not raise it.
+      const mayRaise = action === 'manage' && service.find(request.log, null) !== null;
+      const need: VersionNeed = { version, what: 'an idempotency key', mayRaise };
+      if (!service.allow(client, op, id, request.log, action)) return;
       return repeatWithVersion(service, client, op, id, need, payload);
     }
     service.withLog(client, op, id, request.log, request.logUid, action, (replica, { deadlineMs }) => {

@@ -2,6 +2,7 @@
 import type { Reader } from '../../src/wire/bytes.ts';
 import { goAway } from '../../src/wire/error-body.ts';
 import * as groups from '../../src/wire/groups.ts';
+import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
@@ -35,6 +36,8 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.GET_POSITION]: wire.getPositionRequest,
   [Op.LIST_POSITIONS]: wire.listPositionsRequest,
   [Op.APPEND_ORIGIN]: appendOriginRequest,
+  [Op.APPEND_ONCE]: appendOnceRequest,
+  [Op.SET_KEY_WINDOW]: setKeyWindowRequest,
   [Op.CREATE_GROUP]: groups.createGroupRequest,
   [Op.DELETE_GROUP]: groups.deleteGroupRequest,
   [Op.DESCRIBE_GROUPS]: groups.describeGroupsRequest,
@@ -68,6 +71,8 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.GET_POSITION]: wire.getPositionResponse,
   [Op.LIST_POSITIONS]: wire.listPositionsResponse,
   [Op.APPEND_ORIGIN]: appendOriginResponse,
+  [Op.APPEND_ONCE]: wire.produceResponse,
+  [Op.SET_KEY_WINDOW]: wire.emptyResponse,
   [Op.CREATE_GROUP]: groups.createGroupResponse,
   [Op.DELETE_GROUP]: wire.emptyResponse,
   [Op.DESCRIBE_GROUPS]: groups.describeGroupsResponse,

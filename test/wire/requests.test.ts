@@ -6,7 +6,7 @@ import { ErrorCode, FieldError } from '../../src/wire/errors.ts';
 import { greaseType } from '../../src/wire/layout.ts';
 import { FrameReader } from '../../src/wire/frame.ts';
 import { NONE } from '../../src/wire/limits.ts';
-import { From, Op } from '../../src/wire/ops.ts';
+import { From, Op, traitsOf } from '../../src/wire/ops.ts';
 import { ProduceView } from '../../src/wire/produce-view.ts';
 import {
   createLogRequest, fetchRequest, helloRequest, listLogsRequest, ping, produceRequest, putPositionRequest, trimRequest, trimResponse,
@@ -42,7 +42,7 @@ for (const row of rowsOf('frames.json')) {
 }
 /** Ops whose payload goes on with batches: what is cut off or added there is not the layout's. */
 const hasTail = ({ isRequest, op }: Sample) =>
-  isRequest ? op === Op.PRODUCE || op === Op.APPEND_ORIGIN : op === Op.FETCH || op === Op.DELIVER;
+  isRequest ? traitsOf(op).effect === 'append' : op === Op.FETCH || op === Op.DELIVER;
 
 function encode<T>(codec: { write(w: Writer, value: T): void }, value: T): Buffer {
   const w = new Writer();
