@@ -74,7 +74,7 @@ const together = define(
     const ids = Array.from({ length: 20 }, (_, i) => 1000 + i);
     client.conn.write(Buffer.concat(ids.map((id) => client.bytesOf(OP, keyed(log, 'k', 'a'), { id }))));
     let duplicates = 0;
-    for (const id of ids) duplicates += (await client.okAnswer(OP, id)).flags;
+    for (const id of ids) duplicates += (await client.okAnswer(OP, id)).fields!.flags;
     t.equal(duplicates, ids.length - 1, 'the answers with DUPLICATE');
     await holds(t, client, log, ['a']);
   },

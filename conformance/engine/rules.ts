@@ -10,6 +10,9 @@ import type { Frame } from '../wire/frame.ts';
 import { CRITICAL, GREASE_TLVS, LAYOUTS, layoutOf, opName } from '../wire/layouts.ts';
 import type { OpName, Tlv } from '../wire/layouts.ts';
 
+/** Of error bodies and GOAWAY (§11.1). */
+const ERROR_TLVS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 11];
+
 export type RuleName =
   | 'layout' | 'error-body' | 'class' | 'error-tlvs' | 'fatal-is-goaway' | 'known-status' | 'no-critical-tlv' | 'assigned-numbers'
   | 'answers-match' | 'more' | 'frame-length' | 'after-goaway' | 'batches-sound' | 'no-control-batch' | 'batch-size' | 'batches-dense'
@@ -74,7 +77,7 @@ export class Rules {
     if (name === 'GOAWAY' ? frame.id !== 0 : frame.id === 0) this.report('answers-match', `${what}: 0 is the id of GOAWAY and of nothing else`);
     try {
       const fields = decodeRequest(name, frame.payload) as { ext: Tlv[]; class?: number; code?: number };
-      this.tlvs(fields.ext, name === 'GOAWAY' ? [1, 2, 3, 4, 5, 6, 7, 8, 9] : [], what);
+      this.tlvs(fields.ext, name === 'GOAWAY' ? ERROR_TLVS : [], what);
       if (name !== 'GOAWAY') return;
       errorTlvs(fields.ext);
       this.errorClass(fields.code!, fields.class!, (fields.class! & FATAL) !== 0, what);
@@ -134,7 +137,7 @@ export class Rules {
     }
     try {
       const body = decodeError(frame.payload);
-      this.tlvs(body.ext, [1, 2, 3, 4, 5, 6, 7, 8, 9, 11, ...(name === 'APPEND_ORIGIN' ? [10] : [])], what);
+      this.tlvs(body.ext, [...ERROR_TLVS, ...(name === 'APPEND_ORIGIN' ? [10] : [])], what);
       const tlvs = errorTlvs(body.ext);
       const fatal = name === 'HELLO' || (name === 'AUTH' && (body.class & FATAL) !== 0);
       if ((body.class & FATAL) !== 0 && !fatal) this.report('fatal-is-goaway', `${what}: ${statusName(frame.status)} with bit 04 as an answer`);
