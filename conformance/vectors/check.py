@@ -29,6 +29,7 @@ CODES = """
 305 1 STORAGE_FULL  306 0 SEQ_REUSED  307 0 POSITION_MISMATCH  308 0 LOG_STOPPED  400 9 NOT_LEADER  401 1 NO_LEADER
 402 3 TIMEOUT  403 3 LEADERSHIP_LOST  404 1 OVERLOADED  405 1 BEHIND  500 2 INTERNAL
 211 0 GROUP_NOT_FOUND  212 0 GROUP_EXISTS  213 0 WRONG_STATE  309 0 CURSOR_MISMATCH
+310 0 IDEMPOTENCY_KEY_REUSED
 """.split()
 NAME_OF = {int(code): name for code, name in zip(CODES[::3], CODES[2::3])}
 CLASS_OF = {int(code): int(bits) for code, bits in zip(CODES[::3], CODES[1::3])}
@@ -90,6 +91,10 @@ LAYOUTS = {
     "APPEND_ORIGIN": (35, "log:name origin:origin expected:u64n next:u64n check:bytes<64 "
                       "ext:ext(2=log_uid.id16,4=fence.u64) batch:batch0",
                       "cursor:u64n check:bytes base_offset:u64 next_offset:u64 log_uid:id16 ext:ext()"),
+    "APPEND_ONCE": (40, "log:name idempotency_key:key expected_offset:u64n fence:u64 "
+                    "ext:ext(2=log_uid.id16,4=fingerprint.id16) batch:batch",
+                    "base_offset:u64n next_offset:u64n append_time:u64 term:u64 durability:u8 copies:u8 flags:u8 0 ext:ext()"),
+    "SET_KEY_WINDOW": (41, "log:name window_ms:window " + UID, "ext:ext()"),
     "CREATE_GROUP": (64, OF_GROUP + "flags:u8&1 from:u8=0,1,2,3 value:value " + LEASE + "max_attempts:u16~1-10000 "
                      f"delay_ms:u32~1-{WEEK} max_delay_ms:u32~1-{WEEK} dead_log:name0 " + UID, "created:u8 ext:ext()"),
     "DELETE_GROUP": (65, OF_GROUP + UID, "ext:ext()"),
@@ -106,7 +111,8 @@ OP_NAME = {number: name for name, (number, _, _) in LAYOUTS.items()}
 ERROR_BODY = "class:u8 0 retry_after_ms:u32 message:str ext:errext"
 ERROR_TLV = {1: ("leader", "node:str term:u64 address:str"), 2: ("log_uid", "id16"), 3: ("fence", "u64"),
              4: ("range", "log_start:u64 committed_end:u64"), 5: ("expected_seq", "u64"), 6: ("limit", "u64"),
-             7: ("field", "rest"), 8: ("supported", "u64"), 9: ("next_offset", "u64"), 10: ("check", "raw")}
+             7: ("field", "rest"), 8: ("supported", "u64"), 9: ("next_offset", "u64"), 10: ("check", "raw"),
+             11: ("reason", "rest")}
 
 CRC_TABLE = []
 for _n in range(256):
@@ -205,6 +211,10 @@ class Cursor:
             return within(self.value("u64n", field), lambda v: v == "NONE" or int(v) <= WEEK)
         if kind == "origin":
             return within(self.value("str", field), lambda v: re.fullmatch("[!-~]{1,256}", v))
+        if kind == "key":
+            return within(self.value("bytes<256", field), lambda v: len(v) > 0)
+        if kind == "window":
+            return within(self.value("u64", field), lambda v: 1000 <= int(v) <= 2_592_000_000)
         if kind == "name0":
             return self.value("str", field) if self.data[self.at:self.at + 2] == b"\0\0" else self.name(field)
         if kind in ("tokens", "u8s"):

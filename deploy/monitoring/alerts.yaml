@@ -183,6 +183,16 @@ groups:
           description: >-
             Writes continue, but retention by age is suspended. Check the time service of its host.
 
+      - alert: SidelogIdempotencyKeysEvicted
+        expr: increase(sidelog_idempotency_keys_evicted_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} forgets idempotency keys within their window"
+          description: >-
+            A log gets more than 100,000 keys in one window, so a late repeat is stored again. Writes continue.
+            `sidelog_idempotency_window_seconds` names the log. Spread its keys over several logs, or choose a
+            window that it can keep with `sidelog log alter LOG --idempotency-window TIME`.
+
       - alert: SidelogBudgetFillsUp
         expr: sidelog_log_bytes / sidelog_log_budget_bytes > 0.9
         for: 10m

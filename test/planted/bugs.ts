@@ -6,11 +6,13 @@ import { groupBugs } from './group-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
 import type { Patch } from './plant.ts';
 import { scheduleBugs } from './schedule-bugs.ts';
+import { keyBugs } from './key-bugs.ts';
 
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...groupBugs,
   ...scheduleBugs,
+  ...keyBugs,
   ...forwardBugs,
   ...backupBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',

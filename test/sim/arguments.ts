@@ -22,6 +22,7 @@ which worlds
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --groups           workers share a log, under faults
   --schedules        apps schedule and cancel records, under faults
+  --keys             apps repeat appends with idempotency keys, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
 what is told
   --trace            the readable trace (long)

@@ -1,6 +1,7 @@
 // The world of a seed: one with faults and plain clients, or one of the kind that was asked for.
 import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
+import { KeyWorld } from './delivery/key-world.ts';
 import { type Focus, withFocus } from './focus.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
@@ -12,6 +13,7 @@ const KINDS = {
   groups: GroupWorld,
   schedules: ScheduleWorld,
   forwards: ForwardWorld,
+  keys: KeyWorld,
 };
 
 export interface WorldWishes extends OptionWishes {

@@ -107,6 +107,8 @@ const CONSTANTS = [
   ['Pauses that `forward wait`', 'forward/retries.ts', 'CUT_EVERY_MS'],
   ['`Retry-After` of an endpoint', 'forward/retries.ts', 'RETRY_AFTER_MS_MAX'],
   ['Former origins', 'replica/modules/forwards.ts', 'FORMER_ORIGINS_MAX'],
+  ['Idempotency keys of a log', 'wire/idempotency.ts', 'IDEMPOTENCY_KEYS_MAX'],
+  ['Idempotency key, size', 'wire/idempotency.ts', 'IDEMPOTENCY_KEY_SIZE_MAX'],
   ['Origins of a log', 'wire/origin.ts', 'ORIGINS_MAX'],
   ['Name of an origin', 'wire/origin.ts', 'ORIGIN_SIZE_MAX'],
   ['Check of a cursor', 'wire/origin.ts', 'CHECK_SIZE_MAX'],
