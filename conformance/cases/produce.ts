@@ -178,11 +178,11 @@ export const produceCases = [
       const took = performance.now() - began;
       t.ok(took >= 450 && took < syncMs - 200, 'TIMEOUT after 500 ms', `after ${Math.round(took)} ms`);
       // A later one with less time waits for the earlier one's time.
-      const slow = client.request('PRODUCE', put(log, batchOf('second'), { timeout_ms: 10_000 }));
+      const slow = client.request('PRODUCE', put(log, batchOf('second'), { timeout_ms: 4 * syncMs }));
       const hasty = client.request('PRODUCE', put(log, batchOf('third'), { timeout_ms: 1 }));
       const order: number[] = [];
       for (const id of [slow, hasty]) {
-        await client.okAnswer('PRODUCE', id, t.ms(12_000));
+        await client.okAnswer('PRODUCE', id, 5 * syncMs);
         order.push(id);
       }
       t.equal(order, [slow, hasty], 'the order of the answers');
