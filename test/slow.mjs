@@ -78,6 +78,7 @@ export const SLOW = [
   'test/http/cluster',
   'test/http/deadlines',
   'test/http/small-heap',
+  'test/idempotency/server',
   'test/manual/guides',
   'test/manual/readme',
   'test/page/page',

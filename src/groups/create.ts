@@ -15,7 +15,7 @@ import { checkDeadLog, prepareDeadLog } from './dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
 import type { GroupRequest, Reply } from './requests.ts';
 
-type Request = GroupRequest<{ log: string; group: string }>;
+type Request = GroupRequest<{ log: string; group: string; wantsBacklog?: true | undefined }>;
 
 interface Creation {
   readonly request: Request;
@@ -66,7 +66,8 @@ async function create(creation: Creation): Promise<Reply> {
   // Its leader watches it from now on, also if no request ever names it.
   request.groups.of(replica)?.get(asked.group);
   await replica.modules.committed(service.deadline());
-  const backlog = nextOffset > group.next ? nextOffset - group.next : undefined;
+  const knowsBacklog = request.op === Op.DEFINE_GROUP || request.fields.wantsBacklog;
+  const backlog = knowsBacklog && nextOffset > group.next ? nextOffset - group.next : undefined;
   return (w) => createGroupResponse.write(w, { created: 1, backlog });
 }
 

@@ -13,6 +13,7 @@ import {
   layout,
   list,
   listOf,
+  marker,
   name,
   oneOf,
   str,
@@ -203,12 +204,13 @@ export const createGroupRequest = layout(
     /** "" = `defaultDeadLog`, which must then have at most `NAME_SIZE_MAX` bytes too. */
     deadLog: nameOrEmpty,
   },
-  { logUid: logUidTlv },
+  { logUid: logUidTlv, wantsBacklog: marker(0x10, false) },
 );
 
 /**
  * `created` is 0 if the group was there, and these are its first or its present settings. With others the
- * answer is GROUP_EXISTS. `backlog` comes with a new group that begins with records of the past.
+ * answer is GROUP_EXISTS. `backlog` comes with a new group that begins with records of the past;
+ * to CREATE_GROUP only with `wantsBacklog`, since a client without the feature `jobs` does not know it.
  */
 export const createGroupResponse = answer({ created: u8 }, { backlog: tlv(0x10, false, u64) });
 

@@ -75,9 +75,10 @@ export class GroupAdmin {
       changes,
     };
     const plain = asCreateGroup(request);
+    const wantsBacklog = this.#context.link.server?.features.jobs || undefined;
     const { created, backlog } = await (plain === null
       ? exchange(this.#context, DEFINE, request)
-      : exchange(this.#context, CREATE, plain));
+      : exchange(this.#context, CREATE, { ...plain, wantsBacklog }));
     return { created: created !== 0, ...(backlog === undefined ? {} : { backlog }) };
   }
 
