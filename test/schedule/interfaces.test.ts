@@ -1,9 +1,11 @@
 // Scheduled records as users reach them on a real server: the client, HTTP, the spool and the command line.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Client } from '../../src/client/client.ts';
 import { connect } from '../../src/client/client.ts';
 import { Receiver } from '../forward-http/support.ts';
 import { send } from '../http/support.ts';
+import type { Server } from '../support/sidecar.ts';
 import { endAll, run, serve, until } from '../support/sidecar.ts';
 import { MINUTE, refusalOf, YEAR } from './support.ts';
 
@@ -13,9 +15,9 @@ const NEXT_YEAR = `${new Date().getUTCFullYear() + 1}-12-01`;
 const NINE = Date.parse(`${NEXT_YEAR}T09:00Z`);
 const TRACE = (digit) => ({ traceparent: `00-${digit.repeat(32)}-${digit.repeat(16)}-01` });
 
-let server;
-let client;
-let receiver;
+let server: Server;
+let client: Client;
+let receiver: Receiver;
 let logs = 0;
 
 test.before(async () => {

@@ -134,6 +134,24 @@ test('a new log of the same name gets nothing of the old one', async () => {
   assert.equal([await shop.entered(), shop.hidden.length], [['new'], 1]);
 });
 
+test('it is kept while its target cannot be served, and goes on when that is mended', async () => {
+  const shop = await Shop.start();
+  await shop.add('a', 1000);
+  const folder = `${LOGS}/${shop.world.node.directory.find('jobs').log.uid}`;
+  await shop.world.stop();
+  const { disk, clock } = shop.world;
+  const files = await filesBelow(disk, folder);
+  const broken = [...files].map(([path, bytes]) => [path, path.endsWith('.json') ? Buffer.from('{') : bytes]);
+  await putBack(disk, folder, new Map(broken));
+  shop.world = await World.start({ disk, clock, createDefault: false });
+  await shop.advance(5000);
+  assert.is(shop.world.node.replicas.leftOut().length, 1);
+  assert.is(shop.hidden.length, 1);
+  await restartWith(shop, folder.slice(LOGS.length + 1), files);
+  await shop.advance(3000);
+  assert.equal(await shop.entered(), ['a']);
+});
+
 /** A node on the present disk, on which the log `uid` is as it was in `older`. */
 async function restartWith(shop, uid, older) {
   await shop.world.stop();
