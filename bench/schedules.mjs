@@ -85,7 +85,9 @@ function punctualCase() {
   return withNode({}, async (client) => {
     const send = async (i) => (await client.schedule(LOG, { value: VALUE }, { afterMs: 20 + (i % 60) })).due;
     const { median, most } = await delays(client, 100 * scale, send);
-    console.log(`from its due time until a reader has it: ${rounded(median)} ms, at most ${rounded(most)} ms`);
+    console.log(
+      `from its due time until a reader has it: ${rounded(median)} ms, at most ${rounded(most)} ms`,
+    );
   });
 }
 
@@ -157,7 +159,9 @@ async function leaderCase() {
   await cluster.kill(leader);
   await arrival(client, 0);
   const seconds = rounded((performance.now() - killedMs) / 1000);
-  console.log(`with ${rounded(MILLION)} pending, from the kill of their leader to the next release: ${seconds} s`);
+  console.log(
+    `with ${rounded(MILLION)} pending, from the kill of their leader to the next release: ${seconds} s`,
+  );
   await client.close();
   await cluster.begin(leader);
   await cluster.end();

@@ -3,7 +3,7 @@
 // server or client under test.
 import {
   CLAIMED_FIELDS, ERROR_FIELDS, GROUP_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, OPEN_FIELDS, POSITION_FIELDS,
-  REPLICA_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
+  REPLICA_FIELDS, SCHEDULED_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
 } from './layouts.ts';
 import type { Field, FieldType, FieldsOf, InputOf, OpName, ResponseOf, Tlv } from './layouts.ts';
 
@@ -21,9 +21,10 @@ type Input = Record<string, unknown>;
 const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   logs: LOG_FIELDS, nodes: NODE_FIELDS, replicas: REPLICA_FIELDS, positions: POSITION_FIELDS,
   groups: GROUP_FIELDS, open: OPEN_FIELDS, claimed: CLAIMED_FIELDS, settlements: SETTLEMENT_FIELDS,
+  scheduled: SCHEDULED_FIELDS,
 };
 /** Lists of plain values. */
-const ELEMENTS = { strings: 'str', tokens: 'token', outcomes: 'u8' } as const;
+const ELEMENTS = { strings: 'str', tokens: 'token', outcomes: 'u8', ids: 'u64' } as const;
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function u16(value: number): Buffer {
@@ -71,7 +72,7 @@ export function encodeField(type: FieldType, value: unknown): Buffer {
     case 'ext': return encodeExt((value as Tlv[] | undefined) ?? []);
     case 'batch': case 'batches': return (value as Buffer | undefined) ?? Buffer.alloc(0);
     case 'token': return (value as Buffer | undefined) ?? Buffer.alloc(TOKEN_SIZE);
-    case 'strings': case 'tokens': case 'outcomes': {
+    case 'strings': case 'tokens': case 'outcomes': case 'ids': {
       const items = (value as unknown[] | undefined) ?? [];
       return Buffer.concat([u16(items.length), ...items.map((item) => encodeField(ELEMENTS[type], item))]);
     }
@@ -169,7 +170,7 @@ function decodeField(cursor: Cursor, field: string, type: FieldType): unknown {
     case 'ext': return decodeExt(cursor, field);
     case 'batch': case 'batches': return cursor.take(cursor.bytes.length - cursor.at, field);
     case 'token': return cursor.take(TOKEN_SIZE, field);
-    case 'strings': case 'tokens': case 'outcomes': {
+    case 'strings': case 'tokens': case 'outcomes': case 'ids': {
       const count = cursor.take(2, field).readUInt16BE();
       return Array.from({ length: count }, () => decodeField(cursor, field, ELEMENTS[type]));
     }

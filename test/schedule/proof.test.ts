@@ -112,7 +112,8 @@ function violationsOf(records, arrivals) {
   }
   const allowed = { kept: [1], canceled: [0], unknown: [0, 1] };
   for (const [number, { fate }] of records.entries()) {
-    if (!allowed[fate].includes(counts[number])) violations.push(`${number}, ${fate}, came ${counts[number]} times`);
+    if (!allowed[fate].includes(counts[number]))
+      violations.push(`${number}, ${fate}, came ${counts[number]} times`);
   }
   return violations;
 }
@@ -123,7 +124,10 @@ test('each record that is not canceled enters once and none early, and no finish
   const addresses = cluster.nodes.map(({ address }) => address);
   const clients = await Promise.all(
     addresses.map((_, i) => {
-      return connect({ address: [...addresses.slice(i), ...addresses.slice(0, i)], requestTimeoutMs: PATIENCE_MS });
+      return connect({
+        address: [...addresses.slice(i), ...addresses.slice(0, i)],
+        requestTimeoutMs: PATIENCE_MS,
+      });
     }),
   );
   const [client] = clients;
@@ -145,9 +149,13 @@ test('each record that is not canceled enters once and none early, and no finish
   const { committedEnd } = await client.fetch('jobs', { from: 'next', linearizable: true });
   await until(() => arrivals.length >= committedEnd, PATIENCE_MS);
   assert.equal(violationsOf(records, arrivals).slice(0, 5), []);
-  const [canceled, unknown] = ['canceled', 'unknown'].map((one) => records.filter(({ fate }) => fate === one).length);
+  const [canceled, unknown] = ['canceled', 'unknown'].map(
+    (one) => records.filter(({ fate }) => fate === one).length,
+  );
   assert.ok(canceled > RECORDS / 20, `only ${canceled} cancels came in time`);
-  console.log(`\n# ${JSON.stringify({ records: RECORDS, entered: arrivals.length, canceled, unknown, kills })}`);
+  console.log(
+    `\n# ${JSON.stringify({ records: RECORDS, entered: arrivals.length, canceled, unknown, kills })}`,
+  );
 
   for (const node of cluster.nodes) {
     await until(() => sleep(1_000).then(() => scheduleFilesOf(node)?.includes(MARK) === false), PATIENCE_MS);
