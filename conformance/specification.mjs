@@ -7,6 +7,7 @@ const PAGES = [
   'docs/protocol-origin.md',
   'docs/protocol-groups.md',
   'docs/protocol-idempotency.md',
+  'docs/protocol-schedules.md',
 ];
 
 export function readSpecification(root = '.') {

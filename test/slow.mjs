@@ -93,6 +93,10 @@ export const SLOW = [
   'test/releases/versions',
   'test/replica/clock',
   'test/replica/logs',
+  'test/schedule/backup',
+  'test/schedule/cluster',
+  'test/schedule/guide',
+  'test/schedule/interfaces',
   'test/sim/outage',
   'test/sim/sim',
   'test/tls/chains',
@@ -112,6 +116,7 @@ export const LONG = [
   'test/forward/kills',
   'test/raft-driver/soak',
   'test/releases/conformance',
+  'test/schedule/proof',
   'test/workers/older-server',
   'test/workers/proof',
 ];

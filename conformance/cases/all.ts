@@ -23,6 +23,7 @@ import { pressureCases } from './pressure.ts';
 import { produceCases } from './produce.ts';
 import { readCases } from './read.ts';
 import { requestCases } from './requests.ts';
+import { scheduleCases } from './schedules.ts';
 import { sessionCases } from './session.ts';
 import { alterCases, nodeCases, retentionCases, trashCases } from './settings.ts';
 import { streamingCases } from './streaming.ts';
@@ -35,7 +36,7 @@ export const allCases: readonly Case[] = [
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases,
-  ...idempotencyKeyCases,
+  ...idempotencyKeyCases, ...scheduleCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

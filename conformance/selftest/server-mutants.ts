@@ -6,6 +6,7 @@ import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
 import { originMutants } from './mutants-origins.ts';
 import { replicaMutants } from './mutants-replica.ts';
+import { scheduleMutants } from './mutants-schedules.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
 import { keyMutants } from './mutants-keys.ts';
@@ -15,7 +16,9 @@ export interface Fault extends Patch {
   readonly faults: Readonly<Record<string, string>>;
 }
 
-export const patches: readonly Fault[] = [...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants, ...keyMutants];
+export const patches: readonly Fault[] = [
+  ...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants, ...keyMutants, ...scheduleMutants,
+];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */
 export function patchedFaults(): Set<string> {

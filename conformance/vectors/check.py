@@ -91,6 +91,14 @@ LAYOUTS = {
     "APPEND_ORIGIN": (35, "log:name origin:origin expected:u64n next:u64n check:bytes<64 "
                       "ext:ext(2=log_uid.id16,4=fence.u64) batch:batch0",
                       "cursor:u64n check:bytes base_offset:u64 next_offset:u64 log_uid:id16 ext:ext()"),
+    "SCHEDULE": (36, "log:name flags:u8&1 time:u64 "
+                 "ext:ext(2=log_uid.id16,4=fence.u64,6=idempotency_key.key,8=fingerprint.id16) batch:batch",
+                 "flags:u8 first_id:u64 count:u32 due:u64 log_uid:id16 ext:ext()"),
+    "CANCEL_SCHEDULED": (37, "log:name flags:u8&1 ids:ids " + UID, "count:u64 outcomes:u8s ext:ext()"),
+    "RUN_SCHEDULED": (38, "log:name ids:+u64s " + UID, "count:u64 outcomes:u8s ext:ext()"),
+    "LIST_SCHEDULED": (56, "log:name after_due:u64 after_id:u64 max_records:u16~1-1000 ext:ext(2=log_uid.id16,8=id.u64)",
+                       "flags:u8 pending:u64 next_due:u64n late_ms:u64 blocked:str "
+                       "records:[id:u64,due:u64,scheduled_by:str,record:bytes] log_uid:id16 ext:ext()"),
     "APPEND_ONCE": (40, "log:name idempotency_key:key expected_offset:u64n fence:u64 "
                     "ext:ext(2=log_uid.id16,4=fingerprint.id16) batch:batch",
                     "base_offset:u64n next_offset:u64n append_time:u64 term:u64 durability:u8 copies:u8 flags:u8 0 ext:ext()"),
@@ -189,6 +197,12 @@ class Cursor:
             return self.take(size, field).hex()
         if kind == "rest":
             return self.text(self.left(), field)
+        if kind == "ids":
+            if not sofar["flags"]:
+                return self.value("+u64s", field)
+            if self.int(2, field):
+                raise Bad(field, "ids beside ALL")
+            return []
         if kind == "nothing":
             return None
         if kind[0] in "[{":
@@ -217,7 +231,7 @@ class Cursor:
             return within(self.value("u64", field), lambda v: 1000 <= int(v) <= 2_592_000_000)
         if kind == "name0":
             return self.value("str", field) if self.data[self.at:self.at + 2] == b"\0\0" else self.name(field)
-        if kind in ("tokens", "u8s"):
+        if kind in ("tokens", "u8s", "u64s"):
             return [self.value(kind[:-1], field) for _ in range(self.int(2, field))]
         if kind in ("token", "raw"):
             return self.take(40 if kind == "token" else self.left(), field).hex()

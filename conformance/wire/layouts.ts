@@ -5,15 +5,15 @@
 export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'bytes' | 'reserved' | 'token';
 /** `u64n` is "u64 or NONE"; `batch` and `batches` run to the end of the frame; `strings` is a list of str. */
 export type FieldType =
-  | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ext' | 'batch' | 'batches'
-  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements';
+  | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ids' | 'ext' | 'batch' | 'batches'
+  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'scheduled';
 export type Field = readonly [name: string, type: FieldType];
 export type Profile =
   | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster'
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, idempotency: 16n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, schedules: 8n, idempotency: 16n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
@@ -30,7 +30,7 @@ export interface OpLayout {
   readonly request: readonly Field[];
   readonly response: readonly Field[];
   /** Known TLV types of the request: number → name and value kind. */
-  readonly tlvs: Readonly<Record<number, readonly [name: string, kind: 'id16' | 'u64' | 'empty']>>;
+  readonly tlvs: Readonly<Record<number, readonly [name: string, kind: 'id16' | 'u64' | 'bytes' | 'empty']>>;
   /** The OK answer carries the TLV log_uid when the request did not (SL-LOG-7). */
   readonly answersUid?: true;
 }
@@ -72,6 +72,7 @@ export const CLAIMED_FIELDS = [
 export const SETTLEMENT_FIELDS = [
   ['token', 'token'], ['action', 'u8'], ['delay_ms', 'u64n'], ['error', 'str'],
 ] as const;
+export const SCHEDULED_FIELDS = [['id', 'u64'], ['due', 'u64'], ['scheduled_by', 'str'], ['record', 'bytes']] as const;
 /** The payload of every answer whose status is not 0 (§11). */
 export const ERROR_FIELDS = [
   ['class', 'u8'], ['reserved', 'reserved'], ['retry_after_ms', 'u32'], ['message', 'str'], EXT,
@@ -169,6 +170,26 @@ export const LAYOUTS = {
     response: [['cursor', 'u64n'], ['check', 'bytes'], ['base_offset', 'u64'], ['next_offset', 'u64'],
       ['log_uid', 'id16'], EXT],
   },
+  SCHEDULE: {
+    op: 0x24, profile: 'schedules',
+    tlvs: { ...UID, 4: ['fence', 'u64'], 6: ['idempotency_key', 'bytes'], 8: ['fingerprint', 'id16'] },
+    request: [LOG, ['flags', 'u8'], ['time', 'u64'], EXT, ['batch', 'batch']],
+    response: [['flags', 'u8'], ['first_id', 'u64'], ['count', 'u32'], ['due', 'u64'], ['log_uid', 'id16'], EXT],
+  },
+  CANCEL_SCHEDULED: {
+    op: 0x25, profile: 'schedules', tlvs: UID, request: [LOG, ['flags', 'u8'], ['ids', 'ids'], EXT],
+    response: [['count', 'u64'], ['outcomes', 'outcomes'], EXT],
+  },
+  RUN_SCHEDULED: {
+    op: 0x26, profile: 'schedules', tlvs: UID, request: [LOG, ['ids', 'ids'], EXT],
+    response: [['count', 'u64'], ['outcomes', 'outcomes'], EXT],
+  },
+  LIST_SCHEDULED: {
+    op: 0x38, profile: 'schedules', tlvs: { ...UID, 8: ['id', 'u64'] },
+    request: [LOG, ['after_due', 'u64'], ['after_id', 'u64'], ['max_records', 'u16'], EXT],
+    response: [['flags', 'u8'], ['pending', 'u64'], ['next_due', 'u64n'], ['late_ms', 'u64'], ['blocked', 'str'],
+      ['records', 'scheduled'], ['log_uid', 'id16'], EXT],
+  },
   APPEND_ONCE: {
     op: 0x28, profile: 'idempotency', tlvs: { ...UID, 4: ['fingerprint', 'id16'] }, answersUid: true,
     request: [LOG, ['idempotency_key', 'bytes'], ['expected_offset', 'u64n'], ['fence', 'u64'], EXT, ['batch', 'batch']],
@@ -242,6 +263,8 @@ type ValueOf<T> =
   : T extends 'positions' ? FieldsOf<typeof POSITION_FIELDS>[]
   : T extends 'tokens' ? Buffer[]
   : T extends 'outcomes' ? number[]
+  : T extends 'ids' ? bigint[]
+  : T extends 'scheduled' ? FieldsOf<typeof SCHEDULED_FIELDS>[]
   : T extends 'groups' ? GroupEntry[]
   : T extends 'open' ? FieldsOf<typeof OPEN_FIELDS>[]
   : T extends 'claimed' ? ClaimedEntry[]

@@ -283,6 +283,16 @@ groups:
             `sidelog forward list` says which. If it is gone permanently, run
             `sidelog sender forget {{ $labels.log }} {{ $labels.origin }}`.
 
+      - alert: SidelogScheduledLate
+        expr: sidelog_scheduled_late_seconds > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Scheduled records of {{ $labels.log }} are due, and do not enter their log"
+          description: >-
+            The log is full, closed or without a leader. They stay pending, and none is lost. `sidelog
+            schedule list {{ $labels.log }}` says what hinders them.
+
       - alert: SidelogGroupBehind
         expr: sidelog_group_oldest_age_seconds > 900
         for: 5m

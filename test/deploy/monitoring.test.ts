@@ -76,6 +76,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_forward_certificate: '86400x60' }, 'ForwardCertificateEnds'],
   [{ sidelog_sender_silent: '0+60x60' }],
   [{ sidelog_sender_silent: '3000+60x60' }, 'SenderSilent'],
+  [{ sidelog_scheduled_late: '0x57 0+60x3' }],
+  [{ sidelog_scheduled_late: '0+60x60' }, 'ScheduledLate'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
   [{ sidelog_group_blocked: '1x60' }, 'GroupBlocked'],
   [{ sidelog_group_dead: '0x55 1x5' }, 'GroupDeadLetters'],
@@ -110,6 +112,7 @@ async function samplesOfWork(certs: string): Promise<string> {
   const { address } = await serve({ args });
   const client = await connect(address);
   await client.origins.append('default', [], { origin: 'box', expected: null, next: 1 });
+  await client.schedule('default', { value: 'a' }, { afterMs: 3_600_000 });
   await client.close();
   const create = ['group', 'create', 'out', 'mail', '--to', address];
   await until(async () => (await run(create)).code === 0, 60_000);
@@ -118,7 +121,7 @@ async function samplesOfWork(certs: string): Promise<string> {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(forward_|spool_|sender|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(forward_|spool_|sender|scheduled_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

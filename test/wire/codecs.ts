@@ -6,6 +6,7 @@ import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempoten
 import type { Layout } from '../../src/wire/layout.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
+import * as schedules from '../../src/wire/schedules.ts';
 import * as wire from '../../src/wire/messages.ts';
 
 export type AnyCodec = { write: Layout<any>['write']; read(r: Reader): any };
@@ -36,6 +37,10 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.GET_POSITION]: wire.getPositionRequest,
   [Op.LIST_POSITIONS]: wire.listPositionsRequest,
   [Op.APPEND_ORIGIN]: appendOriginRequest,
+  [Op.SCHEDULE]: schedules.scheduleRequest,
+  [Op.CANCEL_SCHEDULED]: schedules.cancelScheduledRequest,
+  [Op.RUN_SCHEDULED]: schedules.runScheduledRequest,
+  [Op.LIST_SCHEDULED]: schedules.listScheduledRequest,
   [Op.APPEND_ONCE]: appendOnceRequest,
   [Op.SET_KEY_WINDOW]: setKeyWindowRequest,
   [Op.CREATE_GROUP]: groups.createGroupRequest,
@@ -71,6 +76,10 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.GET_POSITION]: wire.getPositionResponse,
   [Op.LIST_POSITIONS]: wire.listPositionsResponse,
   [Op.APPEND_ORIGIN]: appendOriginResponse,
+  [Op.SCHEDULE]: schedules.scheduleResponse,
+  [Op.CANCEL_SCHEDULED]: schedules.scheduledOutcomesResponse,
+  [Op.RUN_SCHEDULED]: schedules.scheduledOutcomesResponse,
+  [Op.LIST_SCHEDULED]: schedules.listScheduledResponse,
   [Op.APPEND_ONCE]: wire.produceResponse,
   [Op.SET_KEY_WINDOW]: wire.emptyResponse,
   [Op.CREATE_GROUP]: groups.createGroupResponse,

@@ -187,6 +187,10 @@ function assertExt(value: any, ext: any[], op: number, row: Row): void {
     if (type === 2) assert.is((value.uid ?? value.logUid)?.toString('hex'), hex, row.id);
     else if (op === Op.CREATE_LOG && type === 3) assert.is(value.restoreUid.toString('hex'), hex, row.id);
     else if (op === Op.APPEND_ORIGIN && type === 4) assert.is(value.fence, Number(`0x${hex}`), row.id);
+    else if (op === Op.SCHEDULE && type === 4) assert.is(value.fence, Number(`0x${hex}`), row.id);
+    else if (op === Op.SCHEDULE && type === 6) assert.is(value.idempotencyKey.toString('hex'), hex.slice(8), row.id);
+    else if (op === Op.SCHEDULE && type === 8) assert.is(value.fingerprint.toString('hex'), hex, row.id);
+    else if (op === Op.LIST_SCHEDULED && type === 8) assert.is(value.id, Number(`0x${hex}`), row.id);
     else if (op === Op.APPEND_ONCE && type === 4) assert.is(value.fingerprint.toString('hex'), hex, row.id);
     else if (op === Op.LIST_LOGS && type === 3) assert.is(value.trash, true, row.id);
     else if ((op === Op.FETCH || op === Op.SUBSCRIBE) && (type === 1 || type === 3)) {

@@ -10,6 +10,7 @@ OPS = {
     "DESCRIBE_CLUSTER": 0x10, "CREATE_LOG": 0x11, "DELETE_LOG": 0x12, "DESCRIBE_LOG": 0x13,
     "LIST_LOGS": 0x14, "TRIM": 0x15, "ALTER_LOG": 0x16, "TRANSFER_LEADER": 0x17, "REMOVE_NODE": 0x18,
     "PRODUCE": 0x20, "INIT_PRODUCER": 0x21, "FENCE": 0x22, "APPEND_ORIGIN": 0x23,
+    "SCHEDULE": 0x24, "CANCEL_SCHEDULED": 0x25, "RUN_SCHEDULED": 0x26, "LIST_SCHEDULED": 0x38,
     "APPEND_ONCE": 0x28, "SET_KEY_WINDOW": 0x29,
     "FETCH": 0x30, "SUBSCRIBE": 0x31, "CREDIT": 0x32, "DELIVER": 0x33, "FIND_OFFSET": 0x34,
     "PUT_POSITION": 0x35, "GET_POSITION": 0x36, "LIST_POSITIONS": 0x37,
@@ -88,6 +89,7 @@ class Payload:
     def token(self, name, v): return self._put(v, name, v.hex())
     def tokens(self, name, vs): return self._put(u16(len(vs)) + b"".join(vs), name, [v.hex() for v in vs])
     def u8s(self, name, vs): return self._put(u16(len(vs)) + b"".join(map(u8, vs)), name, vs)
+    def u64s(self, name, vs): return self._put(u16(len(vs)) + b"".join(map(u64, vs)), name, [f"{v}" for v in vs], "list")
 
     def list(self, name, items):
         """items: Payloads, one per element."""
