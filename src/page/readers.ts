@@ -3,6 +3,7 @@ import { type Series, scaleOf, topOf, trend } from './chart.ts';
 import {
   badge,
   type Cell,
+  type Child,
   type Column,
   element,
   heading,
@@ -17,8 +18,8 @@ import {
 } from './dom.ts';
 import { duration, number, UNKNOWN } from './format.ts';
 import { figuresOf, levels } from './history.ts';
-import { hrefOf, logLink, routeTo } from './route.ts';
-import type { Sight } from './sight.ts';
+import { hrefOf, linkTo, logLink, type Route, routeTo } from './route.ts';
+import type { GroupView, Sight } from './sight.ts';
 
 /** The server tells so many positions, those furthest behind. */
 const POSITIONS_MAX = 100;
@@ -35,7 +36,14 @@ function ageOf(backlog: Series, ms: number | null): string {
   return ms < 1000 ? '< 1 s' : duration(ms);
 }
 
-const deadOf = (count: number, log: string): Cell => (count > 0 ? logLink(log, number(count)) : '0');
+const deadOf = (count: number, route: Route): Cell => (count > 0 ? linkTo(route, number(count)) : '0');
+
+export const forwardBadge = (state: string): Element => badge(MOODS[state] ?? 'warn', state);
+
+function groupBadges({ isStale, paused, isUnattended }: GroupView): Child[] {
+  if (isStale || !(paused || isUnattended)) return [];
+  return [' ', paused ? badge('warn', 'paused') : badge('bad', 'no worker')];
+}
 
 const lostOf = (count: number): Cell => (count > 0 ? badge('bad', number(count)) : '0');
 
@@ -64,11 +72,12 @@ export function showForwards(sight: Sight, log: string): void {
     ...['Oldest', 'Sent', 'Dead', 'Discarded', 'Lost'].map(numberColumn),
   ];
   const rows = forwards.map((forward, i) => {
-    const { sent, dead, discarded, lost, behind } = forward;
-    const totals = [number(sent), deadOf(dead, forward.deadLetterLog), number(discarded), lostOf(lost)];
+    const { sent, deadWaiting, discarded, lost, behind } = forward;
+    const route = { log: forward.log, forward: forward.name };
+    const totals = [number(sent), deadOf(deadWaiting, route), number(discarded), lostOf(lost)];
     return [
-      stacked(forward.name, logLink(forward.log), forward.target && ` → ${forward.target}`),
-      badge(MOODS[forward.state] ?? 'warn', forward.state),
+      stacked(linkTo(route, forward.name), logLink(forward.log), forward.target && ` → ${forward.target}`),
+      forwardBadge(forward.state),
       trend(backlogs[i]!, top),
       ageOf(backlogs[i]!, forward.oldestAgeMs),
       ...(behind === null ? totals.map(() => UNKNOWN) : totals),
@@ -89,15 +98,17 @@ export function showGroups(sight: Sight, log: string): void {
   const heads = ['Waiting', 'In work', 'Failed', 'Oldest', 'Attempts', 'Done', 'Dead', 'Lost'];
   const columns = [textColumn('Group'), trendColumn('Backlog', top), ...heads.map(numberColumn)];
   const rows = groups.map((group, i) => {
+    const route = { log: group.log, group: group.group };
     const figures = [
       ...[group.waiting + newerThan(sight, group), group.inWork, group.failed].map(number),
       ageOf(backlogs[i]!, group.oldestAgeMs),
       ...[group.attempts, group.done].map(number),
-      deadOf(group.dead, group.deadLetterLog),
+      deadOf(group.deadWaiting, { ...route, state: 'dead' }),
       lostOf(group.lost),
     ];
     const known = group.isStale ? figures.map(() => UNKNOWN) : figures;
-    return [stacked(group.group, logLink(group.log)), trend(backlogs[i]!, top), ...known];
+    const name = stacked(linkTo(route, group.group), logLink(group.log), ...groupBadges(group));
+    return [name, trend(backlogs[i]!, top), ...known];
   });
   showSection('groups', 'Groups', columns, rows);
 }

@@ -10,10 +10,18 @@ export interface Route {
   readonly before?: number | undefined;
   /** Unix ms; the server finds its record. */
   readonly time?: number | undefined;
-  /** The offset of the record that is shown in full. */
+  /** The offset of the record, job or dead letter that is shown in full. */
   readonly open?: number | undefined;
+  /** With one of these two, the screen is that of the log's group or forward. */
+  readonly group?: string | undefined;
+  readonly forward?: string | undefined;
+  /** Which of its jobs are listed, and where their page begins. */
+  readonly state?: string | undefined;
+  readonly from?: number | undefined;
 }
 
+/** Anybody can write a link, and its names become parts of paths: `..` must not be one. */
+const NAME = /^[\w-][\w.-]*$/;
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export function currentRoute(): Route {
@@ -23,8 +31,16 @@ export function currentRoute(): Route {
     const text = parameters.get(name) ?? '';
     return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
   };
-  return { log, before: whole('before'), time: whole('time'), open: whole('open') };
+  const name = (key: string): string | undefined => {
+    const text = parameters.get(key) ?? '';
+    return NAME.test(log) && NAME.test(text) ? text : undefined;
+  };
+  const jobs = { group: name('group'), forward: name('forward'), state: name('state'), from: whole('from') };
+  return { log, ...jobs, before: whole('before'), time: whole('time'), open: whole('open') };
 }
+
+/** The name of the group or forward whose screen this is; '' = it is another screen. */
+export const subjectOf = ({ group, forward }: Route): string => group ?? forward ?? '';
 
 export function queryOf(values: Record<string, string | number | undefined>): string {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
@@ -36,8 +52,9 @@ export function hrefOf({ log, ...place }: Route): string {
   return `#/${log}${query && `?${query}`}`;
 }
 
-export const logLink = (log: string, text: Child = log): Element =>
-  element('a', { href: hrefOf({ log }) }, text);
+export const linkTo = (route: Route, text: Child): Element => element('a', { href: hrefOf(route) }, text);
+
+export const logLink = (log: string, text: Child = log): Element => linkTo({ log }, text);
 
 /** A record, opened, with a few newer ones above it. */
 export function routeTo(log: string, offset: number): Route {

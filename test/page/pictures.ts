@@ -31,6 +31,12 @@ async function load(log: string, reader: string, count: number): Promise<never> 
   }
 }
 
+async function invoice({ offset }: { offset: number }): Promise<void> {
+  await sleep(60);
+  if (offset % 4001 === 2000) throw new Error('the customer has no billing address');
+  if (Math.random() < 0.02) throw new Error('the tax service did not answer');
+}
+
 /** Without a height, all of the page. */
 async function take(name: string, scheme: 'light' | 'dark', width: number, height = 0): Promise<void> {
   await browser.screen(width, 600, scheme);
@@ -42,8 +48,10 @@ async function take(name: string, scheme: 'light' | 'dark', width: number, heigh
 
 await until(() => client.logs.describe('clicks').catch(() => null), 60_000);
 await client.logs.create('orders');
-await client.groups.create('orders', 'invoices', { deadLog: 'orders.dead' });
-void client.work('orders', 'invoices', () => sleep(60), { parallel: 16 });
+await client.groups.create('orders', 'invoices', { deadLog: 'orders.dead', maxAttempts: 3 });
+for (const name of ['billing-1', 'billing-2']) {
+  void (await connect(address)).work('orders', 'invoices', invoice, { name, parallel: 9, onError: () => undefined });
+}
 void Promise.all([load('orders', 'billing', 25), load('clicks', 'warehouse', 60)]);
 await browser.open(`http://${address}/`);
 await sleep(62_000);
@@ -54,5 +62,9 @@ await browser.sees('#records', /user-/);
 await browser.evaluate('document.querySelectorAll(".record a")[2].click()');
 await browser.sees('#detail', /region/);
 await take('page-dark', 'dark', 1120, 810);
+await browser.open(`http://${address}/#/orders?group=invoices&state=dead&open=2000`);
+await browser.screen(1120, 600, 'light');
+await sleep(62_000);
+await take('page-group', 'light', 1120);
 await browser.close();
 process.exit(0);

@@ -131,12 +131,21 @@ inBrowser(
       );
       return cluster.nodes[statuses.findIndex((status) => status.forwardsElsewhere.includes('out'))];
     }, PATIENCE_MS);
+    await follower.ask((client) => client.schedule('default', { value: 'later' }, { afterMs: 7_200_000 }));
     const browser = await Browser.start();
     try {
       await browser.open(`http://${follower.address}/`);
       await browser.sees('#forwards', /out out → http:\S+ retrying 3 .* s 2 1 0 0$/);
       await browser.sees('#groups', /mail out 4 2 1 1 .* s 4 1 1 0$/);
       await browser.sees('#problems', /forward out: delivery fails .* 3 records unsent: .*503/);
+      // Whichever node leads the schedule, one of these two does not.
+      for (const { address } of [cluster.nodes.find((one) => one !== follower), follower]) {
+        await browser.open(`http://${address}/`);
+        await browser.sees('#schedules', /default 1 in 1 h 5\d min$/);
+        await browser.sees('#overview', /^\s?Logs 4 (?!.*schedule)/);
+      }
+      await browser.sees('#groups', /mail out 4 /);
+      await browser.sees('#forwards', /retrying 3 /);
       for (const node of cluster.nodes) if (node !== follower) await node.end('SIGKILL');
       await browser.sees('#forwards', /unknown( –){6}$/);
       await browser.sees('#groups', /mail out( –){9}$/);

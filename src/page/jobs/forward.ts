@@ -1,0 +1,140 @@
+// The screen of one forward: its state, its charts and its dead letters.
+import { Failure, request } from '../api.ts';
+import { type Tile, tile } from '../chart.ts';
+import { badge, type Column, element, facts, heading, show, small } from '../dom.ts';
+import { counted, duration, number, visible } from '../format.ts';
+import { forwardBadge } from '../readers.ts';
+import { queryOf, type Route } from '../route.ts';
+import type { Forward, Letter, LetterPage } from './answers.ts';
+import { changeButton } from './changes.ts';
+import { errorInFull, errorSummary, LIST_LENGTH, type List, openedBar } from './list.ts';
+import { showList, showOpened, timeOf, toolbar } from './list.ts';
+import { Samples } from './samples.ts';
+import type { Loaded, Subject } from './subject.ts';
+
+const COLUMNS: readonly Column[] = [{ head: 'Died' }, { head: 'Reason' }, { head: 'Answer', kind: 'wide' }];
+
+const pathOf = (name: string): string => `forwards/${encodeURIComponent(name)}`;
+
+export class ForwardScreen implements Subject {
+  readonly #path: string;
+  readonly #samples = new Samples<Forward>();
+
+  constructor(name: string) {
+    this.#path = pathOf(name);
+  }
+
+  async load(route: Route): Promise<Loaded | Failure> {
+    const query = queryOf({ from: route.from, limit: LIST_LENGTH });
+    const [forward, page] = await Promise.all([
+      request<Forward>(this.#path),
+      request<LetterPage>(`${this.#path}/dead-letters?${query}`),
+    ]);
+    const hasFigures = !(forward instanceof Failure) && !['starting', 'unknown'].includes(forward.state);
+    this.#samples.add(hasFigures ? forward : null);
+    if (forward instanceof Failure) return forward;
+    const letters = page instanceof Failure ? [] : page.letters;
+    const draw = (): void => {
+      showHead(forward);
+      show('tiles', ...tilesOf(this.#samples).map(tile));
+      const title = element('h2', {}, 'Dead letters ', small(hasFigures ? number(forward.deadWaiting) : ''));
+      show('job-tabs', title, ...(letters.length > 0 ? buttonsFor(forward) : []));
+      showList(route, page instanceof Failure ? page : listOf(forward, page));
+      showLetter(
+        route,
+        forward,
+        letters.find(({ letter }) => letter === route.open),
+      );
+    };
+    return { draw, failure: page instanceof Failure ? page : null };
+  }
+}
+
+function showHead({ name, state, target, lastError }: Forward): void {
+  const title = [heading(`Forward ${name}`), forwardBadge(state), small(target && `→ ${visible(target)}`)];
+  const reason = lastError === '' ? [] : [element('p', {}, visible(lastError))];
+  show('subject', element('div', { class: 'bar' }, ...title), ...reason);
+}
+
+function tilesOf(samples: Samples<Forward>): Tile[] {
+  const rate = (title: string, total: 'sent' | 'dead'): Tile => {
+    return {
+      title,
+      series: samples.rates((forward) => forward[total]),
+      format: number,
+      note: small('records'),
+    };
+  };
+  const ages = samples.levels(({ oldestAgeMs }) => oldestAgeMs);
+  return [
+    {
+      title: 'Behind',
+      series: samples.levels(({ behind }) => behind),
+      format: number,
+      note: small('records'),
+    },
+    { title: 'Waiting time', series: ages, format: duration, note: small('of the oldest record') },
+    rate('Sent per second', 'sent'),
+    rate('Dead per second', 'dead'),
+  ];
+}
+
+function listOf(forward: Forward, { letters, next }: LetterPage): List {
+  const items = letters.map((letter) => ({
+    id: letter.letter,
+    offset: letter.offset,
+    cells: [timeOf(letter.deadAt), visible(letter.reason), errorSummary(answerOf(letter))],
+    buttons: letter.isQueued ? [badge('good', 'Queued')] : buttonsFor(forward, letter),
+  }));
+  return { columns: COLUMNS, items, next, whenEmpty: 'No dead letter waits.' };
+}
+
+const answerOf = ({ status, answer }: Letter): string => `${status} ${answer}`.trim();
+
+function showLetter(route: Route, forward: Forward, letter: Letter | undefined): void {
+  if (letter === undefined) {
+    showOpened(route);
+    return;
+  }
+  const buttons = letter.isQueued ? [] : buttonsFor(forward, letter);
+  const children = [
+    openedBar(route, `Dead letter of record ${number(letter.offset)}`, toolbar(...buttons)),
+    facts([
+      ['Died', timeOf(letter.deadAt)],
+      ['Reason', visible(letter.reason)],
+    ]),
+    ...errorInFull('Answer of the upstream', answerOf(letter)),
+  ];
+  showOpened(route, children, { log: forward.deadLetterLog, offset: letter.letter });
+}
+
+/** Without a letter, for all that wait. */
+function buttonsFor({ name, deadWaiting }: Forward, one?: Letter): Element[] {
+  const what = one ? `record ${number(one.offset)}` : `all dead letters (now ${number(deadWaiting)})`;
+  const suffix = one ? '' : ' all';
+  const noun = one ? 'letter' : counted(deadWaiting, 'letter');
+  const skipped = 'skipped';
+  return [
+    changeButton(`Retry${suffix}`, {
+      question: `Send ${what} of forward ${name} again?`,
+      effect: one
+        ? 'The upstream gets it out of order. If it has accepted a part before, it gets that part twice.'
+        : 'The upstream gets them out of order. Those that it has partly accepted are left out.',
+      verb: `Retry ${noun}`,
+      path: `${pathOf(name)}/retry-dead`,
+      body: one ? { letters: [one.letter] } : {},
+      done: 'Done',
+      counts: { letters: 'queued', skipped, partlyAccepted: 'partly accepted and left out' },
+    }),
+    changeButton(`Discard${suffix}`, {
+      question: `Discard ${what} of forward ${name}?`,
+      effect: 'A discarded letter stays in the dead-letter log, but cannot be sent again.',
+      verb: `Discard ${noun}`,
+      isFinal: true,
+      path: `${pathOf(name)}/discard-dead`,
+      body: { letters: one ? [one.letter] : 'all' },
+      done: 'Done',
+      counts: { letters: 'discarded', skipped },
+    }),
+  ];
+}
