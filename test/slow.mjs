@@ -81,6 +81,7 @@ export const SLOW = [
   'test/idempotency/server',
   'test/manual/guides',
   'test/manual/readme',
+  'test/page/jobs',
   'test/page/page',
   'test/page/work',
   'test/raft-driver/catch-up',

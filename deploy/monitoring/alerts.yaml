@@ -303,6 +303,15 @@ groups:
             Its workers are away or too few, or one record keeps failing. Writes continue. `sidelog group
             show {{ $labels.log }} {{ $labels.group }}` lists the oldest records and their errors.
 
+      - alert: SidelogGroupNoWorker
+        expr: sidelog_group_unattended_seconds > 300
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.log }} has jobs, and for 5 minutes no worker"
+          description: >-
+            Writes continue, and the backlog grows. Start a worker, or run `sidelog group pause
+            {{ $labels.log }} {{ $labels.group }}` if the jobs are meant to wait.
+
       - alert: SidelogGroupBlocked
         expr: sidelog_group_blocked == 1
         for: 10m
@@ -319,8 +328,9 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} of {{ $labels.log }} has given up on records"
           description: >-
-            They are in its dead-letter log, with their last errors. Other work and writes continue. Fix the
-            cause, then run `sidelog group retry-dead {{ $labels.log }} {{ $labels.group }}`.
+            They are in its dead-letter log, with their last errors. Other work and writes continue. The
+            dashboard shows and retries each at /#/{{ $labels.log }}?group={{ $labels.group }}&state=dead, and
+            `sidelog group retry-dead {{ $labels.log }} {{ $labels.group }}` retries all.
 
       - alert: SidelogGroupLostRecords
         expr: increase(sidelog_group_lost_records_total[15m]) > 0

@@ -11,6 +11,18 @@ function ageOf(backlog: number | null, ms: number | null): string {
   return backlog === 0 ? '-' : formatAge(ms);
 }
 
+/** The letters that still wait. An older server tells only their total. */
+const deadOf = ({ dead, deadWaiting }: { dead: number; deadWaiting?: number }): number => deadWaiting ?? dead;
+
+function findingsOf({ log, group, blockedReason, paused, isUnattended, unattendedMs }: GroupView): string[] {
+  const findings = [
+    isUnattended && `NO WORKER for ${formatAge(unattendedMs)}, and jobs wait: start one, or pause the group`,
+    paused && `paused until sidelog group resume ${log} ${group}`,
+    blockedReason,
+  ];
+  return findings.flatMap((finding) => (finding ? `group ${group} of ${log}: ${finding}` : []));
+}
+
 const FORWARD_COLUMNS: Columns<ForwardView> = {
   FORWARD: ({ name }) => name,
   LOG: ({ log }) => log,
@@ -18,7 +30,7 @@ const FORWARD_COLUMNS: Columns<ForwardView> = {
   BEHIND: ({ behind }) => behind ?? UNKNOWN,
   OLDEST: ({ behind, oldestAgeMs }) => ageOf(behind, oldestAgeMs),
   SENT: ({ behind, sent }) => (behind === null ? UNKNOWN : sent),
-  DEAD: ({ behind, dead }) => (behind === null ? UNKNOWN : dead),
+  DEAD: (forward) => (forward.behind === null ? UNKNOWN : deadOf(forward)),
   LOST: ({ behind, lost }) => (behind === null ? UNKNOWN : lost),
 };
 
@@ -30,7 +42,7 @@ const GROUP_COLUMNS: Columns<GroupView> = {
   OLDEST: ({ backlog, oldestAgeMs }) => ageOf(backlog, oldestAgeMs),
   ATTEMPTS: ({ attempts }) => attempts,
   DONE: ({ done }) => done,
-  DEAD: ({ dead }) => dead,
+  DEAD: deadOf,
   LOST: ({ lost }) => lost,
 };
 
@@ -49,9 +61,7 @@ export function describeWork({
     ...forwardsElsewhere.map(
       (name) => `forward ${name}: this node does not lead its log; see sidelog forward list`,
     ),
-    ...groups.flatMap(({ log, group, blockedReason }) =>
-      blockedReason ? `group ${group} of ${log}: ${blockedReason}` : [],
-    ),
+    ...groups.flatMap(findingsOf),
   ];
   if (groups.length > 0 && peers.length > 0) {
     lines.push('These are the groups of logs that this node leads; sidelog group list shows all.');

@@ -1,8 +1,10 @@
-// The forwards and groups of logs that other nodes lead, for the dashboard. Its events wait only a moment
+// The forwards, groups and schedules of logs that other nodes lead, for the dashboard. Its events wait only a moment
 // for them, since a log may have no leader.
-import type { ForwardView, GroupView } from '../page/sight.ts';
+import type { ForwardView, GroupView, ScheduleView } from '../page/sight.ts';
+import { summaryOf } from '../wire/described-schedules.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import type { LogService } from '../wire/session/logs.ts';
+import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
+import type { LogService, Logs } from '../wire/session/logs.ts';
 import { forwardViewOf, groupViewOf, type Work } from './work-status.ts';
 
 /** How often logs that had no group, and a cluster that had no forward, are asked again. */
@@ -43,11 +45,28 @@ async function ask<Row>(heard: Heard<Row>, question: () => Promise<Row[]>): Prom
   }
 }
 
+/** One question for each of some logs. */
+class Survey<Row> {
+  heard = new Map<string, Heard<Row>>();
+
+  /** Asks those that are due: all that had rows, and some of the others. */
+  refresh(logs: readonly string[], question: (log: string) => Promise<Row[]>): Promise<void>[] {
+    this.heard = new Map(logs.map((log) => [log, this.heard.get(log) ?? unheard()]));
+    const due = [...this.heard].filter(([, heard]) => isDue(heard));
+    const known = due.filter(([, { rows }]) => rows.length > 0);
+    const unknown = due.filter(([, { rows }]) => rows.length === 0);
+    unknown.sort(([, a], [, b]) => a.askedMs - b.askedMs);
+    return [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)].map(([log, heard]) =>
+      ask(heard, () => question(log)),
+    );
+  }
+}
+
 export class RemoteWork {
   readonly #service: LogService;
   readonly #forwards = unheard<ForwardView>();
-  /** By log. */
-  #groups = new Map<string, Heard<GroupView>>();
+  readonly #groups = new Survey<GroupView>();
+  readonly #schedules = new Survey<ScheduleView>();
 
   constructor(service: LogService) {
     this.#service = service;
@@ -55,14 +74,12 @@ export class RemoteWork {
 
   /** Asks what is due, and waits a moment for it. `logs` are those that this node does not lead. */
   async refresh(work: Work, logs: readonly string[], isPublic: boolean): Promise<void> {
-    this.#groups = new Map(logs.map((log) => [log, this.#groups.get(log) ?? unheard()]));
-    const due = [...this.#groups].filter(([, heard]) => isDue(heard));
-    const known = due.filter(([, { rows }]) => rows.length > 0);
-    const unknown = due.filter(([, { rows }]) => rows.length === 0);
-    unknown.sort(([, a], [, b]) => a.askedMs - b.askedMs);
-    const answers = [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)].map(([log, heard]) => {
-      return ask(heard, () => this.#groupsOf(work, log));
-    });
+    const ofUsers = logs.filter((log) => !isScheduleLog(log));
+    const scheduled = logs.filter(isScheduleLog).map(targetOf);
+    const answers = [
+      ...this.#groups.refresh(ofUsers, (log) => this.#ask(work, log, groupsOf)),
+      ...this.#schedules.refresh(scheduled, (log) => this.#ask(work, log, schedulesOf)),
+    ];
     if (isDue(this.#forwards)) answers.push(ask(this.#forwards, () => forwardsOf(work, isPublic)));
     const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS).unref());
     await Promise.race([Promise.all(answers), patience]);
@@ -80,20 +97,43 @@ export class RemoteWork {
   }
 
   groups(local: readonly GroupView[]): GroupView[] {
-    const others = [...this.#groups]
+    const others = [...this.#groups.heard]
       .filter(([log]) => !local.some((one) => one.log === log))
       .flatMap(([, heard]) => heard.rows.map((one) => ({ ...one, isStale: isStale(heard) })));
     return [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
   }
 
-  async #groupsOf({ identity }: Work, log: string): Promise<GroupView[]> {
+  /** Only those that have records. */
+  schedules(local: readonly ScheduleView[]): ScheduleView[] {
+    const others = [...this.#schedules.heard]
+      .filter(([log, heard]) => !isStale(heard) && !local.some((one) => one.log === log))
+      .flatMap(([, heard]) => heard.rows);
+    return [...local.filter(({ pending }) => pending > 0), ...others].sort((a, b) =>
+      a.log.localeCompare(b.log),
+    );
+  }
+
+  async #ask<Row>(
+    { identity }: Work,
+    log: string,
+    question: (logs: Logs, log: string) => Promise<Row[]>,
+  ): Promise<Row[]> {
     const logs = this.#service.open(identity);
     try {
-      return (await logs.groups.list({ log })).map((info) => groupViewOf(log, info));
+      return await question(logs, log);
     } finally {
       logs.end();
     }
   }
+}
+
+async function groupsOf(logs: Logs, log: string): Promise<GroupView[]> {
+  return (await logs.groups.list({ log })).map((info) => groupViewOf(log, info));
+}
+
+async function schedulesOf(logs: Logs, log: string): Promise<ScheduleView[]> {
+  const summary = summaryOf(await logs.schedules.stats({ log }));
+  return summary.pending > 0 ? [{ log, ...summary }] : [];
 }
 
 async function forwardsOf({ forwards, identity }: Work, isPublic: boolean): Promise<ForwardView[]> {

@@ -9,6 +9,7 @@ import { brotliDecompressSync } from 'node:zlib';
 import type { LogSight, PageEvent, RecordsEvent, Sight, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
+import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
 import { RemoteWork } from './live-work.ts';
@@ -122,13 +123,14 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Sight> 
   const here = new Map(slots.map((slot) => [slot.name, slot.replica?.figures ?? slot.figures]));
   const cluster = await node.cluster?.status();
   const alone = { leader: status.node, copies: 1, copiesWished: 1 };
-  const logs: LogSight[] = [...(cluster?.logs ?? slots.map(({ name }) => ({ name, ...alone })))];
+  const all = cluster?.logs ?? slots.map(({ name }) => ({ name, ...alone }));
+  const logs: LogSight[] = all.map((log) => ({ ...log, purpose: purposeOf(log.name) }));
   logs.sort((a, b) => Number(!a.problem) - Number(!b.problem));
-  const ofUsers = logs.filter(({ name }) => name !== CATALOG);
+  const ofUsers = logs.filter(({ purpose }) => purpose === undefined);
   const { address, freeBytes } = status;
   const self = { node: status.node, address, state: 'alive', role: 'single node', freeBytes };
   const leadsOf = (name: string): number => ofUsers.filter(({ leader }) => leader === name).length;
-  const shown = logs.slice(0, LOGS_SHOWN + logs.length - ofUsers.length);
+  const shown = [...logs.filter(({ purpose }) => purpose).slice(0, LOGS_SHOWN), ...ofUsers.slice(0, LOGS_SHOWN)];
   return {
     status,
     catalogLeader: cluster?.catalogLeader,
@@ -138,9 +140,15 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Sight> 
     isWell: cluster?.isWell,
     forwards: remote.forwards(status.forwards),
     groups: busiest(remote.groups(status.groups), GROUPS_SHOWN),
+    schedules: remote.schedules(status.schedules).slice(0, LOGS_SHOWN),
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
   };
+}
+
+function purposeOf(log: string): string | undefined {
+  if (log === CATALOG) return 'the catalog';
+  return isScheduleLog(log) ? `the scheduled records of ${targetOf(log)}` : undefined;
 }
 
 function timingOf({ counts, sumSeconds }: Counters['syncLatency']): Timing {

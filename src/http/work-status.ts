@@ -6,8 +6,11 @@ import { REFUSALS_IN_A_ROW } from '../forward/settings.ts';
 import type { LogGroupStats } from '../groups/service.ts';
 import type { SenderWatch } from '../node/sender-watch.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
-import type { GroupInfo } from '../wire/groups.ts';
+import type { GroupDetails } from '../wire/jobs.ts';
 import type { Identity } from '../wire/session/ports.ts';
+
+/** A worker that restarts, or looks for a new leader, is back within this time. */
+const UNATTENDED_MS_MIN = 10_000;
 
 export interface Work {
   readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
@@ -42,7 +45,7 @@ export function forwardViewOf(status: ForwardStatus, isPublic: boolean): Forward
   };
 }
 
-export function groupViewOf(log: string, info: GroupInfo): GroupView {
+export function groupViewOf(log: string, info: GroupDetails): GroupView {
   const { group, backlog, held, attempts, redeliveries, done, dead, lost, blockedReason } = info;
   const failed = info.delayed + info.dying;
   const unread = backlog - info.waiting - held - failed;
@@ -61,6 +64,12 @@ export function groupViewOf(log: string, info: GroupInfo): GroupView {
     done,
     dead,
     lost,
+    deadWaiting: info.deadWaiting,
+    paused: info.paused,
+    workerCount: info.workerCount,
+    waitMs: info.waitMs,
+    unattendedMs: info.unattendedMs,
+    isUnattended: info.unattendedMs >= UNATTENDED_MS_MIN,
     blockedReason,
   };
 }

@@ -2,6 +2,7 @@
 import { fetchOfLog } from './api.ts';
 import { byId, type Child, element, facts, show, small } from './dom.ts';
 import { counted, isoTime, number, size, visible } from './format.ts';
+import { queryOf } from './route.ts';
 import type { RecordView } from './sight.ts';
 import { bytesOf, type Encoded, hexOf, isText, render, SHOWN_SIZE_MAX, type View, viewsOf } from './value.ts';
 
@@ -20,7 +21,7 @@ interface WholeRecord {
 
 interface Opened {
   readonly log: string;
-  readonly logUid: string;
+  readonly logUid: string | undefined;
   readonly offset: number;
   /** A record, or what stands in its place. */
   content: WholeRecord | Child[];
@@ -31,8 +32,12 @@ interface Opened {
 let opened: Opened | null = null;
 
 /** Fills the element `detail`. Nothing is fetched or drawn again while the same record stays open. */
-export function showDetail(log: string, logUid: string, record: RecordView): void {
-  if (opened?.logUid === logUid && opened.offset === record.offset) {
+export function showDetail(
+  log: string,
+  logUid: string | undefined,
+  record: Pick<RecordView, 'offset' | 'size'>,
+): void {
+  if (opened?.log === log && opened.logUid === logUid && opened.offset === record.offset) {
     if (!byId('detail').firstChild) draw();
     return;
   }
@@ -60,7 +65,7 @@ export function act(action: string): void {
 async function load(one: Opened): Promise<void> {
   one.content = [small('Loading…')];
   draw();
-  const query = `/records?from=${one.offset}&limit=1&logUid=${one.logUid}`;
+  const query = `/records?${queryOf({ from: one.offset, limit: 1, logUid: one.logUid })}`;
   const answer = await fetchOfLog<{ records: WholeRecord[] }>(one.log, query);
   const record = typeof answer === 'string' ? undefined : answer.records[0];
   const failure = typeof answer === 'string' ? answer : 'This node does not have the record yet.';

@@ -1,12 +1,13 @@
 // The page's one stream of server-sent events, read with fetch because EventSource cannot send a token, and
 // what the viewer does.
-import { credentials } from './api.ts';
-import { act } from './detail.ts';
+import { askForToken, credentials, takeToken } from './api.ts';
+import { act, closeDetail } from './detail.ts';
 import { badge, byId, inputOf, show } from './dom.ts';
 import { correct, remember } from './history.ts';
+import { refreshJobScreen, startJobScreen } from './jobs/screen.ts';
 import { showProblems } from './problems.ts';
 import { routeAfterSearch, showRecords } from './records.ts';
-import { currentRoute, hrefOf, parseWhere, queryOf } from './route.ts';
+import { currentRoute, hrefOf, parseWhere, queryOf, subjectOf } from './route.ts';
 import type { PageEvent, RecordPage } from './sight.ts';
 import { showSight } from './view.ts';
 
@@ -30,7 +31,9 @@ function later(ms: number, then: () => void): void {
 }
 
 function wanted(): typeof asked {
-  const { log, before, time } = currentRoute();
+  const route = currentRoute();
+  // The screen of a group or a forward needs no page of records.
+  const { log, before, time } = subjectOf(route) ? { log: '', before: undefined, time: undefined } : route;
   return { log, query: queryOf({ log, before, time }) };
 }
 
@@ -81,12 +84,7 @@ function take(event: PageEvent): void {
   askForToken(event.needsToken === true);
 }
 
-/** Never where it would cross a network in plaintext. */
-function askForToken(isRefused: boolean): void {
-  entry.hidden = !(isRefused && isSecureContext);
-}
-
-/** After a refusal it waits for the token, so that half of one is never sent. */
+/** After a refusal it waits for the token. */
 function lost(reason?: string): void {
   document.body.className = 'stale';
   show('state', badge('bad', reason ?? 'No connection'));
@@ -116,7 +114,13 @@ function onSubmit(id: string, handle: () => void): void {
   };
 }
 
-onSubmit('entry', () => void listen());
+onSubmit('entry', () => {
+  takeToken();
+  // What the last token was refused is asked for again.
+  closeDetail();
+  void listen();
+  refreshJobScreen();
+});
 onSubmit('find', () => {
   const name = inputOf('filter').value.trim();
   const links = byId('logs').querySelectorAll('a');
@@ -142,5 +146,6 @@ byId('records').onclick = ({ target }) => {
 };
 window.onhashchange = navigate;
 document.onvisibilitychange = listen;
+startJobScreen();
 showRecords(null);
 void listen();

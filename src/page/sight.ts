@@ -20,6 +20,8 @@ export interface NodeSight {
 
 export interface LogSight {
   readonly name: string;
+  /** What people are told in place of the name, if the log is the server's own. */
+  readonly purpose?: string | undefined;
   /** '' = none. */
   readonly leader: string;
   readonly copies: number;
@@ -75,10 +77,29 @@ export interface GroupView {
   readonly done: number;
   readonly dead: number;
   readonly lost: number;
+  /** Of `dead`, those that were neither retried nor discarded. */
+  readonly deadWaiting: number;
+  readonly paused: boolean;
+  readonly workerCount: number;
+  /** Since the oldest record that has had no attempt was appended; 0 without one. */
+  readonly waitMs: number;
+  /** For how long jobs have waited while it had no worker; 0 = they do not, or it is paused. */
+  readonly unattendedMs: number;
+  /** That has lasted for longer than the restart of a worker. */
+  readonly isUnattended: boolean;
   /** Why it hands out no more records; '' = it does. */
   readonly blockedReason: string;
   /** The log's leader does not answer, and these figures are old. */
   readonly isStale?: boolean;
+}
+
+export interface ScheduleView {
+  readonly log: string;
+  readonly pending: number;
+  /** Unix ms. */
+  readonly nextDue: number | null;
+  readonly lateMs: number;
+  readonly blocked: string | null;
 }
 
 export interface Sight {
@@ -110,11 +131,13 @@ export interface Sight {
   readonly isWell?: boolean | undefined;
   readonly catalogLeader: string | undefined;
   readonly nodes: readonly NodeSight[];
-  /** Those with a problem first; `logCount` says how many users have in all, without `$cluster`. */
+  /** Those with a problem first; `logCount` says how many users have in all, without the server's own. */
   readonly logs: readonly LogSight[];
   readonly logCount: number;
   readonly forwards: readonly ForwardView[];
   readonly groups: readonly GroupView[];
+  /** Of the logs that have scheduled records. */
+  readonly schedules: readonly ScheduleView[];
   readonly fsync: Timing;
   readonly loop: Timing;
 }

@@ -1,4 +1,4 @@
-// The two screens: the overview, and one log. Records are drawn by records.ts.
+// The overview, and the screen of one log. Records are drawn by records.ts, a group or a forward by jobs/.
 import { scaleOf, type Tile, tile, topOf, trend } from './chart.ts';
 import {
   badge,
@@ -18,10 +18,12 @@ import {
 } from './dom.ts';
 import { counted, number, size, sum, UNKNOWN } from './format.ts';
 import { figuresOf, latest, levels, oldest, rates, steps } from './history.ts';
+import { showJobScreen } from './jobs/screen.ts';
 import { showProblems } from './problems.ts';
 import { showForwards, showGroups, showPositions } from './readers.ts';
-import { currentRoute, logLink } from './route.ts';
+import { showSchedules } from './schedules.ts';
 import { showSenders } from './senders.ts';
+import { currentRoute, logLink, subjectOf } from './route.ts';
 import { refreshSettings } from './settings.ts';
 import type { LogSight, Sight } from './sight.ts';
 
@@ -43,20 +45,25 @@ function totalOf(sight: Sight, names: readonly string[], of: (figures: Figures) 
 export function showSight(): void {
   const sight = latest();
   if (sight === undefined) return;
-  const { log } = currentRoute();
+  const route = currentRoute();
+  const { log } = route;
+  const subject = subjectOf(route);
   const { node, version } = sight.status;
-  document.title = `${log && `${log} · `}sidelog · ${node}`;
-  show('title', ...(log ? [logLink('', 'sidelog'), small(' / '), log] : ['sidelog']));
+  document.title = [subject, log, 'sidelog', node].filter((part) => part !== '').join(' · ');
+  const place = subject ? [logLink(log), small(' / '), subject] : [log];
+  show('title', ...(log ? [logLink('', 'sidelog'), small(' / '), ...place] : ['sidelog']));
   show('node', `${node} · ${version}`);
   byId('overview').hidden = log !== '';
   byId('browser').hidden = log === '';
-  byId('tiles').className = log ? 'three' : '';
+  byId('tiles').className = log && !subject ? 'three' : '';
   showProblems(sight);
+  if (showJobScreen(route)) return;
   if (log === '') showOverview(sight);
   else showLog(sight, log);
   showForwards(sight, log);
   showSenders(sight, log);
   showGroups(sight, log);
+  showSchedules(sight, log);
   showPositions(sight, log);
   void refreshSettings(log);
 }
@@ -88,7 +95,7 @@ function showLog(sight: Sight, log: string): void {
 }
 
 function showOverview(sight: Sight): void {
-  const logs = sight.logs.filter(({ name }) => name !== '$cluster');
+  const logs = sight.logs.filter(({ purpose }) => purpose === undefined);
   const names = logs.map(({ name }) => name);
   const timings = [timingTile('fsync', 'fsync'), timingTile('Event loop delay', 'loop')];
   show(

@@ -79,6 +79,9 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_scheduled_late: '0x57 0+60x3' }],
   [{ sidelog_scheduled_late: '0+60x60' }, 'ScheduledLate'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
+  // A deploy of the workers, and then their end.
+  [{ sidelog_group_unattended: '0x57 0+60x3' }],
+  [{ sidelog_group_unattended: '0x50 0+60x10' }, 'GroupNoWorker'],
   [{ sidelog_group_blocked: '1x60' }, 'GroupBlocked'],
   [{ sidelog_group_dead: '0x55 1x5' }, 'GroupDeadLetters'],
   [{ sidelog_group_lost: '0x55 1x5' }, 'GroupLostRecords'],
