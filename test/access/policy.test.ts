@@ -46,9 +46,10 @@ test('every op for every client: what no line allows is refused, and the refusal
   for (const log of ['orders', 'other']) await root.createLog(log);
   for (const [name, rights] of Object.entries(CLIENTS)) {
     const client = await world.connect({ name });
-    for (const [op, { needs, payload, field }] of Object.entries(REQUESTS)) {
+    for (const [op, { needs, or, payload, field }] of Object.entries(REQUESTS)) {
       for (const log of ['orders', 'other', 'orders-ghost', 'ghost']) {
-        const isAllowed = name === 'root' || (rights.includes(needs) && (log.startsWith('orders') || op === 'DESCRIBE_CLUSTER'));
+        const hasRight = rights.includes(needs) || rights.includes(or);
+        const isAllowed = name === 'root' || (hasRight && (log.startsWith('orders') || op === 'DESCRIBE_CLUSTER'));
         const id = client.send(Op[op as keyof typeof Op], payload(log));
         await world.settle();
         const { code, error } = decode(client.answers(id)[0]!, EMPTY);

@@ -120,9 +120,9 @@ export class Edge extends Site {
   }
 
   /** The process is killed, and another one starts on its disk. */
-  async crash(configured = this.#configured, prepare = (_world) => {}) {
+  async crash(configured = this.#configured, prepare = (_world) => {}, config = {}) {
     this.forwards.stop();
-    this.world = await this.world.crash();
+    this.world = await this.world.crash({}, config);
     prepare(this.world);
     await this.#begin(configured);
   }

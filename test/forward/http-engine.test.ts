@@ -200,10 +200,20 @@ test('a stop waits for the answer under way, and sends nothing new', async () =>
   assert.equal(endpoint.requests, [['r0'], ['r1']]);
 });
 
-test('a refused record that is too large for a dead letter is logged with that cause', async () => {
+test('a refused record that fills a batch still gets its dead letter', async () => {
   const { edge, endpoint } = await start({}, { maxBatchBytes: 65_536 });
   endpoint.answer = () => 413;
   await edge.produce(['x'.repeat(65_400)]);
+  await edge.advance(500);
+  assert.equal(await edge.values('orders.dead'), ['x'.repeat(65_400)]);
+});
+
+test('a refused record that is too large for a dead letter is logged with that cause', async () => {
+  const { edge, endpoint } = await start();
+  endpoint.answer = () => 503;
+  await edge.produce(['x'.repeat(100_000)]);
+  await edge.crash(undefined, undefined, { maxBatchBytes: 65_536 });
+  endpoint.answer = () => 413;
   await edge.advance(500);
   const { fields } = edge.world.events.find(({ event }) => event === 'forward has lost records');
   assert.is(fields.reason, 'refused 413, and the record is too large for a dead letter');

@@ -1,6 +1,8 @@
 // A request of each op that concerns a log or a node, with the right that it needs.
 import type { Codec } from '../../src/wire/bytes.ts';
+import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
 import * as groups from '../../src/wire/groups.ts';
+import * as jobs from '../../src/wire/jobs.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, deleteLogRequest, describeClusterRequest, describeLogRequest, fenceRequest, fetchRequest, findOffsetRequest,
@@ -10,6 +12,8 @@ import {
 import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { appendOriginRequest } from '../../src/wire/origin.ts';
+import * as schedules from '../../src/wire/schedules.ts';
+import { SenderAction, sendersRequest } from '../../src/wire/senders.ts';
 import { encode, records } from '../replica/support.ts';
 
 export const ALL = ['produce', 'consume', 'admin'] as const;
@@ -17,6 +21,8 @@ export type Right = (typeof ALL)[number] | 'any' | 'cluster';
 
 export interface Case {
   readonly needs: Right;
+  /** Serves as well. */
+  readonly or?: Right;
   payload(log: string): Buffer;
   /** Of a refusal. */
   readonly field?: string;
@@ -31,6 +37,7 @@ const group = 'g';
 const token = Buffer.alloc(groups.TOKEN_SIZE);
 const groupDefaults = { flags: 0, leaseMs: 0, maxAttempts: 0, delayMs: 0, maxDelayMs: 0, deadLog: '' };
 const once = { idempotencyKey: Buffer.from('k'), expectedOffset: NONE, fence: 0 };
+const job = { group, offset: 0, letterOffset: NONE };
 const move = { origin: 'edge', expected: NONE, next: 1, check: Buffer.alloc(0) };
 export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DESCRIBE_CLUSTER: ask('any', describeClusterRequest, {}, 'op'),
@@ -62,6 +69,23 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
     settlements: [{ token, action: groups.Settle.DONE, delayMs: NONE, error: '' }],
   }),
   RETRY_DEAD: ask('admin', groups.retryDeadRequest, { group, maxRecords: 0 }),
+  DEFINE_GROUP: ask('admin', defineGroupRequest, { group, flags: 0, from: 1, value: 0, changes: {} }),
+  ALTER_GROUP: ask('admin', alterGroupRequest, { group, changes: { maxAttempts: 3 } }),
+  PURGE_GROUP: ask('admin', jobs.purgeGroupRequest, { group }),
+  INSPECT_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
+  LIST_JOBS: ask('any', jobs.listJobsRequest, { group, state: jobs.JobState.WAITING, from: 0, limit: 0 }),
+  DESCRIBE_JOB: ask('any', jobs.describeJobRequest, job),
+  CHANGE_JOB: ask('admin', jobs.changeJobRequest, { ...job, action: jobs.JobAction.RUN }),
+  DISCARD_DEAD: ask('admin', groups.retryDeadRequest, { group, maxRecords: 0 }),
+  SENDERS: ask('consume', sendersRequest, { action: SenderAction.LIST, origin: '' }),
+  SCHEDULE: ask('produce', schedules.scheduleRequest, {
+    flags: schedules.SCHEDULE_AFTER,
+    time: 60_000,
+    batch: records('a'),
+  }),
+  LIST_SCHEDULED: ask('consume', schedules.listScheduledRequest, { afterDue: 0, afterId: 0, maxRecords: 1 }),
+  CANCEL_SCHEDULED: ask('admin', schedules.cancelScheduledRequest, { flags: schedules.CANCEL_ALL, ids: [] }),
+  RUN_SCHEDULED: { ...ask('produce', schedules.runScheduledRequest, { ids: [1] }), or: 'admin' },
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),
   DELETE_LOG: ask('admin', deleteLogRequest, {}),
