@@ -212,8 +212,8 @@ test('a refused record that is too large for a dead letter is logged with that c
   const { edge, endpoint } = await start();
   endpoint.answer = () => 503;
   await edge.produce(['x'.repeat(100_000)]);
-  await edge.crash(undefined, undefined, { maxBatchBytes: 65_536 });
   endpoint.answer = () => 413;
+  await edge.crash(undefined, undefined, { maxBatchBytes: 65_536 });
   await edge.advance(500);
   const { fields } = edge.world.events.find(({ event }) => event === 'forward has lost records');
   assert.is(fields.reason, 'refused 413, and the record is too large for a dead letter');
