@@ -3,6 +3,7 @@
 cache=${SIDELOG_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sidelog-ci}
 node26=$cache/node_modules/node/bin/node
 schemathesis_version=4.32.5
+python_tools=$cache/python-tools
 schemathesis=$cache/schemathesis-$schemathesis_version/bin/schemathesis
 PATH=$PATH:$cache/helm/bin:$cache/promtool/usr/bin
 
@@ -42,7 +43,14 @@ fetch_programs() {
 
 # Go compiles its standard library at first use. That is better done now than within a test's time limit.
 fetch_gocache() {
-  timeout 300 go build crypto/tls encoding/json net/http log/slog os/signal
+  local packages=(compress/gzip crypto/tls encoding/json net/http log/slog os/signal)
+  timeout 300 go build "${packages[@]}" && timeout 300 go build -race "${packages[@]}"
+}
+
+# What builds the Python library for `pip install`, and the judge of its types.
+fetch_pythontools() {
+  [[ -x $python_tools/bin/mypy ]] && return
+  python3 -m venv "$python_tools" && timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1
 }
 
 # Prometheus' own judge of /metrics and of the alerts, from Debian's package.
@@ -82,6 +90,11 @@ fetch_exporters() {
     npm_into "$cache/forward-judges" --ignore-scripts standardwebhooks@1.4.2 \
       @opentelemetry/api@1.9.0 @opentelemetry/sdk-trace-base@2.2.0 \
       @opentelemetry/exporter-trace-otlp-proto@0.208.0 @opentelemetry/exporter-trace-otlp-http@0.208.0
+}
+
+# The real programs that the recipes of the spool are run with.
+fetch_recipes() {
+  test/forward-judges/fetch-recipes.sh "$cache/recipes"
 }
 
 # Generates requests from the OpenAPI document, and holds the answers against it.

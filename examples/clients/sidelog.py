@@ -784,7 +784,7 @@ class Client:
         if outcome == 2:
             raise _refusal(Code.FORBIDDEN, "another identity has scheduled this record")
         if outcome != 0 and request.was_in_doubt:
-            lost = Unavailable(Code.CONNECTION_LOST, "it is not pending, and may have been cancelled by this call")
+            lost = Unavailable(Code.CONNECTION_LOST, "it is not pending, and may have been canceled by this call")
             lost.outcome_unknown = True
             raise lost
         return outcome == 0

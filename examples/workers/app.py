@@ -1,17 +1,20 @@
 # A web app that hands its slow work to workers: python3 app.py [PORT], then POST a name to it.
-import http.server, json, os, sys, urllib.request
+import http.server, os, sys
 
-RECORDS = "http://%s/v1/logs/jobs/records" % os.environ.get("SIDELOG_TO", "127.0.0.1:8400")
+sys.path.append(os.path.join(os.path.dirname(__file__), "../clients"))  # Not needed once the library is installed.
+import sidelog
+
+client = sidelog.connect(wait=0, patience=30)
 
 class SignUp(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         name = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode(errors="replace")
-        job = {"key": name, "value": {"to": name}}
         try:
-            # When this returns, the job is on disk.
-            urllib.request.urlopen(RECORDS, json.dumps(job).encode(), timeout=40).close()
+            client.append("jobs", {"to": name}, key=name)  # When this returns, the job is on disk.
             self.send_response(202)
-        except OSError:
+        except ValueError:  # The name is too long for a key.
+            self.send_response(400)
+        except sidelog.Error:
             self.send_response(503)
         self.end_headers()
 

@@ -65,14 +65,17 @@ async function checkWarning(program) {
 
 test('the worker in Python', async () => {
   if (!real.skipUnless(real.hasProgram('python3'), 'it needs python3')) return;
-  await check(['python3', 'examples/workers/worker.py']);
-  await checkWarning(['python3', 'examples/workers/worker.py']);
+  await check(['python3', '-B', 'examples/workers/worker.py']);
+  await check(['python3', 'examples/workers/http/worker.py']);
+  await checkWarning(['python3', 'examples/workers/http/worker.py']);
 });
 
 test('the worker in Go', async () => {
   if (!real.skipUnless(real.hasProgram('go'), 'it needs go')) return;
   const program = join(real.temporaryFolder(), 'worker');
-  execFileSync('go', ['build', '-o', program, 'examples/workers/worker.go']);
+  execFileSync('go', ['build', '-C', 'examples/workers', '-o', program, 'worker.go']);
+  await check([program]);
+  execFileSync('go', ['build', '-o', program, 'examples/workers/http/worker.go']);
   await check([program]);
   await checkWarning([program]);
 });

@@ -89,7 +89,7 @@ func (c *Client) CancelScheduled(ctx context.Context, log string, id uint64) (bo
 	case outcome == notYours:
 		return false, permanent(Forbidden, "another identity has scheduled this record")
 	case outcome != outcomeOK && r.wasInDoubt:
-		return false, inDoubt(permanent(ConnectionLost, "it is not pending, and may have been cancelled by this call"))
+		return false, inDoubt(permanent(ConnectionLost, "it is not pending, and may have been canceled by this call"))
 	}
 	return outcome == outcomeOK, nil
 }

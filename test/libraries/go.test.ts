@@ -1,0 +1,4 @@
+import { runScenarios } from './scenarios.ts';
+import { GO } from './support.ts';
+
+runScenarios(GO);

@@ -1,0 +1,103 @@
+# What only the Python library has to show. It needs a server at SIDELOG_TO.
+import datetime
+import gc
+import os
+import pickle
+import socket
+import struct
+import threading
+import unittest
+
+import sidelog
+
+
+class Habits(unittest.TestCase):
+    def setUp(self):
+        self.client, self.log = sidelog.connect(), self._testMethodName
+        self.addCleanup(self.client.close)
+        self.client.create_log(self.log)
+
+    def values(self):
+        return [record.value for record in self.client.consume(self.log)]
+
+    def test_a_program_for_the_one_file_client_keeps_working(self):
+        client = sidelog.Client(os.environ["SIDELOG_TO"], None, 5)
+        self.addCleanup(client.close)
+        producer = sidelog.Producer(client, self.log, "old")
+        producer.append([sidelog.Record(b"a", b"k", 5)])
+        producer.send([sidelog.encode(sidelog.Record(None))])
+        self.assertEqual(list(sidelog.consume(client, self.log)), [(b"a", b"k", 5, 0), (None, None, 0, 1)])
+        sidelog.Position(client, self.log, "p").store(2)
+        request = sidelog.text(self.log) + sidelog.text("p") + sidelog.NO_EXT
+        offset = struct.pack(">Q", 2)  # After it the server may put random optional fields.
+        self.assertEqual(client.ask(sidelog.GET_POSITION, request)[:8], offset)
+        self.assertEqual(client.exchange(sidelog.GET_POSITION, request)[:8], offset)
+        client.sock.sendall(struct.pack(">IBBHI", 8 + len(request), sidelog.GET_POSITION, 0, 0, 99) + request)
+        self.assertEqual(client.read(20)[12:], offset)
+        with self.assertRaises(sidelog.Refused) as caught:
+            sidelog.Producer(client, "nothing")
+        self.assertEqual((caught.exception.code, caught.exception.passes), (200, False))
+
+    def test_a_server_that_was_never_there_is_told_at_once(self):
+        with socket.socket() as deaf, self.assertRaises(ConnectionRefusedError) as caught:
+            deaf.bind(("127.0.0.1", 0))
+            sidelog.Client(f"127.0.0.1:{deaf.getsockname()[1]}").append(self.log, "a")
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((error.name, error.outcome_unknown), ("CONNECT_FAILED", False))
+        self.assertIn("no connection to 127.0.0.1", str(error))
+
+    def test_children_of_fork_share_nothing_with_their_parent(self):
+        self.client.append(self.log, "before")
+        child = os.fork()
+        if child == 0:
+            try:
+                self.client.append(self.log, "child")
+                self.client.close()
+            finally:
+                os._exit(0)
+        os.waitpid(child, 0)
+        self.client.append(self.log, "after")
+        self.assertEqual(self.values(), [b"before", b"child", b"after"])
+
+    def test_a_client_that_is_dropped_ends_its_connection(self):
+        before = set(threading.enumerate())
+        client = sidelog.connect()
+        client.append(self.log, "a")
+        [thread] = set(threading.enumerate()) - before
+        del client
+        gc.collect()
+        thread.join(10)
+        self.assertFalse(thread.is_alive())
+
+    def test_wrong_arguments_are_refused_in_words_and_store_nothing(self):
+        for arguments, words in [
+            ({"value": 7}, "must be str or bytes"),
+            ({"key": "k" * 65536}, "at most 65,535"),
+            ({"headers": {"n": 1}}, "header's value"),
+            ({"idempotency_key": ""}, "from 1 to 256"),
+            ({"at": datetime.datetime(2030, 1, 1)}, "time zone"),
+            ({"after": float("nan")}, "seconds or a timedelta"),
+            ({"after": 1, "at": datetime.datetime.now(datetime.timezone.utc)}, "not both"),
+        ]:
+            with self.subTest(words), self.assertRaisesRegex((ValueError, TypeError), words):
+                self.client.append(self.log, **{"value": "a", **arguments})
+        with self.assertRaises(sidelog.Refused) as caught:
+            self.client.append(self.log, bytes(3 << 20))
+        self.assertEqual(caught.exception.name, "BATCH_TOO_LARGE")
+        self.assertEqual(self.client.append(self.log, bytes(900_000)).offset, 0)
+
+    def test_a_worker_in_the_background_awaits_an_async_handler(self):
+        done = threading.Event()
+
+        async def handle(job):
+            done.set()
+
+        self.client.create_group(self.log, "g")
+        worker = sidelog.Worker(self.client, self.log, "g", handle).start()
+        self.client.append(self.log, "a")
+        self.assertTrue(done.wait(30))
+        worker.stop()
+        worker.join()
+
+
+unittest.main()

@@ -1,0 +1,4 @@
+import { runScenarios } from './scenarios.ts';
+import { PYTHON } from './support.ts';
+
+runScenarios(PYTHON);
