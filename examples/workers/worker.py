@@ -1,30 +1,15 @@
-# A worker over HTTP: python3 worker.py LOG GROUP. Put your own work into handle().
-import http.client, json, os, signal, socket, sys, threading, urllib.request
+# A worker: python3 worker.py LOG GROUP. Put your own work into handle().
+import os, sys
 
-GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.0.1:8400"), *sys.argv[1:3])
-NAME = "%s:%d" % (socket.gethostname(), os.getpid())
-stop = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: stop.set())
+sys.path.append(os.path.join(os.path.dirname(__file__), "../clients"))  # Not needed once the library is installed.
+import sidelog
 
-def handle(record):  # Must finish within the group's lease (30 s by default), or the job runs again.
-    print("sent", json.loads(record["value"])["to"], flush=True)
+def handle(job):  # It may take any time. After an exception the job comes again.
+    print("sent", job.json()["to"], flush=True)
 
-def post(path, body):  # Tries again while the server is away. Both requests are safe to repeat.
-    while True:
-        try:
-            with urllib.request.urlopen(GROUP + path, json.dumps(body).encode(), timeout=40) as answer:
-                return json.load(answer)
-        except (OSError, http.client.HTTPException) as error:
-            if getattr(error, "code", 503) < 500: sys.exit(error.read().decode())
-            if stop.wait(0.5): sys.exit("stopped while the server was away")
-
-while not stop.is_set():
-    for record in post("/claim?wait=2s&worker=" + NAME, {})["records"]:
-        result = {"action": "release" if stop.is_set() else "done"}
-        try:
-            if result["action"] == "done": handle(record)
-        except Exception as error:
-            result = {"action": "again", "error": repr(error)}
-        [outcome] = post("/settle", [{"token": record["token"], **result}])["outcomes"]
-        if outcome != "ok":
-            print(f"offset {record['offset']}: {outcome}; is the lease too short?", file=sys.stderr)
+if len(sys.argv) != 3:
+    sys.exit("usage: worker.py LOG GROUP")
+try:
+    sidelog.connect(wait=0).work(sys.argv[1], sys.argv[2], handle)  # Until SIGTERM or Ctrl-C.
+except sidelog.Error as error:
+    sys.exit(f"worker: {error}")

@@ -34,6 +34,7 @@ function patternOf(shown) {
 function readersFolder() {
   const folder = real.temporaryFolder();
   cpSync('examples/workers', folder, { recursive: true });
+  cpSync('examples/clients/sidelog.py', join(folder, 'sidelog.py'));
   writeFileSync(join(folder, 'sidelog'), `#!/bin/sh\nexec "${process.execPath}" "${real.BUILT}" "$@"\n`, {
     mode: 0o755,
   });
