@@ -4,9 +4,9 @@ import type { Patch } from './plant.ts';
 export const keyBugs: readonly Patch[] = [
   {
     file: 'src/replica/idempotency.ts',
-    find: 'const found = table.rows.find(digest);',
+    find: 'replica.modules.view(KEYS); const found',
     replace:
-      "const found = (MUT('uncommitted-key-not-seen') ? replica.state.modules.of(KEYS) : table).rows.find(digest);",
+      "MUT('uncommitted-key-not-seen') ? replica.state.modules.of(KEYS) : replica.modules.view(KEYS); const found",
   },
   {
     file: 'src/replica/modules/keys.ts',

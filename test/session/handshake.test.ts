@@ -148,9 +148,9 @@ helloSuite('answers with the features that both sides know, and the minor that t
     const answer = readHello(connection.frames()[0]!);
     return [answer.minor, answer.features];
   };
-  assert.equal(agreed(9_999, 2 ** 48 + 2 ** 50 + 7), [1, 3]);
+  assert.equal(agreed(9_999, 2 ** 48 + 2 ** 50 + 2 ** 20 + 31), [1, 31]);
   assert.equal(agreed(1, 2), [1, 2]);
-  assert.equal(agreed(1, 2 ** 48 + 4), [0, 0]);
+  assert.equal(agreed(1, 2 ** 48 + 2 ** 20), [0, 0]);
   assert.equal(agreed(0, 3), [0, 0]);
 });
 

@@ -222,15 +222,15 @@ test('close gives up a job that does not end', async ({ server, jobs }) => {
 
 test('a record that may have killed its workers runs with nothing beside it', async ({ client, jobs }) => {
   const log = await jobs(['suspect'], { maxAttempts: 4 });
-  for (const _ of [1, 2]) await client.claim(log, 'g', { leaseMs: 100, maxWaitMs: 10_000 });
+  for (const leaseMs of [100, 500]) await client.claim(log, 'g', { leaseMs, maxWaitMs: 10_000 });
   const running = new Set();
   let beside = null;
   const handler = async ({ value }) => {
     running.add(value);
     const isSuspect = String(value) === 'suspect';
     if (isSuspect) await client.produce(log, { value: 'late' });
-    // The others are under way when the suspect comes.
-    else await until(async () => (await client.groups.describe(log, 'g')).redeliveries === 2);
+    // The others are under way when the suspect's second lease ends.
+    else await until(async () => (await client.groups.describeJob(log, 'g', 0)).state !== 'running');
     if (isSuspect) beside = [running.size - 1, (await client.groups.describe(log, 'g')).held - 1];
     await client.ping();
     running.delete(value);
