@@ -230,7 +230,7 @@ test('a record that may have killed its workers runs with nothing beside it', as
     const isSuspect = String(value) === 'suspect';
     if (isSuspect) await client.produce(log, { value: 'late' });
     // The others are under way when the suspect's second lease ends.
-    else await until(async () => (await client.groups.describeJob(log, 'g', 0)).state !== 'running');
+    else await until(async () => (await client.groups.describeJob(log, 'g', 0)).state !== 'held');
     if (isSuspect) beside = [running.size - 1, (await client.groups.describe(log, 'g')).held - 1];
     await client.ping();
     running.delete(value);
