@@ -6,6 +6,7 @@ import { UnreadableError, unpack } from '../replica/records/unpack.ts';
 import { batchCount } from '../wire/batch.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import { keyReused } from '../wire/idempotency.ts';
+import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../wire/limits.ts';
 import * as wire from '../wire/schedules.ts';
 import { ScheduledOutcome } from '../wire/schedules.ts';
 import { EntryKind, IDS_MAX } from './core/entries.ts';
@@ -20,6 +21,11 @@ const PAGE_BYTES_MAX = 256 * 1024;
 /** Of a listed record, besides its bytes and its identity's name. */
 const LISTED_OVERHEAD_SIZE = 22;
 
+/** By so much an entry may exceed --max-batch. Frames have FRAME_OVERHEAD_SIZE to spare. */
+const ENTRY_EXTRA_SIZE = 4_096;
+/** Of an entry, besides its records and its identity's name. */
+const ENTRY_HEAD_SIZE_MAX = 128;
+
 const CLOCK_UNSET = "the server's clock was never set, so it cannot tell when a record is due: set the clock";
 
 type Stored = Omit<wire.ScheduleResponse, 'logUid'>;
@@ -28,6 +34,7 @@ export async function add(journal: Journal, ask: AskRequest, request: wire.Sched
   const { book, context, finishedKeys } = journal;
   journal.checkWrites();
   const records = recordsOf(request.batch);
+  checkSize(journal, records, ask.by);
   const nowMs = context.dueClock.nowMs();
   if (nowMs === null)
     throw new ProtocolError(ErrorCode.BEHIND, { message: CLOCK_UNSET, retryAfterMs: 1_000 });
@@ -58,6 +65,15 @@ function recordsOf(batch: Buffer): Buffer {
     if (!(error instanceof UnreadableError)) throw error;
     throw new ProtocolError(ErrorCode.CORRUPT_BATCH, { message: error.message });
   }
+}
+
+/** The records enter unpacked, and until then they lie in an entry that replicas and segments must take. */
+function checkSize({ context: { maxBatchBytes } }: Journal, records: Buffer, by: string): void {
+  const entrySizeMax = Math.min(maxBatchBytes + ENTRY_EXTRA_SIZE, BATCH_SIZE_MAX);
+  const limit = Math.min(maxBatchBytes, entrySizeMax - ENTRY_HEAD_SIZE_MAX - Buffer.byteLength(by));
+  if (BATCH_HEADER_SIZE + records.length <= limit) return;
+  const message = `scheduled records take at most ${limit} bytes as a batch without compression: send fewer`;
+  throw new ProtocolError(ErrorCode.BATCH_TOO_LARGE, { message, limit });
 }
 
 /** The schedule log has a budget of the target's size, and the target's window for keys. */

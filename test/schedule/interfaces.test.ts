@@ -3,10 +3,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { connect } from '../../src/client/client.ts';
+import { keepIdentity, readIdentity } from '../../src/node/identity.ts';
+import { NodeDisk } from '../../src/segment/node-disk.ts';
 import { Receiver } from '../forward-http/support.ts';
 import { send } from '../http/support.ts';
 import type { Server } from '../support/sidecar.ts';
-import { endAll, run, serve, until } from '../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { MINUTE, refusalOf, YEAR } from './support.ts';
 
 const test = suite('scheduled records: interfaces');
@@ -146,11 +148,13 @@ test('HTTP refuses a wrong time, and what needs an offset, and stores nothing', 
     [`after=1s&at=${NEXT_YEAR}`, 'give one of the two'],
     ['after=1s&expectedOffset=0', 'do not go with'],
     ['after=1s', 'do not go with', producer],
+    ['', 'to schedule records', { 'sidelog-after': '1s' }],
   ];
   for (const [query, words, headers] of refusals) {
     const { status, json } = await http(`/v1/logs/${log}/records?${query}`, 'POST', { value: 'a' }, headers);
     assert.equal([status, json.message.includes(words)], [400, true], query);
   }
+  assert.is((await http(`/v1/stream/${log}?after=10m`, 'POST', 'a')).status, 400);
   assert.equal([(await client.schedules.describe(log)).pending, await entered(log, 0)], [0, []]);
 });
 
@@ -232,6 +236,20 @@ test('the status and the metrics tell what is pending, by the name of the target
   assert.match(text, `sidelog_scheduled_records{log="${log}"} 2\n`);
   assert.match(text, `sidelog_scheduled_next_due_timestamp_seconds{log="${log}"} ${NINE / 1000}\n`);
   assert.match(text, `sidelog_scheduled_late_seconds{log="${log}"} 0\n`);
+});
+
+test('before active version 3 it is refused in words, and nothing is written', async () => {
+  const dataDir = temporaryFolder();
+  await (await serve({ dataDir })).end();
+  const disk = new NodeDisk(dataDir, 'mirror');
+  await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion: 2 });
+  const { address } = await serve({ dataDir });
+  const post = () => send(`http://${address}/v1/logs/default/records?after=1s`, 'POST', { value: 'a' });
+  const { status, json } = await post();
+  assert.equal([status, /sidelog cluster upgrade/.test(json.message)], [409, true]);
+  assert.equal([(await readIdentity(disk)).activeVersion, (await disk.list('logs')).length], [2, 1]);
+  assert.is((await run(['cluster', 'upgrade', '--yes', '--to', address])).code, 0);
+  assert.is((await post()).status, 202);
 });
 
 test.run();

@@ -6,7 +6,7 @@ import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
 import { BatchBuilder, buildBatch } from '../../src/wire/batch.ts';
 import { contentOf } from '../../src/wire/groups.ts';
-import { NONE } from '../../src/wire/limits.ts';
+import { BATCH_SIZE_MAX, NONE } from '../../src/wire/limits.ts';
 import { fenceRequest, fenceResponse } from '../../src/wire/messages.ts';
 import { Durability, Op } from '../../src/wire/ops.ts';
 import * as wire from '../../src/wire/schedules.ts';
@@ -57,6 +57,19 @@ test('a record of the largest size enters, and many small ones in batches within
   for (let i = 0; i < 10; i++) await shop.add(numbered(i * 3000, (i + 1) * 3000), 1000);
   await shop.advance(1000);
   assert.equal(await shop.entered(), [large, ...numbered(0, 30_000)]);
+});
+
+test('what would not fit a batch once it is unpacked, or a segment once it waits, is refused', async () => {
+  const small = await Shop.start({ maxBatchBytes: 65_536 });
+  const builder = new BatchBuilder();
+  builder.add({ value: 'x'.repeat(65_500) });
+  const raw = builder.records();
+  const batch = builder.finish({}, { compression: 1, rawLen: raw.length, packed: gzipSync(raw) });
+  const packed = small.schedules.add(JOBS, { batch, due: { afterMs: 0 } });
+  assert.is((await small.refusal(packed)).code, 'BATCH_TOO_LARGE');
+  const large = await Shop.start({ maxBatchBytes: BATCH_SIZE_MAX });
+  const value = Buffer.alloc(BATCH_SIZE_MAX - batchOf('').length);
+  assert.is((await refusalOf(large.add(value, MINUTE))).code, 'BATCH_TOO_LARGE');
 });
 
 test('list pages by due time, and cancel and run take a record out of it', async () => {

@@ -22,7 +22,7 @@ import { itemsOf, jsonOf } from '../json-body.ts';
 import { afterByteOrderMark, batchOf, linesOf } from '../new-batch.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { formatJsonRecord, recordOf } from '../record-json.ts';
-import { DUE_QUERY, dueOf, scheduleRecords } from '../schedules/add.ts';
+import { DUE_QUERY, dueOf, hasDueHeader, refuseDueTime, scheduleRecords } from '../schedules/add.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { noteOf, traceOf } from '../stream-headers.ts';
 import { rangeError } from '../stream-read.ts';
@@ -162,6 +162,7 @@ async function append(call: Call): Promise<void> {
     logUid,
   } = queryOf(call, APPEND_QUERY);
   const due = dueOf(at, after);
+  refuseDueTime(hasDueHeader(headers));
   refuseConditions(headers, 'expectedOffset or logUid');
   if (headers['stream-expected-offset'] !== undefined) {
     throw new HttpError(400, 'Stream-Expected-Offset is for /v1/stream/: here it is ?expectedOffset=N');

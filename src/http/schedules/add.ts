@@ -49,6 +49,10 @@ export function isDueHeader(name: string): boolean {
   return name === 'sidelog-at' || name === 'sidelog-after';
 }
 
+export function hasDueHeader(headers: IncomingHttpHeaders): boolean {
+  return (headers['sidelog-at'] ?? headers['sidelog-after']) !== undefined;
+}
+
 /** Null for a plain append. Throws HttpError 400. */
 export function dueOf(at: number | undefined, afterMs: number | undefined): DueTime | null {
   if (at === undefined) return afterMs === undefined ? null : { afterMs };
@@ -58,7 +62,7 @@ export function dueOf(at: number | undefined, afterMs: number | undefined): DueT
 
 /** The same from the spool's headers. */
 export function dueInHeaders(headers: IncomingHttpHeaders): DueTime | null {
-  if ((headers['sidelog-at'] ?? headers['sidelog-after']) === undefined) return null;
+  if (!hasDueHeader(headers)) return null;
   const [at, afterMs] = Object.entries(DUE_HEADERS).map(([name, field]) => {
     const given = headers[name.toLowerCase()];
     const value = field.read(given);
@@ -66,6 +70,12 @@ export function dueInHeaders(headers: IncomingHttpHeaders): DueTime | null {
     throw new HttpError(400, `${name} is not accepted; expected ${field.expected}`);
   });
   return dueOf(at, afterMs);
+}
+
+/** For a route that takes a due time in another way or not at all, and would append at once. Throws HttpError 400. */
+export function refuseDueTime(isGiven: boolean): void {
+  if (!isGiven) return;
+  throw new HttpError(400, 'to schedule records, POST them to /v1/logs/NAME/records?after=10m or ?at=TIME');
 }
 
 /** Answers a POST of records, whose batch was made from `source`. */
