@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
 import { Writer } from '../wire/bytes.ts';
 import type { LogRef } from '../wire/session/logs.ts';
+import { hasDueHeader, refuseDueTime } from './schedules/add.ts';
 import { answer, answerJson } from './answer.ts';
 import { NO_BODY } from './body.ts';
 import type { Call, Methods } from './call.ts';
@@ -30,6 +31,7 @@ export const STREAM: Methods = {
   async POST(call) {
     await call.logs.permitAppend(call.log);
     refuseForeignConditions(call);
+    refuseDueTime(call.query.has('after') || call.query.has('at') || hasDueHeader(call.request.headers));
     const { status, headers } = await appendTo(call, await call.body());
     answer(call.response, status, headers);
   },
