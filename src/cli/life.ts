@@ -11,6 +11,7 @@ const READERS_SHOWN = 100;
 
 /** Calls `end` with the reason when nobody needs the sidecar any more, as the settings say. */
 export function watchForEnd(sidecar: Sidecar, { exitWhenIdleAfter, exitWithParent }: Settings, end: (reason: string) => void): void {
+  if (sidecar.bucket !== null) sidecar.bucket.onGiveUp = end;
   if (exitWhenIdleAfter === null && !exitWithParent) return;
   const parent = process.ppid;
   const { counters } = sidecar.node;

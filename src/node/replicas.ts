@@ -174,6 +174,7 @@ export class Replicas {
   #begin(descriptor: LogDescriptor): LogSlot {
     const slot = new LogSlot(descriptor);
     this.#note(slot.uid, { state: 'living', slot });
+    this.#context.offsite?.changed(slot.uid, descriptor);
     this.#owner.began(slot);
     return slot;
   }
@@ -378,6 +379,7 @@ export class Replicas {
       await this.#files.writeDescriptor(slot.directory, descriptor);
       this.#context.ages.limitChanged(slot.uid, slot.descriptor.settings.retainMs, settings.retainMs);
       slot.descriptor = descriptor;
+      this.#context.offsite?.changed(slot.uid, descriptor);
       slot.replica?.alter(descriptor);
       slot.replica?.log.setMaxSegmentAge(segmentAgeMsMax(settings));
       const { retainBytes, retainMs, compressions } = settings;
@@ -416,6 +418,7 @@ export class Replicas {
     slot.ended = ending;
     this.trash.expect(descriptor);
     this.#note(uid, null);
+    this.#context.offsite?.changed(uid, null);
     this.#owner.ended(slot);
     slot.failTasks(ending.code, ending.message);
     if (replica !== null) {

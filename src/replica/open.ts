@@ -64,7 +64,8 @@ export async function openLog(
   state.plugIn(context.machineOf(descriptor));
   const scan = new RaftScan(state, replicaId, founding);
   let group: RaftGroup | undefined;
-  const isAlone = (): boolean => group?.core.isAlone === true && group.core.configCommitted;
+  const mustSync = context.offsite?.holdsAcks === true;
+  const isAlone = (): boolean => !mustSync && group?.core.isAlone === true && group.core.configCommitted;
   const log = await openSegments(context, descriptor, directory, scan, isAlone, isEmpty);
   let upkeep: LogUpkeep | null = null;
   try {
@@ -134,6 +135,7 @@ async function openGroup(
     ledAnew,
     shortage: (error) => context.space.exhausted(error),
     catchUp,
+    offsite: context.offsite && (await context.offsite.open(uid, log)),
     report: (event, reason, level = 'warn') => context.logEvent(level, event, { log: descriptor.name, reason }),
   });
 }

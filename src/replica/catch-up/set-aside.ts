@@ -91,7 +91,7 @@ export function explainSetAside({ uid, firstOffset, lastOffset }: SetAsideNote):
 export async function writeNote(
   disk: Disk,
   generation: string,
-  old: SegmentedLog,
+  old: Pick<SegmentedLog, 'firstOffset' | 'nextOffset' | 'lastIndex' | 'lastAppendTime'>,
   note: SetAsideNote,
 ): Promise<void> {
   const { firstOffset: logStart, nextOffset, lastIndex, lastAppendTime } = old;

@@ -28,6 +28,8 @@ export interface Facts {
   /** Not 0: the log serves nothing any more, and reads end with this code. */
   readonly ended: ErrorCode | 0;
   readonly seal: Seal;
+  /** Why the node's bucket lets no write in now. */
+  readonly offsiteRefusal?: string;
 }
 
 /** Whether the log was deleted by a last entry of its own: not, or that entry waits for its commit, or it is committed. */
@@ -48,7 +50,8 @@ export interface Condition {
 export function condition(facts: Facts): Condition {
   const reads = facts.ended;
   const stateReads = facts.stateLags && reads === 0 ? ErrorCode.LOG_STOPPED : reads;
-  const [writes, message] = refusalOfWrites(facts);
+  const { offsiteRefusal } = facts;
+  const [writes, message] = offsiteRefusal ? [ErrorCode.OVERLOADED, offsiteRefusal] : refusalOfWrites(facts);
   return { writes, reads, stateReads, message };
 }
 

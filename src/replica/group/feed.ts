@@ -181,6 +181,11 @@ export class RaftReads {
     return this.#ticket;
   }
 
+  /** A ticket that the core does not confirm. The caller raises `confirmed`. */
+  takeUnconfirmed(): number {
+    return ++this.#ticket;
+  }
+
   take(sequence: number): number {
     this.#asked.push({ ticket: ++this.#ticket, sequence });
     return this.#ticket;

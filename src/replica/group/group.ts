@@ -39,6 +39,7 @@ import { BEHIND_MS, CUT_OFF_MS, Lasting, UNANSWERED_MS } from './contact.ts';
 import { RaftFeed, RaftReads } from './feed.ts';
 import { Lags } from './lags.ts';
 import { RaftLogPort } from './log-port.ts';
+import { OffsiteGate } from './offsite-gate.ts';
 import type { GroupEvents, RaftGroupOptions, WatchedGroup } from './ports.ts';
 import { TermStore } from './start.ts';
 
@@ -60,6 +61,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   readonly #feed: RaftFeed;
   readonly #terms: TermStore;
   readonly #catchUp: CatchUpPeer;
+  readonly #offsite: OffsiteGate | undefined;
   /** Why this replica cannot make entries durable any more; '' = it can. */
   #stopped: string;
   /** Not 0: the log serves nothing any more, and reads end with this code. */
@@ -109,6 +111,15 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#loop = new RaftLoop(raft, { log: this.#port, hardState: this.#terms, transport, pace: options.catchUp.pace, sink: this, defer });
     this.core = this.#loop.core;
     this.#catchUp = catchUpPeer(options, this.#loop, this.#port, () => this.#feed.events!.name);
+    this.#offsite = options.offsite && new OffsiteGate(options.offsite, this.#reads, {
+      stored: (index, term) => this.#loop.logDurable(index, term, log.generation),
+      confirmed: (ticket) => this.#feed.events?.confirmed(ticket),
+      refusalChanged: () => this.#judge(),
+      ended: (reason) => {
+        this.#stopped ||= reason;
+        this.#fail(reason);
+      },
+    });
     log.events = this;
     options.watch.join(raft.identity.logUid, this);
     this.condition = this.#judged();
@@ -135,6 +146,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#feed.events = events;
     this.#judge();
     this.#goOn();
+    this.#offsite?.begin();
   }
 
   /**
@@ -156,6 +168,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.office = 'none';
     this.#feed.ended = true;
     this.#catchUp.close();
+    this.#offsite?.close();
     this.#options.watch.forget(this.#options.raft.identity.logUid);
     this.#loop.close();
     this.#judge();
@@ -206,7 +219,8 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
 
   /** Entries from here on may still be sent to other replicas, so they are not deleted. */
   get neededFromIndex(): Index {
-    return Math.min(this.#catchUp.neededFromIndex, this.#lags.neededFromIndex(this.core, this.#lastTickMs));
+    const forPeers = Math.min(this.#catchUp.neededFromIndex, this.#lags.neededFromIndex(this.core, this.#lastTickMs));
+    return Math.min(forPeers, this.#options.offsite?.neededFromIndex ?? Infinity);
   }
 
   /**
@@ -231,6 +245,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
    * at once, `confirmedTicket` includes the ticket already.
    */
   requestRead(): number {
+    if (this.#offsite?.holdsAcks === true) return this.#offsite.requestRead();
     // No other replica can know more than a sole voter, and all that it has acked is applied.
     if (this.core.isSoleVoter && !this.#options.votersInDoubt && !this.#reads.undecided) return this.#reads.takeConfirmed();
     const sequence = this.#loop.requestRead();
@@ -257,6 +272,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     const { core } = this;
     const elapsedMs = this.#lastTickMs < 0 ? 0 : nowMs - this.#lastTickMs;
     this.#lastTickMs = nowMs;
+    this.#offsite?.tick();
     if (core.isAlone) return;
     core.setWaitingReaders(waitingReaders);
     this.#catchUp.tick(nowMs);
@@ -284,6 +300,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
 
   /** The oldest entries of the log were deleted. */
   trimmed(): void {
+    this.#options.offsite?.trimmed(this.#log.firstIndex);
     if (!this.#loop.closed) this.core.logTrimmed(this.#log.firstIndex);
   }
 
@@ -336,7 +353,8 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   // What the log tells
 
   durable(index: Index, term: Term, generation: number): void {
-    this.#loop.logDurable(index, term, generation);
+    if (generation === this.#log.generation) this.#options.offsite?.written(index, term);
+    if (this.#offsite?.holdsAcks !== true) this.#loop.logDurable(index, term, generation);
     this.#feed.events?.written();
   }
 
@@ -541,12 +559,13 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
       stateLags: this.#options.stateLags,
       ended: this.#ended,
       seal: this.#feed.events?.seal ?? 'none',
+      offsiteRefusal: this.#offsite?.refusal ?? '',
     });
   }
 
   /** Whether writes are taken. */
   get #accepts(): boolean {
-    return this.office === 'leading' && this.#loop.accepts && this.core.term === this.term;
+    return this.office === 'leading' && this.#loop.accepts && this.core.term === this.term && !this.#offsite?.refusal;
   }
 
   get #isSettled(): boolean {

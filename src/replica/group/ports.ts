@@ -10,6 +10,7 @@ import type { ErrorCode } from '../../wire/errors.ts';
 import type { Offer } from '../catch-up/messages.ts';
 import type { CatchUpPace } from '../catch-up/pace.ts';
 import type { Replacement, Staging } from '../catch-up/staging.ts';
+import type { OffsiteLog } from '../offsite.ts';
 import type { ReplicaState } from '../state.ts';
 import type { Seal } from './condition.ts';
 
@@ -84,6 +85,7 @@ export interface RaftGroupOptions {
   /** Told when a write of the log or of the journal failed because something, like room on the disk, is short. */
   readonly shortage: (error: DiskError) => void;
   readonly catchUp: CatchUpOptions;
+  readonly offsite?: OffsiteLog | undefined;
   /** Reports something that the operator should know: a warning, unless `level` says that it is an error. */
   readonly report: (event: string, reason: string, level?: 'warn' | 'error') => void;
 }

@@ -1,0 +1,90 @@
+// What `sidelog bucket check`, `sidelog bucket show` and `sidelog restore s3://…` do.
+import { BadObjectError, BucketError } from '../../bucket/errors.ts';
+import { restoreBucket } from '../../bucket/read/restore.ts';
+import { type BucketSummary, summarize } from '../../bucket/read/summary.ts';
+import { BRIEFLY, Requests, Traffic } from '../../bucket/requests.ts';
+import { checkStore } from '../../bucket/start/store-check.ts';
+import { StoreError } from '../../bucket/store.ts';
+import type { Disk } from '../../index/disk.ts';
+import { SettingError } from '../../start/config.ts';
+import { formatSize } from '../../text/units.ts';
+import { bucketPorts, type ClosableStore, storeAt, storePorts } from '../../wiring/bucket.ts';
+import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
+import { dataDirOf } from '../offline/data-directory.ts';
+import { counted, printResult, tableOf, wantsJson } from '../output.ts';
+import { printJson, writeStdout } from '../stdout.ts';
+import { formatTable } from '../terminal.ts';
+
+const QUIET = (): void => {};
+
+export async function check({ values, operands: [url] }: CommandInput): Promise<ExitCode> {
+  return withBucket(url!, async (requests, store) => {
+    if (!(await checkStore(requests)).mayDelete) {
+      throw new BucketError('objects cannot be deleted there, so it would only grow: allow s3:DeleteObject');
+    }
+    const sentence = `${store.url} keeps a second writer out, and may be read, listed, written and deleted.`;
+    printResult(values, { bucket: store.url, ok: true }, sentence);
+    return Exit.ok;
+  });
+}
+
+export async function show({ values, operands: [url] }: CommandInput): Promise<ExitCode> {
+  const summary = await withBucket(url!, summarize);
+  if (wantsJson(values)) printJson(summary);
+  else void writeStdout(describe(summary));
+  if (summary.missing.length === 0) return Exit.ok;
+  throw new CliError(`${summary.missing[0]} is missing: "sidelog restore --accept-loss" takes the rest`);
+}
+
+/** `fillNew` runs its argument on the data directory, if that is empty. */
+export async function restore(
+  { values, operands: [url] }: CommandInput,
+  fillNew: <T>(fill: (target: Disk) => Promise<T>) => Promise<T>,
+): Promise<ExitCode> {
+  const acceptsLoss = values['accept-loss'] === true;
+  const { ledger, faults } = await withBucket(url!, (requests, store) =>
+    fillNew((disk) => restoreBucket(bucketPorts(store, disk, QUIET), requests, acceptsLoss)),
+  );
+  const restored = [...ledger.logs.values()].map(({ descriptor }) => descriptor.name).sort();
+  const done = `Restored ${counted(restored.length, 'log')} as of pack ${ledger.number} into ${dataDirOf(values)}.`;
+  const lines = faults.map((fault) => `Not complete: ${fault}.`);
+  printResult(values, { restored, pack: ledger.number, faults }, done, ...lines);
+  return Exit.ok;
+}
+
+async function withBucket<T>(
+  url: string,
+  use: (requests: Requests, store: ClosableStore) => Promise<T>,
+): Promise<T> {
+  let store: ClosableStore;
+  try {
+    store = storeAt(url);
+  } catch (error) {
+    throw error instanceof SettingError ? new CliError(error.message, Exit.usage) : error;
+  }
+  const traffic = new Traffic(storePorts(store, QUIET));
+  try {
+    return await use(new Requests(traffic, BRIEFLY), store);
+  } catch (error) {
+    if (!(error instanceof BucketError || error instanceof StoreError)) throw error;
+    const advice = error instanceof BadObjectError ? `: ${BadObjectError.ADVICE}` : '';
+    throw new CliError(`${store.url}: ${error.message}${advice}`);
+  } finally {
+    traffic.end();
+    store.close();
+  }
+}
+
+function describe(summary: BucketSummary): string {
+  const { bucket, clusterId, owner, ack, lastPack, lastPackTime, lastBase, objects, bytes, logs } = summary;
+  if (clusterId === null) return `${bucket} holds no node.\n`;
+  const facts = formatTable([
+    ['cluster', clusterId],
+    ['owner', `${owner}, ${ack === null ? 'which has shipped nothing yet' : `acks from the ${ack}`}`],
+    ['last pack', `${lastPack}, at ${lastPackTime}`],
+    ['last base', lastBase === 0 ? 'none' : String(lastBase)],
+    ['size', `${formatSize(bytes)} in ${counted(objects, 'object')}`],
+  ]);
+  if (logs.length === 0) return facts;
+  return `${facts}\n${tableOf(logs, { LOG: ({ log }) => log, END: ({ nextOffset }) => nextOffset, UID: ({ logUid }) => logUid })}`;
+}

@@ -1,0 +1,17 @@
+// The bucket's rows in the table of `sidelog status`.
+import type { BucketStatus } from '../../bucket/status.ts';
+import { formatSize } from '../../text/units.ts';
+import { counted, formatAge } from '../output.ts';
+
+/** An older server tells nothing of it. */
+export function bucketRows(bucket: BucketStatus | null | undefined): string[][] {
+  if (!bucket) return [];
+  const { url, ack, state, lagSeconds, lastPack, requests, errors, sentBytes, problem } = bucket;
+  const lag = `${formatAge(lagSeconds * 1000)} behind`;
+  const standing = { ok: lagSeconds < 1 ? 'in sync' : lag, away: `AWAY, ${lag}`, fenced: 'FENCED' }[state];
+  const total = Object.values(requests).reduce((sum, count) => sum + count, 0);
+  return [
+    ['bucket', `${url}, acks from the ${ack}: ${standing}${problem && ` (${problem})`}`],
+    ['', `pack ${lastPack}; ${counted(total, 'request')}, ${errors} failed, ${formatSize(sentBytes)} sent`],
+  ];
+}

@@ -1,0 +1,78 @@
+// Stands between the group of a sole voter and the node's bucket. Where acks wait for the bucket, it plays the
+// part of a majority: entries are durable once the bucket has them, and it confirms linearizable reads,
+// because a sole voter would not notice its successor.
+import type { OffsiteLog } from '../offsite.ts';
+import type { RaftReads } from './feed.ts';
+
+export interface GateEvents {
+  stored(index: number, term: number): void;
+  confirmed(ticket: number): void;
+  refusalChanged(): void;
+  /** Nothing more can be committed. */
+  ended(reason: string): void;
+}
+
+export class OffsiteGate {
+  readonly holdsAcks: boolean;
+  /** As of the last tick, so that the group's condition does not change within a turn. */
+  refusal: string;
+  readonly #log: OffsiteLog;
+  readonly #reads: RaftReads;
+  readonly #events: GateEvents;
+  /** The confirmation that was asked for last, and the tickets that wait for it. */
+  #asked: { readonly confirmation: Promise<void>; ticket: number } | null = null;
+  #isClosed = false;
+
+  constructor(log: OffsiteLog, reads: RaftReads, events: GateEvents) {
+    this.holdsAcks = log.offsite.holdsAcks;
+    this.refusal = log.offsite.refusal;
+    this.#log = log;
+    this.#reads = reads;
+    this.#events = events;
+  }
+
+  /** Once the replica listens. */
+  begin(): void {
+    this.#log.watch({ stored: this.#events.stored, ended: () => this.#end() });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#log.close();
+  }
+
+  tick(): void {
+    const { refusal } = this.#log.offsite;
+    if (refusal === this.refusal) return;
+    this.refusal = refusal;
+    this.#events.refusalChanged();
+  }
+
+  requestRead(): number {
+    const ticket = this.#reads.takeUnconfirmed();
+    const confirmation = this.#log.offsite.confirm();
+    if (this.#asked?.confirmation === confirmation) {
+      this.#asked.ticket = ticket;
+      return ticket;
+    }
+    const asked = { confirmation, ticket };
+    this.#asked = asked;
+    // If it fails the group has ended, which answers those who wait.
+    confirmation.then(
+      () => this.#confirm(asked.ticket),
+      () => {},
+    );
+    return ticket;
+  }
+
+  #confirm(ticket: number): void {
+    if (this.#isClosed || ticket <= this.#reads.confirmed) return;
+    this.#reads.confirmed = ticket;
+    this.#events.confirmed(ticket);
+  }
+
+  #end(): void {
+    this.refusal = this.#log.offsite.refusal;
+    this.#events.ended(this.refusal);
+  }
+}
