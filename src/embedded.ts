@@ -20,6 +20,7 @@ export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar
     address: sidecar.ready.address,
     async stop() {
       if (!(await sidecar.stop())) throw new Error('the disk did not answer in time: what was acked is safe, and the directory stays locked until this process ends');
+      if (sidecar.bucket?.isComplete === false) throw new Error('the bucket lacks acknowledged records, or another node has taken it over: the log says which');
     },
   };
 }

@@ -34,6 +34,8 @@ import type { SidecarFacts, Status } from './http/status.ts';
 import { createHttpServer } from './http/server.ts';
 import { checkAddresses } from './start/addresses.ts';
 import { Gossiping } from './start/gossiping.ts';
+import type { SidecarBucket } from './wiring/bucket.ts';
+import { refuseWithoutBucket } from './node/bucket-note.ts';
 import { joinCluster } from './wiring/joining.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
 import { isMember } from './node/cluster/joining.ts';
@@ -103,6 +105,8 @@ export interface Sidecar {
   readonly ready: ReadyInfo;
   readonly node: Node;
   readonly forwards: Forwards;
+  /** Null without `--bucket`. */
+  readonly bucket: SidecarBucket | null;
   /** The other nodes of the cluster; null when this one takes no peers. */
   readonly peers: Peers | null;
   /** Clients that are connected now; probes and scrapes are none. */
@@ -132,6 +136,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
   checkAddresses(settings, takesPeers(settings, trust), logger);
   const forwards = forwardsOf(settings);
+  const bucket = await prepareBucket(settings, logger, trust);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -143,13 +148,34 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   const probes = new ProbePort();
   try {
     await openProbes(probes, settings);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch, forwards);
+    return await bringUp(settings, logger, trust, access, probes, lock, watch, forwards, bucket);
   } catch (error) {
+    bucket.opened?.close();
     probes.close();
     await watch.close();
     await lock.release();
     throw error;
   }
+}
+
+/** How the node gets its bucket, once the data directory is locked. */
+interface BucketStart {
+  opened: SidecarBucket | null;
+  open(disk: OwnedDisk): Promise<void>;
+}
+
+async function prepareBucket(settings: Settings, logger: Logger, trust: PeerTrust): Promise<BucketStart> {
+  if (settings.bucket === null) return { opened: null, open: refuseWithoutBucket };
+  if (takesPeers(settings, trust)) {
+    throw new SettingError('--bucket is for a single node, and this one takes peers: leave out the settings of a cluster, and give TLS as --tls-cert, --tls-key and --client-ca');
+  }
+  const { SidecarBucket, storeAt } = await import('./wiring/bucket.ts');
+  const store = storeAt(settings.bucket);
+  const start: BucketStart = {
+    opened: null,
+    open: async (disk) => void (start.opened = await SidecarBucket.open(store, settings, disk, logger)),
+  };
+  return start;
 }
 
 async function bringUp(
@@ -161,18 +187,15 @@ async function bringUp(
   lock: Lock,
   watch: LockWatch,
   configuredForwards: readonly Forward[],
+  bucketStart: BucketStart,
 ): Promise<Sidecar> {
   let running: RunningSidecar | null = null;
   const room = shareDescriptors(settings, logger);
   const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.listener.connectionCount ?? 0));
   const disk = new OwnedDisk(nodeDisk, watch);
-  const mayBootstrap = isLoopback(settings.listen.host) || settings.bootstrapExpect !== null || settings.join.length > 0;
-  let isCounted = true;
-  const opened = await openIdentity(disk, randomBytes, mayBootstrap, () => {
-    isCounted = false;
-    logger.log('warn', 'disk full at start', { effect: 'this start was not counted; free some space' });
-  });
-  if (opened.recoveredAfterStart === opened.startCount - 1) logger.log('warn', 'recovered with loss', { effect: 'this is a new cluster; what only the other nodes had is lost' });
+  await bucketStart.open(disk);
+  const bucket = bucketStart.opened;
+  const { opened, isCounted } = await countStart(settings, logger, disk);
   const turn = new Turn();
   const { identity, listen } = await belong(settings, logger, trust, disk, opened, turn, room.openLogs);
   const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
@@ -190,16 +213,18 @@ async function bringUp(
       logEvent: (level: LogLevel, event: string, fields?: LogFields) => logger.log(level, event, fields),
       onMemoryPause: (paused) => running?.listener.setPaused(paused),
       ...(peers === null ? {} : { peers }),
+      offsite: bucket?.owner.offsite,
     },
     config,
   );
+  bucket?.owner.attach(node);
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
   const features = attachFeatures(node, service);
   features.schedules.alarm = (ms, task) => void setTimeout(task, ms).unref();
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
-    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards,
+    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards, bucket,
     forwardCertificates: new ForwardCertificates(configuredForwards),
   });
   await running.listen();
@@ -207,6 +232,17 @@ async function bringUp(
   if (identity.fresh) await settleIdentity(disk, identity);
   await within(FORWARDS_BEGIN_MS, forwards.begin());
   return running;
+}
+
+async function countStart(settings: Settings, logger: Logger, disk: OwnedDisk): Promise<{ opened: NodeIdentity; isCounted: boolean }> {
+  const mayBootstrap = isLoopback(settings.listen.host) || settings.bootstrapExpect !== null || settings.join.length > 0;
+  let isCounted = true;
+  const opened = await openIdentity(disk, randomBytes, mayBootstrap, () => {
+    isCounted = false;
+    logger.log('warn', 'disk full at start', { effect: 'this start was not counted; free some space' });
+  });
+  if (opened.recoveredAfterStart === opened.startCount - 1) logger.log('warn', 'recovered with loss', { effect: 'this is a new cluster; what only the other nodes had is lost' });
+  return { opened, isCounted };
 }
 
 /** Before all that takes time, so that probes are answered meanwhile. */
@@ -270,6 +306,7 @@ interface Parts {
   readonly node: Node;
   readonly service: NodeService;
   readonly features: Features;
+  readonly bucket: SidecarBucket | null;
   readonly forwardCertificates: ForwardCertificates;
   readonly forwards: Forwards;
 }
@@ -384,6 +421,10 @@ class RunningSidecar implements Sidecar {
     return this.#parts.forwards;
   }
 
+  get bucket(): SidecarBucket | null {
+    return this.#parts.bucket;
+  }
+
   get peers(): Peers | null {
     return this.#parts.peers;
   }
@@ -420,7 +461,8 @@ class RunningSidecar implements Sidecar {
 
   async stop(): Promise<boolean> {
     this.#stopping = true;
-    const { settings, node, lock, watch } = this.#parts;
+    const { settings, node, lock, watch, bucket } = this.#parts;
+    bucket?.owner.hurry();
     if (settings.leaveOnTerm) await node.cluster?.leave();
     const startedMs = monotonicMs();
     await within(settings.shutdownGrace * FORWARDS_SHARE, this.forwards.finish());
@@ -431,7 +473,8 @@ class RunningSidecar implements Sidecar {
     this.forwards.stop();
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
-    const stopped = await within(closeMs, node.stop(closeMs));
+    const stopNode = (): Promise<void> => node.stop(closeMs);
+    const stopped = await (bucket === null ? within(closeMs, stopNode()) : within(closeMs + CLOSE_MS_MIN, bucket.stop(closeMs, stopNode)));
     clearInterval(this.#ticking);
     this.#parts.gossip?.close();
     this.peers?.close();
@@ -460,7 +503,7 @@ class RunningSidecar implements Sidecar {
     if (this.tls !== null) this.#expiry.tick(this.tls, this.#parts.logger);
     this.#parts.forwardCertificates.tick(nowMs, this.#parts.logger);
     this.peers?.tick(nowMs);
-    const isRetired = this.node.cluster?.standing.isRetired === true;
+    const isRetired = this.node.cluster?.standing.isRetired === true || Boolean(this.bucket?.owner.fenced);
     if (isRetired && !this.#wasRetired) this.#retire();
     if (!isRetired) this.#parts.gossip?.tick(nowMs);
     this.#parts.node.tick();
@@ -468,19 +511,19 @@ class RunningSidecar implements Sidecar {
 
   /** Clients that know further addresses move on only when they are not accepted. */
   get #refusal(): ErrorCode | 0 {
-    return this.node.cluster?.standing.refusal ? ErrorCode.OVERLOADED : 0;
+    return this.node.cluster?.standing.refusal || this.bucket?.owner.fenced ? ErrorCode.OVERLOADED : 0;
   }
 
   #retire(): void {
     this.#wasRetired = true;
-    const message = this.node.cluster!.standing.refusal;
+    const message = this.bucket?.notReady ?? this.node.cluster!.standing.refusal;
     if (message !== '') this.listener.endSessions(() => ({ code: ErrorCode.SHUTTING_DOWN, message }));
   }
 
   get #notReady(): string | null {
     const { lost } = this.#parts.watch;
     if (this.#stopping) return 'shutting down';
-    return lost === '' ? (this.node.cluster?.notReady ?? null) : `the data directory is lost: ${lost}`;
+    return lost === '' ? (this.node.cluster?.notReady ?? this.bucket?.notReady ?? null) : `the data directory is lost: ${lost}`;
   }
 
   /** A log that nobody has used since the start may hold a backlog, such as a removed forward's. */
@@ -499,6 +542,7 @@ class RunningSidecar implements Sidecar {
       forwardCertificates: this.#parts.forwardCertificates.expiries(),
       work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
       spool: this.#streams.spool,
+      bucket: this.bucket?.owner.status ?? null,
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,
     };
   }

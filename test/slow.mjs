@@ -5,6 +5,7 @@ export const SLOW = [
   'conformance/test/cli',
   'conformance/test/run',
   'test/access/undelete',
+  'test/bucket/serve',
   'test/cli/backup',
   'test/cli/buffer',
   'test/cli/cluster-status',

@@ -1,6 +1,7 @@
 // All commands, in the order of the help.
 import { backupCommands } from './offline/backup.ts';
 import { benchCommand } from './bench/command.ts';
+import { bucketCommands } from './bucket/commands.ts';
 import { certsCommands } from './certs.ts';
 import type { Command } from './command.ts';
 import { clusterCommands } from './cluster.ts';
@@ -53,6 +54,7 @@ export const COMMANDS: readonly Command[] = [
   ...backupCommands,
   recoverCommand,
   dumpCommand,
+  ...bucketCommands,
 ];
 
 /** The groups of the help, each by its first command. */
@@ -60,7 +62,7 @@ export const HEADINGS: ReadonlyMap<Command | undefined, string> = new Map([
   [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and positions'], [statusCommand, 'a running server'],
   [workCommand, 'workers that share a log'],
   [clusterCommands[0], 'a cluster'], [certsCommands[0], 'security'], [verifyCommand, 'a data directory'],
-  [forwardCommands[0], 'forwards'],
+  [forwardCommands[0], 'forwards'], [bucketCommands[0], 'a bucket'],
 ]);
 
 /** The command that was probably meant: its words are mistyped, in the wrong order, or only the second was given. */

@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { nodeLags } from '../http/status.ts';
 import type { Sidecar } from '../sidecar.ts';
-import { CliError } from './command.ts';
+import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { drain, hasUnsent } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
@@ -56,6 +56,7 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   const ended = await endOf(app);
   await drain(sidecar, settings.drain ?? DRAIN_MS_DEFAULT, () => !isHurried && isBehind(sidecar));
   await stopWell(sidecar, logger);
+  if (ended === 0 && sidecar.bucket?.isComplete === false) return Exit.failed;
   if (typeof ended === 'number') return ended;
   throw new CliError(`cannot run ${program}: ${ended.message}`, EXIT_NO_PROGRAM);
 }

@@ -32,7 +32,7 @@ const LOG_PATIENCE_MS = 1000;
 /** The groups of the help, each by its first setting. */
 const HEADINGS: Partial<Record<keyof Settings, string>> = {
   dataDir: 'this node', bootstrapExpect: 'a cluster', tlsCert: 'security', httpHost: 'HTTP', indexBackend: 'storage and limits',
-  forward: 'forwards', shutdownGrace: 'shutdown', logFormat: 'server log',
+  forward: 'forwards', bucket: 'a bucket', shutdownGrace: 'shutdown', logFormat: 'server log',
 };
 
 export const serveCommand: Command = {
@@ -133,7 +133,7 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
       stoppingSinceMs = performance.now();
       logger.log('info', 'stopping', why);
       const drained = settings.drain === null ? Promise.resolve() : drain(sidecar, settings.drain);
-      drained.then(() => stopWell(sidecar, logger)).then(() => resolve(Exit.ok), reject);
+      drained.then(() => stopWell(sidecar, logger)).then(() => resolve(sidecar.bucket?.isComplete === false ? Exit.failed : Exit.ok), reject);
     };
     const onSignal = (signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM'): void => {
       const nowMs = performance.now();

@@ -4,6 +4,7 @@ import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
+import { addBucket } from './bucket/metrics.ts';
 import { addVerdict, verdictOf } from './cluster-metrics.ts';
 import { addKeys } from './logs/key-metrics.ts';
 import { MetricsText } from './metrics.ts';
@@ -40,6 +41,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   addSchedules(text, facts.work);
   facts.spool.addMetrics(text);
   addRoom(text, facts);
+  addBucket(text, facts.bucket);
   addPeers(text, facts);
   addMembers(text, facts);
   if (verdict !== null) addVerdict(text, verdict);

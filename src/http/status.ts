@@ -1,4 +1,5 @@
 // The state of the running node, read when asked: for `sidelog status` and /metrics.
+import type { BucketStatus } from '../bucket/status.ts';
 import type { Settings } from '../start/config.ts';
 import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
@@ -69,6 +70,8 @@ export interface Status {
   readonly senderCounts: SenderStats['counts'];
   /** Of the logs whose scheduled records this node releases. */
   readonly schedules: readonly ScheduleView[];
+  /** Null without `--bucket`. */
+  readonly bucket: BucketStatus | null;
 }
 
 export interface SidecarFacts {
@@ -77,6 +80,7 @@ export interface SidecarFacts {
   readonly listener: Listener;
   readonly work: Work & ScheduleWork;
   readonly spool: SpoolWatch;
+  readonly bucket: BucketStatus | null;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;
@@ -122,7 +126,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     address: facts.address,
     ready: facts.notReady === null,
     notReady: facts.notReady,
-    outOfService: facts.node.cluster?.standing.isRetired ?? false,
+    outOfService: facts.node.cluster?.standing.isRetired ?? facts.bucket?.state === 'fenced',
     notes: notesOf(facts),
     uptimeSeconds: facts.uptimeSeconds,
     runtime: process.version,
@@ -146,6 +150,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     senders: senders.silent,
     senderCounts: senders.counts,
     schedules: localSchedules(facts.work),
+    bucket: facts.bucket,
   };
 }
 

@@ -5,6 +5,7 @@
 // Invariant: `current` is on disk before it is seen, so no entry is written that an admitted build cannot read.
 import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
 import { DiskError, isShortage } from '../index/disk.ts';
+import { withOffsite } from '../replica/offsite.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { NodeContext } from './context.ts';
 import { findIdentity, storeVersion, versionOf } from './identity.ts';
@@ -83,7 +84,8 @@ export class LocalVersion implements ActiveVersion {
   }
 
   #raiseInTurn(version: number, cause: string): Promise<void> {
-    const raised = this.#storing.then(() => this.#store(version, cause));
+    const store = (): Promise<void> => withOffsite(this.#context.offsite, () => this.#store(version, cause));
+    const raised = this.#storing.then(store);
     this.#storing = raised.catch(() => {});
     return raised;
   }

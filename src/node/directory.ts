@@ -2,6 +2,7 @@
 // cluster. `LocalDirectory` answers from the replicas of this node, as if there were no others.
 //
 // Invariant: a name belongs to at most one log, and stays taken until the end of that log is on disk.
+import { withOffsite } from '../replica/offsite.ts';
 import { alteredSettings, isFault } from '../replica/settings.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -142,7 +143,8 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   // What clients ask for
 
   create(name: string, settings: LogSettings): Promise<LocalPlace> {
-    return this.#reserve(name, () => this.#replicas.make(this.#newDescriptor(name, settings)));
+    const make = (): Promise<LogSlot> => this.#replicas.make(this.#newDescriptor(name, settings));
+    return withOffsite(this.#context.offsite, () => this.#reserve(name, make));
   }
 
   async undelete(name: string, uid: string): Promise<LocalPlace> {
@@ -151,7 +153,8 @@ export class LocalDirectory implements Directory, ReplicaOwner {
       const reason = this.#replicas.whyUnread(uid);
       throw reason === '' ? new ProtocolError(ErrorCode.LOG_NOT_FOUND) : new ProtocolError(ErrorCode.LOG_STOPPED, { message: `${reason}; check the disk and restart sidelog` });
     }
-    return this.#reserve(name, () => this.#replicas.restore(uid, this.#newDescriptor(name, deleted.settings)));
+    const restore = (): Promise<LogSlot> => this.#replicas.restore(uid, this.#newDescriptor(name, deleted.settings));
+    return withOffsite(this.#context.offsite, () => this.#reserve(name, restore));
   }
 
   #newDescriptor(name: string, settings: LogSettings): LogDescriptor {
@@ -186,14 +189,15 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   alter({ here }: LocalPlace, change: SettingsChange): Promise<void> {
-    return this.#replicas.alter(here, (now) => {
+    return withOffsite(this.#context.offsite, () => this.#replicas.alter(here, (now) => {
       const settings = alteredSettings(now, change);
       if (isFault(settings)) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, settings);
       return settings;
-    });
+    }));
   }
 
   delete({ here }: LocalPlace): Promise<void> {
-    return this.#replicas.retire(here, { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' });
+    const ending = { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' };
+    return withOffsite(this.#context.offsite, () => this.#replicas.retire(here, ending));
   }
 }

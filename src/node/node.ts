@@ -18,6 +18,7 @@ import { CatchUpPace } from '../replica/catch-up/pace.ts';
 import { MemoryGate } from '../replica/context.ts';
 import type { LogEvent } from '../replica/context.ts';
 import { Counters } from '../replica/counters.ts';
+import type { Offsite } from '../replica/offsite.ts';
 import { RecordBudget } from '../replica/records/cache.ts';
 import { isFault, settingsFromWish } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
@@ -62,6 +63,8 @@ export interface NodePorts {
   readonly transport?: Transport;
   /** The other nodes of the cluster. With them the node has a catalog, which says which logs there are. */
   readonly peers?: ClusterPeers;
+  /** Only without peers. */
+  readonly offsite?: Offsite | undefined;
 }
 
 export interface NodeConfig {
@@ -224,6 +227,7 @@ export class Node {
       yieldTurn: ports.yieldTurn,
       randomBytes: ports.randomBytes,
       logEvent: ports.logEvent,
+      offsite: ports.offsite,
       // Logs are opened only once the node is made.
       machineOf: (descriptor) => node.cluster?.machineOf(descriptor) ?? null,
       ledAnew: () => {

@@ -11,6 +11,7 @@ import type { CatchUpPace } from './catch-up/pace.ts';
 import type { CommandMachine } from './commands.ts';
 import type { Counters } from './counters.ts';
 import type { IdleWatch } from './group/ports.ts';
+import type { Offsite } from './offsite.ts';
 import type { RecordBudget } from './records/cache.ts';
 import type { LogReplica } from './replica.ts';
 import type { LogDescriptor } from './settings.ts';
@@ -108,6 +109,8 @@ export interface ReplicaContext {
   readonly machineOf: (descriptor: LogDescriptor) => CommandMachine | null;
   /** Called when a log has another leader, or this node takes writes for it. */
   readonly ledAnew: () => void;
+  /** Where all logs are copied to, on a node that has a bucket. */
+  readonly offsite?: Offsite | undefined;
   /** Whether a reader of this log is known to come, and has no position yet. Drop-read waits for it. */
   awaitsPosition?: (replica: LogReplica) => boolean;
 }

@@ -72,6 +72,9 @@ export interface Settings {
   forward: GivenForward[];
   /** Always empty: see `forward`. */
   forwardOption: never[];
+  bucket: string | null;
+  bucketAck: 'bucket' | 'disk';
+  bucketInterval: number | null;
   indexBackend: 'auto' | 'mmap' | 'mirror';
   segmentBytes: number;
   maxBatch: number;
@@ -143,6 +146,9 @@ export const SETTINGS: readonly Setting[] = [
     key: 'forwardOption', kind: 'list', fallback: [], hint: 'NAME.KEY=VALUE',
     help: 'a further setting of a forward, such as otel.headersFile=/run/secrets/otel (repeatable)',
   },
+  { key: 'bucket', kind: 'path', fallback: null, hint: 's3://BUCKET/PREFIX', help: 'keep all data there too, and fill an empty data directory from it' },
+  { key: 'bucketAck', kind: 'choice', fallback: 'bucket', choices: ['bucket', 'disk'], help: 'acknowledge a record once the bucket has it, or once the disk has' },
+  { key: 'bucketInterval', kind: 'duration', fallback: null, min: 1, max: 3_600_000, hint: 'TIME', help: 'least time between two uploads (default: 100ms; 1s with --bucket-ack disk)' },
   { key: 'indexBackend', kind: 'choice', fallback: 'auto', choices: ['auto', 'mmap', 'mirror'], help: 'how index files are held in memory' },
   { key: 'segmentBytes', kind: 'size', fallback: '64MiB', min: MIB, max: 1024 * MIB, help: 'segment size of logs that do not set their own' },
   { key: 'maxBatch', kind: 'size', fallback: '1MiB', min: 64 * 1024, max: 32 * MIB, help: 'largest record batch' },
@@ -453,6 +459,7 @@ function checkTogether(settings: Settings): void {
   if (settings.insecurePeers && (settings.clusterCa !== null || settings.clusterSecretFile !== null)) {
     throw new SettingError('--insecure-peers asks for no proof: leave it out, or leave out --cluster-secret-file and --cluster-ca');
   }
+  if (settings.bucket === null && settings.bucketAck === 'disk') throw new SettingError('--bucket-ack needs --bucket');
   if (settings.maxFrame < settings.maxBatch + 8192) {
     throw new SettingError(`--max-frame ${exactSize(settings.maxFrame)} is too small for --max-batch ${exactSize(settings.maxBatch)}; it must be at least ${exactSize(settings.maxBatch + 8192)}`);
   }

@@ -31,7 +31,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'bucket/status.ts', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/'],
   'text/': ['text/'],
 };

@@ -19,6 +19,7 @@ import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
 import { readInputFileSync } from '../../start/input-file.ts';
+import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output.ts';
@@ -54,8 +55,9 @@ A log is copied before the logs that it feeds, so a record that becomes a dead l
 Exits 1 when a log is damaged, or lies only on other nodes; all else is in the backup then.`,
   },
   {
-    name: 'restore', operands: 'FOLDER', arity: [1, 1], run: restore,
-    summary: 'create a data directory from a backup',
+    name: 'restore', operands: 'FOLDER', arity: [1, 1],
+    run: (input) => (isBucketUrl(input.operands[0]!) ? restoreFromBucket(input) : restore(input)),
+    summary: 'create a data directory from a backup, or from s3://BUCKET/PREFIX',
     options: {
       'data-dir': DATA_DIR_OPTION,
       'accept-loss': { type: 'boolean', help: 'even if the backup is incomplete or damaged' },
@@ -137,6 +139,11 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
   return Exit.ok;
 }
 
+async function restoreFromBucket(input: CommandInput): Promise<ExitCode> {
+  const actions = await import('../bucket/actions.ts');
+  return actions.restore(input, (fill) => fillNew(dataDirOf(input.values), { root: 'the bucket' }, fill));
+}
+
 function missing(fault: string): string {
   return `Not complete: ${fault}.`;
 }
@@ -155,7 +162,7 @@ function readManifest(folder: string): Manifest {
 }
 
 /** Runs `fill` on a folder that is new or empty, and removes the copied logs when that fails. Throws CliError. */
-async function fillNew<T>(path: string, source: NodeDisk, fill: (target: Disk) => Promise<T>): Promise<T> {
+async function fillNew<T>(path: string, source: Pick<NodeDisk, 'root'>, fill: (target: Disk) => Promise<T>): Promise<T> {
   if (`${resolve(path)}/`.startsWith(`${resolve(source.root)}/`)) throw new CliError(`${path} lies in ${source.root}: give a folder elsewhere`, Exit.usage);
   try {
     mkdirSync(path, { recursive: true, mode: 0o700 });
