@@ -45,11 +45,11 @@ export function errorOf(
 ): StoreError {
   const { status, body } = answer;
   const code = codeOf(answer);
-  const message = textOf(body.toString('utf8', 0, READ_SIZE_MAX), 'Message') ?? '';
+  const words = textOf(body.toString('utf8', 0, READ_SIZE_MAX), 'Message') ?? '';
   // Keys like `accessKey1` would hide a part of the codes that people search for.
   const name = REMEDIES.has(code) ? code : redact(code, secrets);
-  const said = [name, redact(message.replace(/\s+/g, ' '), secrets)].filter(Boolean).join(': ');
-  const shown = `${status} ${printable(said).slice(0, MESSAGE_SIZE_MAX).replace(/\.$/, '')}`.trim();
+  const quote = [name, redact(words, secrets)].filter(Boolean).join(': ');
+  const shown = `${status} ${printable(quote).slice(0, MESSAGE_SIZE_MAX).replace(/\.$/, '')}`.trim();
   const remedy = region === undefined ? undefined : remedyFor(answer, region);
   const text = `${what}: ${shown}${remedy === undefined ? '' : `; ${remedy}`}`;
   return new StoreError(isRefusal(answer) ? 'refused' : 'unknown', text);

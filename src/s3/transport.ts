@@ -91,7 +91,8 @@ export class Transport {
       const answer = await exchange.answer;
       if (answer.body.length > answerSizeMax) throw new Error(`the answer has over ${answerSizeMax} bytes`);
       if (!exchange.isComplete) throw new Error(`the answer broke off after ${answer.body.length} bytes`);
-      if (answer.status >= 500) pool.retire();
+      // A store that refuses a body without reading it may close the connection, and not say so: MinIO does.
+      if (answer.status >= (body.length > 0 ? 300 : 500)) pool.retire();
       return answer;
     } catch (error) {
       pool.retire();

@@ -1,0 +1,130 @@
+// One process in a pool: it runs its own node on a new prefix, holds that prefix's marker, and adopts others.
+// If it is taken for dead, it goes on as a new instance.
+//
+// Invariant: an instance's fence comes before its first marker, and that before its first ack. So every adopter
+// fences after the instance, which never takes its prefix back.
+import { StoreError } from '../bucket/store.ts';
+import { Adopter, type PoolCounts } from './adopter.ts';
+import { unsentText } from './adoption.ts';
+import { Claim, RETRY_MS } from './claim.ts';
+import { instanceId, storeOf } from './markers.ts';
+import type { Backlog, MemberPorts, OwnNode } from './ports.ts';
+
+export interface PoolStatus extends PoolCounts {
+  readonly instance: string;
+  /** The instance whose backlog this one is delivering; '' = none. */
+  readonly adopted: string;
+  readonly adoptedUnsent: number;
+}
+
+interface Instance {
+  readonly claim: Claim;
+  readonly node: OwnNode;
+}
+
+export class PoolMember {
+  readonly #ports: MemberPorts;
+  readonly #nodeName: string;
+  readonly #stopped = new AbortController();
+  /** Of the newest instance, which may still be starting. */
+  #claim!: Claim;
+  /** Null once it has ended, and no other follows. */
+  #current!: Promise<Instance | null>;
+  #adopter: Adopter | null = null;
+
+  constructor(ports: MemberPorts, nodeName: string) {
+    this.#ports = ports;
+    this.#nodeName = nodeName;
+  }
+
+  get status(): PoolStatus {
+    const { counts = { held: 0, waiting: 0, parked: 0 }, adoption } = this.#adopter ?? {};
+    const adopted = { adopted: adoption?.instance ?? '', adoptedUnsent: adoption?.unsent ?? 0 };
+    return { instance: this.#claim.instance, ...counts, ...adopted };
+  }
+
+  /** Resolves when its node serves. Rejects as `startOwn` does. */
+  async start(): Promise<void> {
+    this.#current = this.#startInstance();
+    await this.#current;
+    if (!this.#stopped.signal.aborted) this.#adopter = new Adopter(this.#ports, () => this.#claim);
+  }
+
+  /** Stops its node, and deletes its prefix or leaves it to others. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await Promise.all([this.#adopter?.stop(), this.#current.then((instance) => this.#end(instance))]);
+  }
+
+  async #startInstance(): Promise<Instance> {
+    const ports = this.#ports;
+    const instance = instanceId(this.#nodeName, ports.newId());
+    let isReplaced = false;
+    const replace = (): void => {
+      if (!isReplaced && !this.#stopped.signal.aborted) this.#current = this.#replace(this.#current);
+      isReplaced = true;
+    };
+    const claim = new Claim(ports, { instance, number: 0, keys: [] }, replace);
+    this.#claim = claim;
+    const store = storeOf(ports.store, instance);
+    const announce = (): Promise<void> => this.#announce(claim, replace);
+    const node = await ports.startOwn({ instance, store, announce, onFenced: replace });
+    return { claim, node };
+  }
+
+  /** Rejects with StoreError only if the member is stopped first. */
+  async #announce(claim: Claim, replace: () => void): Promise<void> {
+    const { signal } = this.#stopped;
+    for (let tries = 0; ; tries++) {
+      try {
+        if (!(await claim.win())) replace();
+        return;
+      } catch (error) {
+        if (!(error instanceof StoreError) || signal.aborted) throw error;
+        const fields = { reason: error.message, effect: 'this node waits, and serves nothing yet' };
+        if (tries === 0) this.#ports.logEvent('warn', 'pool is not joined', fields);
+        await this.#ports.sleep(RETRY_MS, signal);
+      }
+    }
+  }
+
+  async #replace(former: Promise<Instance | null>): Promise<Instance | null> {
+    try {
+      const instance = await former;
+      if (instance === null) return null;
+      this.#ports.logEvent('warn', 'instance was taken for dead', {
+        instance: instance.claim.instance,
+        effect: 'another delivers its backlog; this node starts again with empty logs, under a new prefix',
+        remedy: 'none if it was paused or cut off from the bucket for five minutes',
+      });
+      await instance.node.stop();
+      // What it has written since may be all that is left of its prefix, and needs somebody to delete it.
+      await instance.claim.release('left', 'it was taken for dead');
+      return this.#stopped.signal.aborted ? null : await this.#startInstance();
+    } catch (error) {
+      if (!this.#stopped.signal.aborted) this.#ports.onFailure(error);
+      return null;
+    }
+  }
+
+  async #end(instance: Instance | null): Promise<void> {
+    if (instance === null) return;
+    const { claim, node } = instance;
+    let reason = whatIsLeft(await node.stop());
+    try {
+      if (reason === '') return await claim.erase();
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      reason = error.message;
+    }
+    this.#ports.logEvent('info', 'instance is left to others', { instance: claim.instance, reason });
+    await claim.release('left', reason);
+  }
+}
+
+/** '' if nothing is. */
+function whatIsLeft(backlog: Backlog | null): string {
+  if (backlog === null) return 'it did not stop in time';
+  const { unsent, obstacles } = backlog;
+  return [...(unsent > 0 ? [unsentText(unsent)] : []), ...obstacles].join('; ');
+}
