@@ -74,6 +74,14 @@ fetch_helm() {
   helm version > /dev/null 2>&1 || { rm -rf "$cache/helm" && return 1; }
 }
 
+# Real S3 stores, from conda-forge. test/support/real-stores.ts starts them.
+fetch_stores() {
+  [[ -x $cache/stores/bin/minio && -x $cache/stores/bin/weed && -x $cache/stores/bin/rclone ]] && return
+  has micromamba || { echo "the stores need micromamba" && return 1; }
+  timeout -k 10 420 micromamba create -y -q -p "$cache/stores" --override-channels -c conda-forge \
+    minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
+}
+
 fetch_node26() {
   [[ -x $node26 && $("$node26" --version) == v26.* ]] || npm_into "$cache" node@26
 }

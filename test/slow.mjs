@@ -103,6 +103,7 @@ export const SLOW = [
   'test/schedule/guide',
   'test/schedule/interfaces',
   'test/sim/outage',
+  'test/sim/pool/bugs',
   'test/sim/sim',
   'test/tls/chains',
   'test/workers/cli',
@@ -122,6 +123,7 @@ export const LONG = [
   'test/raft-driver/soak',
   'test/releases/conformance',
   'test/schedule/proof',
+  'test/s3/real-stores',
   'test/workers/older-server',
   'test/workers/proof',
 ];
