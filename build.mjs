@@ -6,6 +6,7 @@
 // conformance suite.
 import { spawnSync } from 'node:child_process';
 import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { build } from 'esbuild';
 import { buildConformance } from './conformance/build.mjs';
 import { packPage } from './src/page/build.mjs';
@@ -27,18 +28,76 @@ const PROLOGUE = `#!/usr/bin/env node
 "use strict";
 if (require.main === module && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';`;
 
+const IMPORTED_BY_MAIN = ['src/cli/main.ts', 'src/client/client.ts', 'src/embedded.ts'];
+
 /** CommonJS, because on Node 20 an ES module starts the thread pool before the prologue can size it. */
 async function buildProgram() {
+  const define = { ...common.define, __SIDELOG_PAGE__: JSON.stringify(await packPage()) };
   await build({
     ...common,
     entryPoints: ['src/main.ts'],
     outfile: 'dist/sidelog.cjs',
     format: 'cjs',
-    define: { ...common.define, __SIDELOG_PAGE__: JSON.stringify(await packPage()) },
+    plugins: [await chunksOf(IMPORTED_BY_MAIN, { ...common, define })],
+    legalComments: 'inline',
     banner: { js: PROLOGUE },
     sourcemap: 'linked',
   });
+  escapeBeyondAscii('dist/sidelog.cjs');
   chmodSync('dist/sidelog.cjs', 0o755);
+}
+
+/**
+ * A plugin that gives a build the chunks of `entryPoints` in place of those files. Each chunk becomes a CommonJS
+ * module within the one file, and runs when it is first imported.
+ *
+ * Without chunks esbuild makes `import()` lazy by assigning all constants and classes of the program inside
+ * functions. V8 then does not take them for constants, and every append costs more.
+ */
+async function chunksOf(entryPoints, options) {
+  const { outputFiles } = await build({
+    ...options,
+    entryPoints,
+    splitting: true,
+    format: 'esm',
+    sourcemap: 'inline',
+    // Each entry point has the path of its source, and nothing is written.
+    outbase: 'src',
+    outdir: 'src',
+    outExtension: { '.js': '.ts' },
+    allowOverwrite: true,
+    write: false,
+  });
+  const chunks = new Map(outputFiles.map(({ path, text }) => [path, { contents: asCommonJs(text), loader: 'js' }]));
+  return {
+    name: 'chunks',
+    setup({ onResolve, onLoad }) {
+      onResolve({ filter: /^\./ }, ({ path, resolveDir }) => ({ path: resolve(resolveDir, path) }));
+      onLoad({ filter: /\.ts$/ }, ({ path }) => chunks.get(path));
+    },
+  };
+}
+
+/**
+ * Changes only the lines that esbuild has added to a chunk: its imports, its exports, and the names of its files,
+ * which `//!` keeps. Values are copied, so no source may export a variable that changes.
+ */
+function asCommonJs(chunk) {
+  const required = (_, names, path) => `const ${names.replaceAll(' as ', ': ')} = require(${path});`;
+  const exported = (_, names) => `module.exports = ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`;
+  return chunk
+    .replace(/^import (\{[^}]*\}) from ("\.[^"]+");$/gm, required)
+    .replace(/^export (\{[^}]*\});$/m, exported)
+    .replace(/^\/\/ (?=src\/)/gm, '//! ');
+}
+
+/**
+ * A process keeps the text of its program, and with one character beyond Latin-1 in two bytes for each. esbuild
+ * escapes those in strings, but not in comments and regular expressions.
+ */
+function escapeBeyondAscii(path) {
+  const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/[\u0080-\uffff]/g, escaped));
 }
 
 /** For bundlers that write ES modules: they cannot take in a CommonJS file that requires Node's modules. */

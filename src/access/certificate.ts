@@ -5,7 +5,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createSecureContext } from 'node:tls';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
 import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
@@ -15,6 +14,7 @@ import { asTrustAnchor } from '../tls/chain.ts';
 import { fromPem, pem } from '../tls/der.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsIdentity } from '../tls/listener.ts';
+import { nodeTls } from '../tls/node-tls.ts';
 import { readRevocationLists } from '../tls/revocation.ts';
 import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
 import { nameKey, partsOf } from '../tls/x509.ts';
@@ -79,7 +79,7 @@ function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[]): TlsFiles {
   const noCertificate = `${named(certPlace)}: is not a certificate in PEM`;
   const certificate = attempt(noCertificate, () => new X509Certificate(cert));
   const privateKey = attempt(`${named(keyPlace)}: is not an unencrypted private key in PEM`, () => createPrivateKey(key));
-  attempt(noCertificate, () => createSecureContext({ cert }));
+  attempt(noCertificate, () => nodeTls().createSecureContext({ cert }));
   // TLS silently accepts a key of another type than the certificate's, and then no handshake succeeds.
   if (!certificate.checkPrivateKey(privateKey)) throw new SettingError(`${named(keyPlace)}: is not the key of the certificate in ${certPlace.path}`);
   const clients = authoritiesIn(paths.clientCa, clientCa);

@@ -61,7 +61,7 @@ complete -c sidelog -f -a '(__sidelog_complete)'
 ]);
 
 /** `commands` is a function because this command is one of them. */
-export function completionCommand(commands: () => readonly Command[]): Command {
+export function completionCommand(commands: () => Promise<readonly Command[]>): Command {
   return {
     name: 'completion',
     operands: 'SHELL',
@@ -76,7 +76,7 @@ Names come from the server of --to, if that is typed first, or of SIDELOG_TO.`,
     async run({ values, operands }) {
       if (values.complete === true) {
         const typed = operands.at(-1)!;
-        const found = await candidates(commands(), operands.slice(0, -1), typed);
+        const found = await candidates(await commands(), operands.slice(0, -1), typed);
         for (const word of new Set(found)) if (word.startsWith(typed)) void writeStdout(`${word}\n`);
         return Exit.ok;
       }

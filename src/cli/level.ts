@@ -1,5 +1,5 @@
 // `sidelog logs level`: how much a running server writes to its own log.
-import { LEVEL_PATH } from '../http/api.ts';
+import { LEVEL_PATH } from '../http/answer.ts';
 import { isLevel } from '../text/logger.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';

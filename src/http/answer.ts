@@ -4,6 +4,8 @@ import type { Headers, HttpError } from './http-error.ts';
 
 export const API_PATH = '/v1/';
 export const STREAM_PATH = '/v1/stream/';
+/** The level of the server's own log, as releases before /v1/admin/ have it. No log has such a name. */
+export const LEVEL_PATH = `${STREAM_PATH}$level`;
 
 export const JSON_TYPE = 'application/json';
 

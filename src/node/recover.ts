@@ -10,7 +10,7 @@ import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
-import { ownUid } from './cluster/cluster.ts';
+import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './files.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';

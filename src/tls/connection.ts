@@ -2,11 +2,11 @@
 // what took the Session's place. There is one socket write per turn, and one outstanding at a time, so that a slow
 // reader holds back only its own output.
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import { formatAddress } from '../text/units.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import { PREFACE_SIZE } from '../wire/limits.ts';
 import type { ConnectedSession, Identity, SessionHost } from '../wire/session/ports.ts';
+import { isTls } from './node-tls.ts';
 import { shownBy } from './trust.ts';
 import type { Shown } from './trust.ts';
 import type { Turn } from './turn.ts';
@@ -65,7 +65,7 @@ export class Connection implements SessionHost {
   /** Ties what is proved over it to this very connection; empty in plaintext. */
   get binding(): Buffer {
     const socket = this.#socket;
-    return socket instanceof TLSSocket ? socket.exportKeyingMaterial(BINDING_SIZE, BINDING_LABEL, Buffer.alloc(0)) : Buffer.alloc(0);
+    return isTls(socket) ? socket.exportKeyingMaterial(BINDING_SIZE, BINDING_LABEL, Buffer.alloc(0)) : Buffer.alloc(0);
   }
 
   /** The certificate of the other side; null when there is none. */

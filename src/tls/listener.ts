@@ -9,7 +9,6 @@ import { constants } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
 import { createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
-import { createServer as createTlsServer } from 'node:tls';
 import type { SecureContextOptions, Server as TlsServer, TLSSocket } from 'node:tls';
 import { isLoopback } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
@@ -17,6 +16,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import type { ConnectedSession } from '../wire/session/ports.ts';
 import { listenOn } from './any-address.ts';
 import { Connection } from './connection.ts';
+import { nodeTls } from './node-tls.ts';
 import type { Trust } from './trust.ts';
 import type { Turn } from './turn.ts';
 import { listenUnix } from './unix-socket.ts';
@@ -261,7 +261,9 @@ export class Listener {
   #createTls(tls: ServerTls, isLocal: (socket: TLSSocket) => boolean): TlsServer {
     // Who shows a wrong certificate, or none, is told so by the session, in words.
     const asks = { requestCert: tls.trust.authorities !== undefined, rejectUnauthorized: false };
-    const server = createTlsServer({ ...contextOf(tls), ...asks, ALPNProtocols: [ALPN_SIDELOG, ALPN_HTTP], handshakeTimeout: UNDECIDED_MS });
+    const server = nodeTls().createServer({
+      ...contextOf(tls), ...asks, ALPNProtocols: [ALPN_SIDELOG, ALPN_HTTP], handshakeTimeout: UNDECIDED_MS,
+    });
     server.on('secureConnection', (stream: TLSSocket) => {
       const peer = peerOf(stream);
       const socket = this.#handshakes.get(peer) ?? stream;

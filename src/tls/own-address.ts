@@ -1,7 +1,7 @@
 // Addresses that a node is given and that look right, but at which no other host can reach it.
 import { isIP } from 'node:net';
 import { type Address, formatAddress, isLoopback } from '../text/units.ts';
-import { fixedAddresses } from './dial.ts';
+import { fixedAddresses } from './hosts-file.ts';
 
 export interface OwnAddresses {
   readonly listen: Address;

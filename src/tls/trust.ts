@@ -5,10 +5,10 @@
 // Invariant: only the authority of the nodes vouches for a node, whatever else a certificate of another one says.
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
-import type { DetailedPeerCertificate } from 'node:tls';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { printable } from '../text/printable.ts';
 import { asTrustAnchor, hasIssued, hasPath } from './chain.ts';
+import { isTls } from './node-tls.ts';
 import { nameKey, partsOf, urisIn } from './x509.ts';
 
 /** Certificates of one peer that are looked at, its own included. */
@@ -30,7 +30,7 @@ const shownOn = new WeakMap<TLSSocket, Shown>();
 
 /** Null in plaintext, and where none was shown. */
 export function shownBy(socket: Socket): Shown | null {
-  if (!(socket instanceof TLSSocket)) return null;
+  if (!isTls(socket)) return null;
   const known = shownOn.get(socket);
   if (known !== undefined) return known;
   // Not getPeerX509Certificate, which takes the certificate away from a client's socket: a second call finds none.

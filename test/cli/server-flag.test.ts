@@ -2,10 +2,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
-import { COMMANDS } from '../../src/cli/commands.ts';
+import { allCommands } from '../../src/cli/commands.ts';
 import { consumeCommand } from '../../src/cli/consume.ts';
 import { endAll, freePort, run, serve } from '../support/sidecar.ts';
 
+const COMMANDS = await allCommands();
 const test = suite('cli/server-flag');
 
 test.after(endAll);

@@ -4,11 +4,12 @@ import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
-import { COMMANDS } from '../../src/cli/commands.ts';
+import { allCommands } from '../../src/cli/commands.ts';
 import { endAll, skipUnless } from '../support/sidecar.ts';
 import { current } from './release.ts';
 import { clusterLines, exportLines, memberLines, singleNodeLines, storedLines } from './surface.ts';
 
+const COMMANDS = await allCommands();
 /** Where the releases contradict each other, the later one stands: it made this gauge a histogram. */
 const SUPERSEDED = [
   'metric sidelog_event_loop_delay_seconds gauge',

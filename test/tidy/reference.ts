@@ -3,12 +3,13 @@
 import { readFileSync } from 'node:fs';
 import { flagOf, listed, usageLine } from '../../src/cli/command.ts';
 import type { Command, OptionSpec } from '../../src/cli/command.ts';
-import { COMMANDS } from '../../src/cli/commands.ts';
+import { allCommands } from '../../src/cli/commands.ts';
 import { CONNECTION_OPTIONS } from '../../src/cli/connection.ts';
 import { serveCommand } from '../../src/cli/serve.ts';
 import { accepted, environmentName, flagName, SETTINGS } from '../../src/start/config.ts';
 import { CLASS_FATAL, CLASS_OUTCOME_UNKNOWN, CLASS_REDIRECT, CLASS_RETRIABLE, ERROR_TABLE } from '../../src/wire/errors.ts';
 
+const COMMANDS = await allCommands();
 const CLASSES = { retriable: CLASS_RETRIABLE, 'outcome unknown': CLASS_OUTCOME_UNKNOWN, fatal: CLASS_FATAL, redirect: CLASS_REDIRECT };
 
 /** The tree of a data directory, with a note for each file. */

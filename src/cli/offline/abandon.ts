@@ -1,6 +1,6 @@
 // `sidelog cluster abandon`: frees a node that has promised itself to a founder who is gone (catalog/founding.ts). Only a
 // person can know that: a founder that is merely silent may have founded the cluster.
-import { isMember } from '../../node/cluster/joining.ts';
+import { isMember } from '../../node/cluster/belonging.ts';
 import { keepIdentity, readIdentity } from '../../node/identity.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';

@@ -1,6 +1,5 @@
 // A node's part in its cluster: its replica of the catalog, the directory that clients ask, and the work that follows from
 // both. Made by the node (node.ts) when there may be others.
-import { createHash } from 'node:crypto';
 import type { Command } from '../../catalog/commands.ts';
 import { Fields, readNodeFacts } from '../../catalog/fields.ts';
 import { OWN_SETTINGS } from '../../catalog/log-rules.ts';
@@ -22,6 +21,7 @@ import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
 import { FIRST_REPLICA } from '../replicas.ts';
 import type { Replicas } from '../replicas.ts';
+import { ownUid } from './belonging.ts';
 import { CatalogLeader } from './catalog-leader.ts';
 import { ClusterDirectory } from './directory.ts';
 import { ClusterFacts } from './facts.ts';
@@ -395,9 +395,4 @@ function onlyDisk(error: unknown): void {
 
 function asJson(answer: object): Buffer {
   return Buffer.from(JSON.stringify(answer));
-}
-
-/** Every node of a cluster gives the same log_uid to its catalog. */
-export function ownUid(clusterId: Id): Id {
-  return createHash('sha256').update(`sidelog catalog ${clusterId}`).digest('hex').slice(0, 32);
 }

@@ -1,0 +1,64 @@
+// The paths below /v1/. Those of features (features.ts) are loaded when a path is none of the others.
+import { isLevel } from '../text/logger.ts';
+import { answerJson, LEVEL_PATH, STREAM_PATH } from './answer.ts';
+import type { Call, Methods } from './call.ts';
+import { HttpError } from './http-error.ts';
+import { LOG, LOGS } from './logs/log-routes.ts';
+import { POSITION, POSITIONS } from './logs/position-routes.ts';
+import { RECORDS } from './logs/record-routes.ts';
+import { type Route, Router } from './route-table.ts';
+import { STREAM } from './stream-routes.ts';
+
+const LEVEL: Methods = { GET: level, HEAD: level, POST: level };
+const OPENAPI: Methods = { GET: openApi, HEAD: openApi };
+const ROUTER = new Router([
+  ['/v1/logs/{log}/records', RECORDS],
+  ['/v1/logs', LOGS],
+  ['/v1/logs/{log}', LOG],
+  ['/v1/logs/{log}/positions', POSITIONS],
+  ['/v1/logs/{log}/positions/{position}', POSITION],
+  ['/v1/admin/level', LEVEL],
+  ['/v1/openapi.json', OPENAPI],
+]);
+
+let featureRouter: Router | null = null;
+
+/** Null = ask `ofFeatures`. */
+export function ofLogs(path: string): Route | null {
+  if (path === LEVEL_PATH) return { methods: LEVEL, names: {} };
+  if (path.startsWith(STREAM_PATH)) return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
+  return ROUTER.find(path);
+}
+
+/** Rejects with HttpError if there is no such path. */
+export async function ofFeatures(path: string): Promise<Route> {
+  featureRouter ??= await loadFeatures();
+  const route = featureRouter.find(path);
+  if (route !== null) return route;
+  throw new HttpError(404, 'there is no such path, and names have no slashes: /v1/openapi.json lists the paths');
+}
+
+async function loadFeatures(): Promise<Router> {
+  const { ROUTE_TABLES } = await import('./features.ts');
+  const entries = ROUTE_TABLES.flatMap(({ routes }) => Object.entries(routes));
+  return new Router(entries.map(([path, { methods }]) => [path, methods] as const));
+}
+
+/** Answers with the level of the server's log; POST sets it first. */
+function level({ request, response, ports, identity, query }: Call): void {
+  if (!ports.isAdmin(request)) {
+    const advice = 'SIGUSR2 to sidelog serve turns level debug on and off, too';
+    throw new HttpError(403, `this needs an administrator; ${advice}`);
+  }
+  if (request.method === 'POST') {
+    const wanted = query.get('to') ?? '';
+    if (!isLevel(wanted)) throw new HttpError(400, 'to is not accepted; expected debug, info, warn or error');
+    ports.logger.setLevel(wanted, identity.name);
+  }
+  answerJson(response, 200, { level: ports.logger.level });
+}
+
+async function openApi({ response }: Call): Promise<void> {
+  const { openApiDocument } = await import('./openapi/document.ts');
+  answerJson(response, 200, openApiDocument());
+}

@@ -1,0 +1,20 @@
+// The resolver's files in /etc.
+import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+
+/** From /etc/hosts (hosts(5)). */
+export function fixedAddresses(host: string): string[] {
+  const name = host.toLowerCase();
+  const found = linesOf('/etc/hosts').filter(([, ...names]) => names.some((each) => each.toLowerCase() === name)).map(([address]) => address!);
+  const valid = found.filter((address) => isIP(address) !== 0);
+  return valid.length > 0 || name !== 'localhost' ? valid : ['127.0.0.1'];
+}
+
+/** The words of each line; none where there is no such file. */
+export function linesOf(path: string): string[][] {
+  try {
+    return readFileSync(path, 'utf8').split('\n').map((line) => line.replace(/[#;].*/, '').trim().split(/\s+/));
+  } catch {
+    return [];
+  }
+}

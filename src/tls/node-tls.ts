@@ -1,0 +1,11 @@
+// node:tls, which a server without certificates never loads.
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+
+export function nodeTls(): typeof import('node:tls') {
+  return process.getBuiltinModule('node:tls');
+}
+
+export function isTls(socket: Socket): socket is TLSSocket {
+  return (socket as Partial<TLSSocket>).encrypted === true;
+}

@@ -1,0 +1,95 @@
+// A command loads what it needs, and a server what is set up or asked for.
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { allCommands, commandsOf } from '../../src/cli/commands.ts';
+import { globSync } from '../support/glob.mjs';
+import { BUILT, cleanEnvironment, endAll, run, serve } from '../support/sidecar.ts';
+import { BUNDLE, LoadWatch, sourcesIn } from './loaded.ts';
+
+const test = suite('light/loading');
+test.after.each(endAll);
+
+/** Each is the beginning of paths below src/, or one of Node's modules. */
+const SERVER = ['sidecar.ts', 'node/', 'replica/', 'raft/', 'serve/', 'groups/', 'forward/'];
+const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts', 'node:dgram'];
+const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
+const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/'];
+const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
+
+function checkAbsent(loaded: readonly string[], prefixes: readonly string[]): void {
+  const all = sourcesIn(BUNDLE);
+  for (const prefix of prefixes) {
+    const matches = (path: string): boolean => path.startsWith(prefix);
+    assert.ok(prefix.startsWith('node:') || all.some(matches), `the program has no ${prefix}`);
+    assert.equal(loaded.filter(matches), [], `${prefix} is loaded: import it where it is first needed`);
+  }
+}
+
+/** What a plain server has loaded once it has answered these paths. */
+async function loadedByServer(...paths: string[]): Promise<string[]> {
+  const watch = new LoadWatch();
+  const server = await serve({ env: watch.env });
+  for (const path of paths) assert.is((await fetch(`http://${server.address}${path}`)).status, 200, path);
+  await server.stop();
+  return watch.loaded();
+}
+
+test('--version loads no command, no client and no server', async () => {
+  const watch = new LoadWatch();
+  assert.is((await run(['--version'], { env: watch.env })).code, 0);
+  assert.ok(watch.loaded().includes('cli/main.ts'));
+  checkAbsent(watch.loaded(), [...SERVER, ...OTHER_COMMANDS, 'client/', 'cli/produce.ts', 'node:crypto']);
+});
+
+test('commands that talk to a server load neither the server nor each other', async () => {
+  const { address } = await serve();
+  for (const command of ['produce default a', 'consume default', 'log list', 'status', 'ready']) {
+    const watch = new LoadWatch();
+    const { code, stderr } = await run([...command.split(' '), '--to', address], { env: watch.env });
+    assert.is(code, 0, stderr);
+    checkAbsent(watch.loaded(), [...SERVER, 'cli/serve.ts', 'cli/certs.ts', 'cli/offline/', 'cli/bench/']);
+  }
+});
+
+test('an app that imports the client loads no server and no command', () => {
+  const watch = new LoadWatch();
+  execFileSync(process.execPath, ['-e', 'require(process.argv[1])', BUILT], { env: cleanEnvironment(watch.env) });
+  assert.ok(watch.loaded().includes('client/client.ts'));
+  checkAbsent(watch.loaded(), [...SERVER, 'cli/']);
+});
+
+test('a plain server that is probed loads no cluster, TLS, upstream, client or route', async () => {
+  const loaded = await loadedByServer('/livez', '/readyz');
+  assert.ok(loaded.includes('sidecar.ts') && loaded.includes('node:http'));
+  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...FEATURE_ROUTES, ...OTHER_COMMANDS]);
+  checkAbsent(loaded, ['node:tls', 'http/routes.ts', 'http/node-metrics.ts']);
+});
+
+test('logs over HTTP and metrics load neither the routes of features nor the OpenAPI document', async () => {
+  const loaded = await loadedByServer('/v1/logs/default/records', '/metrics', '/status');
+  assert.ok(loaded.includes('http/routes.ts'));
+  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...FEATURE_ROUTES, 'node:tls']);
+});
+
+test('every command is found by its first word', async () => {
+  for (const { name } of await allCommands()) {
+    const found = await commandsOf(name.split(' ')[0]!);
+    assert.is(found.filter((command) => command.name === name).length, 1, name);
+  }
+});
+
+test('the program is ASCII, so that a process keeps it in one byte for each character', () => {
+  assert.is(/[\u0080-\uffff]/.exec(BUNDLE), null);
+});
+
+test('no source exports a variable that changes or a raw string, which the build would alter', () => {
+  const altered = /^export (let|var) |String\.raw/m;
+  assert.equal(
+    globSync('src', '.ts').filter((path: string) => altered.test(readFileSync(path, 'utf8'))),
+    [],
+  );
+});
+
+test.run();
