@@ -13,7 +13,11 @@ export async function withNearLog(error: CliError, log: string, values: OptionVa
     const names = logs.map((one) => one.log).filter((name) => !isDeadLogOf(log, name));
     // If it is there, another log of the command is missing.
     const meant = names.includes(log) ? null : nearest(log, names);
-    return meant === null ? error : new CliError(`LOG_NOT_FOUND: there is no log "${log}"; did you mean ${meant}?`, error.exitCode, { cause: error });
+    return meant === null
+      ? error
+      : new CliError(`LOG_NOT_FOUND: there is no log "${log}"; did you mean ${meant}?`, error.exitCode, {
+          cause: error,
+        });
   } catch {
     return error;
   }

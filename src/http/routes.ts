@@ -26,7 +26,8 @@ let featureRouter: Router | null = null;
 /** Null = ask `ofFeatures`. */
 export function ofLogs(path: string): Route | null {
   if (path === LEVEL_PATH) return { methods: LEVEL, names: {} };
-  if (path.startsWith(STREAM_PATH)) return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
+  if (path.startsWith(STREAM_PATH))
+    return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
   return ROUTER.find(path);
 }
 
@@ -35,7 +36,10 @@ export async function ofFeatures(path: string): Promise<Route> {
   featureRouter ??= await loadFeatures();
   const route = featureRouter.find(path);
   if (route !== null) return route;
-  throw new HttpError(404, 'there is no such path, and names have no slashes: /v1/openapi.json lists the paths');
+  throw new HttpError(
+    404,
+    'there is no such path, and names have no slashes: /v1/openapi.json lists the paths',
+  );
 }
 
 async function loadFeatures(): Promise<Router> {

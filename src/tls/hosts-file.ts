@@ -5,7 +5,9 @@ import { isIP } from 'node:net';
 /** From /etc/hosts (hosts(5)). */
 export function fixedAddresses(host: string): string[] {
   const name = host.toLowerCase();
-  const found = linesOf('/etc/hosts').filter(([, ...names]) => names.some((each) => each.toLowerCase() === name)).map(([address]) => address!);
+  const found = linesOf('/etc/hosts')
+    .filter(([, ...names]) => names.some((each) => each.toLowerCase() === name))
+    .map(([address]) => address!);
   const valid = found.filter((address) => isIP(address) !== 0);
   return valid.length > 0 || name !== 'localhost' ? valid : ['127.0.0.1'];
 }
@@ -13,7 +15,14 @@ export function fixedAddresses(host: string): string[] {
 /** The words of each line; none where there is no such file. */
 export function linesOf(path: string): string[][] {
   try {
-    return readFileSync(path, 'utf8').split('\n').map((line) => line.replace(/[#;].*/, '').trim().split(/\s+/));
+    return readFileSync(path, 'utf8')
+      .split('\n')
+      .map((line) =>
+        line
+          .replace(/[#;].*/, '')
+          .trim()
+          .split(/\s+/),
+      );
   } catch {
     return [];
   }

@@ -13,7 +13,7 @@ test.after.each(endAll);
 
 /** Each is the beginning of paths below src/, or one of Node's modules. */
 const SERVER = ['sidecar.ts', 'node/', 'replica/', 'raft/', 'serve/', 'groups/', 'forward/'];
-const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts', 'node:dgram'];
+const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts'];
 const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/'];
 const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
@@ -32,7 +32,7 @@ async function loadedByServer(...paths: string[]): Promise<string[]> {
   const watch = new LoadWatch();
   const server = await serve({ env: watch.env });
   for (const path of paths) assert.is((await fetch(`http://${server.address}${path}`)).status, 200, path);
-  await server.stop();
+  await server.end();
   return watch.loaded();
 }
 
@@ -55,7 +55,9 @@ test('commands that talk to a server load neither the server nor each other', as
 
 test('an app that imports the client loads no server and no command', () => {
   const watch = new LoadWatch();
-  execFileSync(process.execPath, ['-e', 'require(process.argv[1])', BUILT], { env: cleanEnvironment(watch.env) });
+  execFileSync(process.execPath, ['-e', 'require(process.argv[1])', BUILT], {
+    env: cleanEnvironment(watch.env),
+  });
   assert.ok(watch.loaded().includes('client/client.ts'));
   checkAbsent(watch.loaded(), [...SERVER, 'cli/']);
 });

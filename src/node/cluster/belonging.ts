@@ -11,5 +11,7 @@ export function ownUid(clusterId: Id): Id {
 
 /** True when the node joined or founded a cluster before. Rejects with DiskError. */
 export async function isMember(disk: Disk, { joined, founding, clusterId }: NodeIdentity): Promise<boolean> {
-  return joined !== undefined || founding?.own?.state === 'founded' || disk.exists(`logs/${ownUid(clusterId)}`);
+  return (
+    joined !== undefined || founding?.own?.state === 'founded' || disk.exists(`logs/${ownUid(clusterId)}`)
+  );
 }
