@@ -15,6 +15,7 @@ test.after.each(endAll);
 const SERVER = ['sidecar.ts', 'node/', 'replica/', 'raft/', 'serve/', 'groups/', 'forward/'];
 const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts'];
 const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
+const BUCKET = ['bucket/', 's3/', 'wiring/bucket.ts'];
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/'];
 const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
 
@@ -65,14 +66,14 @@ test('an app that imports the client loads no server and no command', () => {
 test('a plain server that is probed loads no cluster, TLS, upstream, client or route', async () => {
   const loaded = await loadedByServer('/livez', '/readyz');
   assert.ok(loaded.includes('sidecar.ts') && loaded.includes('node:http'));
-  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...FEATURE_ROUTES, ...OTHER_COMMANDS]);
+  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...OTHER_COMMANDS]);
   checkAbsent(loaded, ['node:tls', 'http/routes.ts', 'http/node-metrics.ts']);
 });
 
 test('logs over HTTP and metrics load neither the routes of features nor the OpenAPI document', async () => {
   const loaded = await loadedByServer('/v1/logs/default/records', '/metrics', '/status');
   assert.ok(loaded.includes('http/routes.ts'));
-  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...FEATURE_ROUTES, 'node:tls']);
+  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, 'node:tls']);
 });
 
 test('every command is found by its first word', async () => {
