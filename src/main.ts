@@ -1,30 +1,29 @@
-// Entry of dist/sidelog.cjs: run, it is the command line; imported, it is the client library.
-import { Exit } from './cli/command.ts';
-import { endProcess } from './cli/interrupt.ts';
-import { runCli } from './cli/main.ts';
-import {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
-  SidelogError, Subscription,
-} from './client/client.ts';
-import { serve } from './embedded.ts';
+// Entry of dist/sidelog.cjs: run, it is the command line; imported, it is the client library. Neither loads the
+// other, and the library loads the server when `serve` is called.
+import type { EmbeddedSidecar, ServeOptions } from './client/serve.ts';
 
-// One by one, because Node finds the names of a CommonJS file's exports by reading its text.
-export {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
-  serve, SidelogError, Subscription,
-};
+type Library = typeof import('./client/client.ts');
 
-// The bundler renames a class that refers to itself or shares its name, but loggers show that of an error's class.
-const CLASSES = { BatchBuilder, Client, JobError, Producer, RawProducer, SidelogError, Subscription };
-for (const [name, value] of Object.entries(CLASSES)) {
-  Object.defineProperty(value, 'name', { value: name });
-}
-
-declare const require: { main: unknown };
+declare const require: { (path: string): unknown; main: unknown };
 declare const module: unknown;
 
-if (require.main === module) {
-  // Node ends a process that has nothing to wait for. If the command is not done then, it has failed.
-  process.exitCode = Exit.failed;
-  void runCli(process.argv.slice(2)).then(endProcess);
+const isProgram = require.main === module;
+
+// One by one, because Node finds the names of a CommonJS file's exports by reading its text.
+export const {
+  BatchBuilder, buildBatch, Client, connect, ErrorCode, JobError, LocalCode, NONE, Producer, RawProducer,
+  SidelogError, Subscription,
+} = (isProgram ? {} : require('./client/client.ts')) as Library;
+
+export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar> {
+  return (await import('./embedded.ts')).serve(options);
 }
+
+/** The bundler renames a class that refers to itself or shares its name, but loggers show that of an error's class. */
+function nameClasses(): void {
+  const classes = { BatchBuilder, Client, JobError, Producer, RawProducer, SidelogError, Subscription };
+  for (const [name, value] of Object.entries(classes)) Object.defineProperty(value, 'name', { value: name });
+}
+
+if (isProgram) void import('./cli/main.ts').then(({ runProgram }) => runProgram());
+else nameClasses();

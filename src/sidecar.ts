@@ -20,25 +20,22 @@ import type { Forward } from './forward/upstream.ts';
 import { attachFeatures } from './start/features.ts';
 import type { Features } from './start/features.ts';
 import { attachForwards } from './start/forwarding.ts';
-import { forwardsOf } from './start/forwards/build.ts';
 import { Api } from './http/api.ts';
 import type { ApiPorts } from './http/call.ts';
 import { HttpDeadlines } from './http/deadlines.ts';
 import { createHttpHandler } from './http/handler.ts';
 import type { HttpPorts } from './http/handler.ts';
 import { Live } from './http/live.ts';
-import { renderMetrics } from './http/node-metrics.ts';
 import { ProbePort } from './http/probe-port.ts';
 import { nodeStatus } from './http/status.ts';
 import type { SidecarFacts, Status } from './http/status.ts';
 import { createHttpServer } from './http/server.ts';
 import { checkAddresses } from './start/addresses.ts';
-import { Gossiping } from './start/gossiping.ts';
 import type { SidecarBucket } from './wiring/bucket.ts';
 import { refuseWithoutBucket } from './node/bucket-note.ts';
-import { joinCluster } from './wiring/joining.ts';
+import type { Gossiping } from './start/gossiping.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
-import { isMember } from './node/cluster/joining.ts';
+import { isMember } from './node/cluster/belonging.ts';
 import { openIdentity, settleIdentity } from './node/identity.ts';
 import type { NodeIdentity } from './node/identity.ts';
 import { factsOf, Node } from './node/node.ts';
@@ -46,8 +43,7 @@ import { channelOf, dialer, needsCertificate } from './wiring/peering.ts';
 import type { PeerTrust } from './wiring/peering.ts';
 import { checkPlatform } from './start/platform.ts';
 import type { Channel } from './peers/link.ts';
-import { Peers } from './peers/peers.ts';
-import type { PeerNode } from './peers/peers.ts';
+import type { PeerNode, Peers } from './peers/peers.ts';
 import { Topic } from './peers/topics.ts';
 import { RAFT_DEFAULTS } from './raft/settings.ts';
 import { lockDirectory } from './segment/lock.ts';
@@ -135,7 +131,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   checkCluster(settings, reach);
   const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
   checkAddresses(settings, takesPeers(settings, trust), logger);
-  const forwards = forwardsOf(settings);
+  const forwards = settings.forward.length === 0 ? [] : (await import('./start/forwards/build.ts')).forwardsOf(settings);
   const bucket = await prepareBucket(settings, logger, trust);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
@@ -201,8 +197,11 @@ async function bringUp(
   const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
   if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
   const config = nodeConfig({ ...settings, listen }, identity, threadPool, room.openLogs);
-  const gossip = takesPeers(settings, trust) ? await Gossiping.begin({ settings: { ...settings, listen }, identity, secret: trust.secret, disk, logger, peers: () => running!.peers!, meet: (member) => running?.node.cluster?.meet(member) }) : null;
-  const peers = gossip && createPeers(settings, logger, isCounted ? identity : withoutLastStart(identity), trust, turn, gossip, () => running);
+  const gossip = !takesPeers(settings, trust) ? null : await (await import('./start/gossiping.ts')).Gossiping.begin({
+    settings: { ...settings, listen }, identity, secret: trust.secret, disk, logger,
+    peers: () => running!.peers!, meet: (member) => running?.node.cluster?.meet(member),
+  });
+  const peers = gossip && await createPeers(settings, logger, isCounted ? identity : withoutLastStart(identity), trust, turn, gossip, () => running);
   const node = await Node.start(
     {
       disk,
@@ -274,6 +273,7 @@ async function belong(
   const http = createHttp(httpPorts(settings, { notReady: () => notReady, metrics: () => '', status: () => null, cluster: null, gossip: null, streams: null, may: () => true }, trust.tls));
   const config = nodeConfig(settings, identity, 0, openLogs);
   const session = (refuse: ErrorCode): SessionConfig => sessionConfig(settings, config, { encrypted: true, local: true }, refuse);
+  const { joinCluster } = await import('./wiring/joining.ts');
   const joined = await joinCluster({ settings, logger, trust, disk, identity, turn, http, node: factsOf(config), session, monotonicMs, isMissing });
   return { identity: joined.identity, listen: joined.address };
 }
@@ -343,7 +343,8 @@ class RunningSidecar implements Sidecar {
       maxBatch: settings.maxBatch,
     };
     this.#streams = new Api(streamPorts);
-    const probes = { notReady: () => this.#notReady, metrics: () => renderMetrics(this.#facts()) };
+    const metrics = async (): Promise<string> => (await import('./http/node-metrics.ts')).renderMetrics(this.#facts());
+    const probes = { notReady: () => this.#notReady, metrics };
     parts.probes.ports = probes;
     this.#http = createHttp(httpPorts(settings, {
       ...probes,
@@ -553,9 +554,10 @@ function takesPeers({ insecurePeers }: Settings, trust: PeerTrust): boolean {
 }
 
 /** The way to other nodes. */
-function createPeers(
+async function createPeers(
   settings: Settings, logger: Logger, identity: NodeIdentity, trust: PeerTrust, turn: Turn, { gossip }: Gossiping, running: () => RunningSidecar | null,
-): Peers {
+): Promise<Peers> {
+  const { Peers } = await import('./peers/peers.ts');
   if (settings.insecurePeers) logger.log('warn', 'peers are taken without proof', { effect: 'whoever reaches the port can read and change every log: for trials only' });
   const { clusterId, nodeId, starts } = identity;
   const { heartbeatMs } = RAFT_DEFAULTS;

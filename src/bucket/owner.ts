@@ -2,7 +2,7 @@
 // shipper and the tidier. The node starts on the directory after `BucketOwner.start` has resolved.
 import { DiskError } from '../index/disk.ts';
 import { HOW_TO_LEAVE } from '../node/bucket-note.ts';
-import { isMember } from '../node/cluster/joining.ts';
+import { isMember } from '../node/cluster/belonging.ts';
 import { findIdentity, readIdentity, storeVersion, versionOf } from '../node/identity.ts';
 import { findKeptLog } from '../node/kept-logs.ts';
 import type { Node } from '../node/node.ts';

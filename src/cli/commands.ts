@@ -1,75 +1,86 @@
-// All commands, in the order of the help.
-import { backupCommands } from './offline/backup.ts';
-import { benchCommand } from './bench/command.ts';
-import { bucketCommands } from './bucket/commands.ts';
-import { certsCommands } from './certs.ts';
-import type { Command } from './command.ts';
-import { clusterCommands } from './cluster.ts';
-import { completionCommand } from './completion.ts';
-import { consumeCommand } from './consume.ts';
-import { dumpCommand } from './offline/dump.ts';
-import { groupCommands } from './groups/group.ts';
-import { workCommand } from './groups/work.ts';
-import { forwardCommands } from './forwards/commands.ts';
-import { senderCommands } from './senders/commands.ts';
-import { levelCommand } from './level.ts';
-import { logCommands } from './log.ts';
+// All commands, in the order of the help. A command's files are loaded when it is asked for.
 import { nearest } from '../text/nearest.ts';
-import { playgroundCommand } from './playground.ts';
-import { positionCommands } from './position.ts';
-import { policyCommand } from './policy.ts';
-import { produceCommand } from './produce.ts';
-import { readyCommand } from './ready.ts';
-import { recoverCommand } from './offline/recover.ts';
-import { runCommand } from './run.ts';
-import { scheduleCommands } from './schedules/commands.ts';
-import { serveCommand } from './serve.ts';
-import { statusCommand } from './status.ts';
-import { tokenCommands } from './token.ts';
-import { verifyCommand } from './offline/verify.ts';
+import type { Command } from './command.ts';
 
-export const COMMANDS: readonly Command[] = [
-  serveCommand,
-  runCommand,
-  playgroundCommand,
-  completionCommand(() => COMMANDS),
-  produceCommand,
-  consumeCommand,
-  ...scheduleCommands,
-  ...logCommands,
-  ...positionCommands,
-  workCommand,
-  ...groupCommands,
-  ...forwardCommands,
-  ...senderCommands,
-  statusCommand,
-  readyCommand,
-  levelCommand,
-  benchCommand,
-  ...clusterCommands,
-  ...certsCommands,
-  ...tokenCommands,
-  policyCommand,
-  verifyCommand,
-  ...backupCommands,
-  recoverCommand,
-  dumpCommand,
-  ...bucketCommands,
-];
+type Load = () => Promise<Command | readonly Command[]>;
 
-/** The groups of the help, each by its first command. */
-export const HEADINGS: ReadonlyMap<Command | undefined, string> = new Map([
-  [serveCommand, 'start'], [produceCommand, 'append and read'], [logCommands[0], 'logs and positions'], [statusCommand, 'a running server'],
-  [workCommand, 'workers that share a log'],
-  [clusterCommands[0], 'a cluster'], [certsCommands[0], 'security'], [verifyCommand, 'a data directory'],
-  [forwardCommands[0], 'forwards'], [bucketCommands[0], 'a bucket'],
-]);
+/** By their heading in the help, and then by the words with which their names begin. */
+const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
+  start: {
+    serve: async () => (await import('./serve.ts')).serveCommand,
+    run: async () => (await import('./run.ts')).runCommand,
+    playground: async () => (await import('./playground.ts')).playgroundCommand,
+    completion: async () => (await import('./completion.ts')).completionCommand(allCommands),
+  },
+  'append and read': {
+    produce: async () => (await import('./produce.ts')).produceCommand,
+    consume: async () => (await import('./consume.ts')).consumeCommand,
+  },
+  'logs and positions': {
+    log: async () => (await import('./log.ts')).logCommands,
+    position: async () => (await import('./position.ts')).positionCommands,
+    schedule: async () => (await import('./schedules/commands.ts')).scheduleCommands,
+  },
+  'workers that share a log': {
+    work: async () => (await import('./groups/work.ts')).workCommand,
+    'group job': async () => (await import('./groups/group.ts')).groupCommands,
+  },
+  forwards: {
+    forward: async () => (await import('./forwards/commands.ts')).forwardCommands,
+    sender: async () => (await import('./senders/commands.ts')).senderCommands,
+  },
+  'a running server': {
+    status: async () => (await import('./status.ts')).statusCommand,
+    ready: async () => (await import('./ready.ts')).readyCommand,
+    logs: async () => (await import('./level.ts')).levelCommand,
+    bench: async () => (await import('./bench/command.ts')).benchCommand,
+  },
+  'a cluster': {
+    'cluster members keyring': async () => (await import('./cluster.ts')).clusterCommands,
+  },
+  security: {
+    certs: async () => (await import('./certs.ts')).certsCommands,
+    token: async () => (await import('./token.ts')).tokenCommands,
+    policy: async () => (await import('./policy.ts')).policyCommand,
+  },
+  'a data directory': {
+    verify: async () => (await import('./offline/verify.ts')).verifyCommand,
+    'backup restore': async () => (await import('./offline/backup.ts')).backupCommands,
+    recover: async () => (await import('./offline/recover.ts')).recoverCommand,
+    dump: async () => (await import('./offline/dump.ts')).dumpCommand,
+  },
+  'a bucket': {
+    bucket: async () => (await import('./bucket/commands.ts')).bucketCommands,
+  },
+};
+
+async function loadAll(loads: readonly Load[]): Promise<Command[]> {
+  return (await Promise.all(loads.map((load) => load()))).flat();
+}
+
+/** The commands whose first word this is: `serve`, or `log create`, `log list`, … */
+export async function commandsOf(word: string): Promise<Command[]> {
+  const rows = Object.values(TABLE).flatMap((section) => Object.entries(section));
+  const loads = rows.filter(([words]) => words.split(' ').includes(word)).map(([, load]) => load);
+  return (await loadAll(loads)).filter(({ name }) => name.split(' ')[0] === word);
+}
+
+export function allCommands(): Promise<Command[]> {
+  return loadAll(Object.values(TABLE).flatMap((section) => Object.values(section)));
+}
+
+/** All commands under the headings of the help. */
+export function helpSections(): Promise<{ heading: string; commands: Command[] }[]> {
+  return Promise.all(
+    Object.entries(TABLE).map(async ([heading, rows]) => ({ heading, commands: await loadAll(Object.values(rows)) })),
+  );
+}
 
 /** The command that was probably meant: its words are mistyped, in the wrong order, or only the second was given. */
-export function intendedCommand([one = '', two = '']: readonly string[]): string | null {
-  const names = COMMANDS.map(({ name }) => name.split(' '));
+export function intendedCommand(commands: readonly Command[], [one = '', two = '']: readonly string[]): string | null {
+  const names = commands.map(({ name }) => name.split(' '));
   // `logs` is nearly always a slip for `log`.
-  if (nearest(two, ['level']) !== null && one.startsWith('log')) return levelCommand.name;
+  if (nearest(two, ['level']) !== null && one.startsWith('log')) return 'logs level';
   const first = nearest(one, [...new Set(names.map(([word]) => word!))].filter((word) => word !== 'logs'));
   if (first === null) {
     const swapped = names.find(([group, verb]) => verb === one && group === two) ?? names.find(([, verb]) => verb === one);

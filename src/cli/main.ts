@@ -1,12 +1,9 @@
 // The command line: finds the command, prints help, and turns every failure into one line on stderr and an
 // exit code. The commands are in the files beside this one.
-import { ErrorCode, SidelogError } from '../client/client.ts';
 import { CliError, commandHelp, Exit, parseCommand } from './command.ts';
-import type { Command, CommandInput, ExitCode } from './command.ts';
-import { COMMANDS, HEADINGS, intendedCommand } from './commands.ts';
-import { withClient } from './connection.ts';
-import { interrupted } from './interrupt.ts';
-import { nearest } from '../text/nearest.ts';
+import type { Command, ExitCode } from './command.ts';
+import { allCommands, commandsOf, helpSections, intendedCommand } from './commands.ts';
+import { endProcess, interrupted } from './interrupt.ts';
 import { checkNames } from './operands.ts';
 import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
 
@@ -14,6 +11,13 @@ declare const __SIDELOG_VERSION__: string;
 
 const EXIT_CODES = `exit codes: 0 done · 1 it failed, or something was found wrong · 2 wrong usage or setting
             3 the server cannot be reached · 130 interrupted`;
+
+/** Runs the command of this process, and ends it. */
+export async function runProgram(): Promise<void> {
+  // Node ends a process that has nothing to wait for. If the command is not done then, it has failed.
+  process.exitCode = Exit.failed;
+  endProcess(await runCli(process.argv.slice(2)));
+}
 
 /** Runs `sidelog ARGS`; resolves with the exit code when all output was taken or a signal came. Never rejects. */
 export function runCli(args: readonly string[]): Promise<ExitCode> {
@@ -53,7 +57,7 @@ function withoutSecrets(message: string): string {
 async function dispatch(args: readonly string[]): Promise<ExitCode> {
   const [first, second] = args;
   if (first === undefined || first === '--help' || first === '-h' || (first === 'help' && second === undefined)) {
-    void writeStdout(overview());
+    void writeStdout(await overview());
     return first === undefined ? Exit.usage : Exit.ok;
   }
   if (first === '--version' || first === '-v') {
@@ -61,12 +65,13 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
     return Exit.ok;
   }
   const words = first === 'help' ? args.slice(1) : args;
-  const group = groupOf(words[0]!);
+  const commands = await commandsOf(words[0]!);
+  const group = groupOf(commands);
   if (group.length > 0 && (words[1] === '--help' || words[1] === '-h' || (first === 'help' && words[1] === undefined))) {
     void writeStdout(groupHelp(words[0]!, group));
     return Exit.ok;
   }
-  const { command, rest } = find(words);
+  const { command, rest } = await find(commands, words);
   // What follows `--` is not for this program.
   const own = rest.slice(0, rest.includes('--') ? rest.indexOf('--') : rest.length);
   if (first === 'help' || own.includes('--help') || own.includes('-h')) {
@@ -80,43 +85,23 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   try {
     return await command.run(input);
   } catch (error) {
-    throw await withNearLog(error, command, input);
+    const log = input.operands[(command.operands ?? '').split(' ').indexOf('LOG')];
+    if (log === undefined || !(error instanceof CliError)) throw error;
+    throw await (await import('./near-log.ts')).withNearLog(error, log, input.values);
   }
-}
-
-/** The error of a command. For LOG_NOT_FOUND the server is asked for its logs, and the error names the one that was probably meant. */
-async function withNearLog(error: unknown, command: Command, { values, operands }: CommandInput): Promise<unknown> {
-  const log = operands[(command.operands ?? '').split(' ').indexOf('LOG')];
-  if (log === undefined || !(error instanceof CliError) || !isNotFound(error.cause)) return error;
-  try {
-    const logs = await withClient(values, (client) => client.logs.list());
-    // Dead letters outlive their log, and are not what its name means.
-    const names = logs.map((one) => one.log).filter((name) => !isDeadLogOf(log, name));
-    // If it is there, another log of the command is missing.
-    const meant = names.includes(log) ? null : nearest(log, names);
-    return meant === null ? error : new CliError(`LOG_NOT_FOUND: there is no log "${log}"; did you mean ${meant}?`, error.exitCode, { cause: error });
-  } catch {
-    return error;
-  }
-}
-
-function isDeadLogOf(log: string, name: string): boolean {
-  return name.startsWith(`${log}.`) && name.endsWith('.dead');
-}
-
-function isNotFound(cause: unknown): boolean {
-  return cause instanceof SidelogError && cause.code === ErrorCode.LOG_NOT_FOUND;
 }
 
 /** Finds the command by one or two words (`log create`). */
-function find(words: readonly string[]): { command: Command; rest: readonly string[] } {
+async function find(
+  commands: readonly Command[], words: readonly string[],
+): Promise<{ command: Command; rest: readonly string[] }> {
   for (const count of [2, 1]) {
     const name = words.slice(0, count).join(' ');
-    const command = COMMANDS.find((candidate) => candidate.name === name);
+    const command = commands.find((candidate) => candidate.name === name);
     if (command !== undefined && words.length >= count) return { command, rest: words.slice(count) };
   }
-  const group = groupOf(words[0]!);
-  const meant = intendedCommand(words);
+  const group = groupOf(commands);
+  const meant = intendedCommand(await allCommands(), words);
   const advice = meant === null ? '' : `; did you mean sidelog ${meant}?`;
   if (group.length > 0) {
     throw new CliError(`${words[0]} needs one of: ${group.map(({ name }) => name.split(' ')[1]).join(', ')}${advice}`, Exit.usage);
@@ -124,21 +109,24 @@ function find(words: readonly string[]): { command: Command; rest: readonly stri
   throw new CliError(`there is no command "${words[0]}"${advice || '; see: sidelog --help'}`, Exit.usage);
 }
 
-/** The commands that begin with a word: `log create`, `log list`, … */
-function groupOf(word: string): readonly Command[] {
-  return COMMANDS.filter(({ name }) => name.startsWith(`${word} `));
+/** Those of two words: `log create`, `log list`, … */
+function groupOf(commands: readonly Command[]): readonly Command[] {
+  return commands.filter(({ name }) => name.includes(' '));
 }
 
 function groupHelp(word: string, group: readonly Command[]): string {
   return [`usage: sidelog ${word} COMMAND [OPTIONS]`, '', 'commands:', ...table(group), '', `sidelog ${word} COMMAND --help shows its options.`, ''].join('\n');
 }
 
-function table(commands: readonly Command[]): string[] {
-  const width = Math.max(...commands.map(({ name }) => name.length)) + 2;
+/** Its columns fit all of `among`. */
+function table(commands: readonly Command[], among = commands): string[] {
+  const width = Math.max(...among.map(({ name }) => name.length)) + 2;
   return commands.map(({ name, summary }) => `  ${name.padEnd(width)}${summary}`);
 }
 
-function overview(): string {
+async function overview(): Promise<string> {
+  const sections = await helpSections();
+  const all = sections.flatMap(({ commands }) => commands);
   return [
     'usage: sidelog COMMAND [OPTIONS]',
     '',
@@ -147,7 +135,7 @@ function overview(): string {
     '  $ sidelog serve &                        # a browser shows it at http://localhost:8400',
     '  $ echo hello | sidelog produce default',
     '  $ sidelog consume default',
-    ...table(COMMANDS).map((line, i) => (HEADINGS.has(COMMANDS[i]) ? `\n${HEADINGS.get(COMMANDS[i])}:\n${line}` : line)),
+    ...sections.flatMap(({ heading, commands }) => ['', `${heading}:`, ...table(commands, all)]),
     '',
     'sidelog COMMAND --help shows its options. Every setting can also come from the environment',
     '(--data-dir is SIDELOG_DATA_DIR) or, for serve, from a file (--config).',

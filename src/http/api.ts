@@ -4,29 +4,18 @@
 // Invariant: a route runs to its end, also when its client has gone, so that a change of several steps is not
 // left half done. Only waits for records end early.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isLevel } from '../text/logger.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { SOURCE_HEADER } from '../wire/spooled.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
-import { answer, answerJson, API_PATH, refuse, STREAM_PATH } from './answer.ts';
+import { answer, API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
-import { ROUTE_TABLES } from './features.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
-import { LOG, LOGS } from './logs/log-routes.ts';
-import { openApiDocument } from './openapi/document.ts';
-import { POSITION, POSITIONS } from './logs/position-routes.ts';
-import { RECORDS } from './logs/record-routes.ts';
-import { type Route, Router } from './route-table.ts';
-import { STREAM } from './stream-routes.ts';
-
-/** The level of the server's own log, as releases before /v1/admin/ have it. No log has such a name. */
-export const LEVEL_PATH = `${STREAM_PATH}$level`;
 
 const INCOMING_SIZE_MIN = 32 * 1024 * 1024;
 const OUTGOING_SIZE_MIN = 128 * 1024 * 1024;
@@ -35,38 +24,13 @@ const REQUEST_HEAP_SIZE = 40 * 1024;
 /** Of those requests. The rest is kept for appends, which waiting readers must not shut out. */
 const WAITING_SHARE = 0.75;
 
-const LEVEL: Methods = { GET: level, HEAD: level, POST: level };
-const OPENAPI: Methods = { GET: openApi, HEAD: openApi };
-const ROUTER = new Router([
-  ['/v1/logs/{log}/records', RECORDS],
-  ...ROUTE_TABLES.flatMap(({ routes }) =>
-    Object.entries(routes).map(([path, { methods }]) => [path, methods] as const),
-  ),
-  ['/v1/logs', LOGS],
-  ['/v1/logs/{log}', LOG],
-  ['/v1/logs/{log}/positions', POSITIONS],
-  ['/v1/logs/{log}/positions/{position}', POSITION],
-  ['/v1/admin/level', LEVEL],
-  ['/v1/openapi.json', OPENAPI],
-]);
-
-function routeOf(path: string): Route {
-  if (path === LEVEL_PATH) return { methods: LEVEL, names: {} };
-  if (path.startsWith(STREAM_PATH))
-    return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
-  const route = ROUTER.find(path);
-  if (route !== null) return route;
-  throw new HttpError(
-    404,
-    'there is no such path, and names have no slashes: /v1/openapi.json lists the paths',
-  );
-}
-
 export class Api {
   readonly spool: SpoolWatch;
   readonly #shared: Shared;
   readonly #calls = new Set<Call>();
   readonly #callsMax = Math.floor(oldSpaceSize() / REQUEST_HEAP_SIZE);
+  /** Loaded by the first request. */
+  #routes: typeof import('./routes.ts') | null = null;
   #drained: (() => void) | null = null;
 
   constructor(ports: ApiPorts) {
@@ -92,7 +56,13 @@ export class Api {
     const queryAt = url.indexOf('?');
     let call: Call | null = null;
     try {
-      const { methods, names, rest = '' } = routeOf(queryAt < 0 ? url : url.slice(0, queryAt));
+      const path = queryAt < 0 ? url : url.slice(0, queryAt);
+      this.#routes ??= await import('./routes.ts');
+      const {
+        methods,
+        names,
+        rest = '',
+      } = this.#routes.ofLogs(path) ?? (await this.#routes.ofFeatures(path));
       const serve = methods[method];
       if (serve === undefined) return answerOtherMethod(response, method, methods);
       const identity = this.#admit(request, response);
@@ -166,22 +136,4 @@ function answerOtherMethod(response: ServerResponse, method: string, methods: Me
   const allowed = [...Object.keys(methods), 'OPTIONS'].join(', ');
   if (method !== 'OPTIONS') throw new HttpError(405, `this path takes ${allowed}`, { Allow: allowed });
   answer(response, 204, { Allow: allowed });
-}
-
-/** Answers with the level of the server's log; POST sets it first. */
-function level({ request, response, ports, identity, query }: Call): void {
-  if (!ports.isAdmin(request)) {
-    const advice = 'SIGUSR2 to sidelog serve turns level debug on and off, too';
-    throw new HttpError(403, `this needs an administrator; ${advice}`);
-  }
-  if (request.method === 'POST') {
-    const wanted = query.get('to') ?? '';
-    if (!isLevel(wanted)) throw new HttpError(400, 'to is not accepted; expected debug, info, warn or error');
-    ports.logger.setLevel(wanted, identity.name);
-  }
-  answerJson(response, 200, { level: ports.logger.level });
-}
-
-function openApi({ response }: Call): void {
-  answerJson(response, 200, openApiDocument());
 }

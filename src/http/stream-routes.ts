@@ -1,6 +1,6 @@
 // Logs as streams, at /v1/stream/NAME: the published Durable Streams protocol, and the plain way for curl.
 import type { IncomingMessage } from 'node:http';
-import { TLSSocket } from 'node:tls';
+import { isTls } from '../tls/node-tls.ts';
 import { Writer } from '../wire/bytes.ts';
 import type { LogRef } from '../wire/session/logs.ts';
 import { hasDueHeader, refuseDueTime } from './schedules/add.ts';
@@ -118,5 +118,5 @@ function refuseForeignConditions({ query }: Call): void {
 }
 
 function urlOf({ socket, headers, url }: IncomingMessage): string {
-  return `${socket instanceof TLSSocket ? 'https' : 'http'}://${headers.host}${url!.split('?', 1)[0]}`;
+  return `${isTls(socket) ? 'https' : 'http'}://${headers.host}${url!.split('?', 1)[0]}`;
 }

@@ -32,7 +32,7 @@ import { TrustedClock } from './clock.ts';
 import type { Clock } from './clock.ts';
 import { DueClock } from './due-clock.ts';
 import type { NodeContext } from './context.ts';
-import { Cluster } from './cluster/cluster.ts';
+import type { Cluster } from './cluster/cluster.ts';
 import type { ClusterPeers } from './cluster/ports.ts';
 import type { NodePast } from './cluster/standing.ts';
 import { LocalDirectory } from './directory.ts';
@@ -131,6 +131,12 @@ const RESTING_TICKS = 10;
 const SPACE_EVERY_MS = 1_000;
 const BALLAST_EVERY_MS = 10_000;
 
+/** What a node with peers needs besides. */
+interface Clustering {
+  readonly peers: ClusterPeers;
+  readonly Cluster: typeof Cluster;
+}
+
 export class Node {
   /** Monotonic milliseconds. */
   readonly startedMs: number;
@@ -161,7 +167,7 @@ export class Node {
   #leads = 0;
   #stopped = false;
 
-  private constructor(context: NodeContext, config: NodeConfig, peers: ClusterPeers | null) {
+  private constructor(context: NodeContext, config: NodeConfig, clustering: Clustering | null) {
     this.context = context;
     this.counters = context.counters;
     const nowMs = context.clock.monotonicMs();
@@ -169,10 +175,14 @@ export class Node {
     this.#ballastAtMs = nowMs + BALLAST_EVERY_MS;
     const { openLogsMax = OPEN_LOGS_DEFAULT, openLogsLimit = Infinity, trashKeepMs } = config;
     // In a cluster the catalog says when a deleted log goes for ever.
-    const keptMs = peers === null ? trashKeepMs : Infinity;
+    const keptMs = clustering === null ? trashKeepMs : Infinity;
     this.replicas = new Replicas(context, { openLogsMax: Math.min(openLogsMax, openLogsLimit), openLogsLimit, unusedMs: config.unusedMs, trashKeepMs: keptMs });
-    const local = peers === null ? new LocalDirectory(context, this.replicas, config.logsMax) : null;
-    this.cluster = peers === null ? null : new Cluster({ context, replicas: this.replicas, peers, self: () => factsOf(config), joined: config.joined ?? null, past: config.past ?? { starts: [] }, logsMax: config.logsMax, trashKeepMs, plan: config.plan });
+    const local = clustering === null ? new LocalDirectory(context, this.replicas, config.logsMax) : null;
+    this.cluster = clustering && new clustering.Cluster({
+      context, replicas: this.replicas, peers: clustering.peers, self: () => factsOf(config),
+      joined: config.joined ?? null, past: config.past ?? { starts: [] }, logsMax: config.logsMax, trashKeepMs,
+      plan: config.plan,
+    });
     const directory = local ?? this.cluster!.directory;
     this.directory = directory;
     this.#owner = directory;
@@ -188,6 +198,7 @@ export class Node {
    * Starts a node on what is on disk, and makes the log `default` if the configuration says so. Rejects with DiskError.
    */
   static async start(ports: NodePorts, config: NodeConfig): Promise<Node> {
+    const clustering = ports.peers ? await loadCluster(ports.peers) : null;
     const counters = new Counters();
     const disk = new MeteredDisk(ports.disk, ports.clock, counters);
     const memory = new MemoryGate(config.memoryLimitBytes, (paused) => {
@@ -239,7 +250,7 @@ export class Node {
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, true);
     clock.observe();
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, false);
-    const node: Node = new Node(context, config, ports.peers ?? null);
+    const node: Node = new Node(context, config, clustering);
     await node.#begin(config);
     watchClocks(node);
     return node;
@@ -407,6 +418,10 @@ export class Node {
 export function factsOf({ nodeId, nodeName, address, zone, version, role = 'server', openLogsLimit = Infinity }: NodeConfig): NodeFacts {
   const replicasMax = openLogsLimit === Infinity ? undefined : Math.floor(openLogsLimit * REPLICAS_SHARE);
   return { nodeId: nodeId.toString('hex'), name: nodeName, address, zone, version, activeVersionMax: ACTIVE_VERSION_MAX, role, replicasMax };
+}
+
+async function loadCluster(peers: ClusterPeers): Promise<Clustering> {
+  return { peers, Cluster: (await import('./cluster/cluster.ts')).Cluster };
 }
 
 function raftContext(ports: NodePorts, config: NodeConfig): NodeContext['raft'] {

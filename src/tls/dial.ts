@@ -3,7 +3,6 @@
 //
 // Names are asked of the name servers at each attempt, without the thread pool that the disk needs (a resolver that
 // hangs would stop the logs). What dns.lookup would do besides is done here: /etc/hosts, and the search list.
-import { readFileSync } from 'node:fs';
 import { Resolver } from 'node:dns/promises';
 import { connect as connectTcp, isIP } from 'node:net';
 import type { Socket } from 'node:net';
@@ -12,6 +11,7 @@ import { formatAddress, isLoopback, parseAddress } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionPorts, Talker } from './connection.ts';
+import { fixedAddresses, linesOf } from './hosts-file.ts';
 import { ALPN_SIDELOG } from './listener.ts';
 import type { TlsIdentity } from './listener.ts';
 
@@ -96,14 +96,6 @@ export async function resolveHost(
   return [];
 }
 
-/** From /etc/hosts (hosts(5)). */
-export function fixedAddresses(host: string): string[] {
-  const name = host.toLowerCase();
-  const found = linesOf('/etc/hosts').filter(([, ...names]) => names.some((each) => each.toLowerCase() === name)).map(([address]) => address!);
-  const valid = found.filter((address) => isIP(address) !== 0);
-  return valid.length > 0 || name !== 'localhost' ? valid : ['127.0.0.1'];
-}
-
 /** A short name may be meant in one of the domains of /etc/resolv.conf (resolv.conf(5)). */
 function fullNames(host: string): string[] {
   if (host.endsWith('.')) return [host];
@@ -112,13 +104,4 @@ function fullNames(host: string): string[] {
   const dots = Number(lines.flat().findLast((word) => word.startsWith('ndots:'))?.slice('ndots:'.length) ?? 1);
   const inDomains = domains.map((domain) => `${host}.${domain}`);
   return host.split('.').length > dots ? [host, ...inDomains] : [...inDomains, host];
-}
-
-/** The words of each line; none where there is no such file. */
-function linesOf(path: string): string[][] {
-  try {
-    return readFileSync(path, 'utf8').split('\n').map((line) => line.replace(/[#;].*/, '').trim().split(/\s+/));
-  } catch {
-    return [];
-  }
 }

@@ -1,6 +1,5 @@
 // What the settings mean for the parts of a sidecar: the node, a session of the protocol, and requests over HTTP.
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import { HostNames } from '../access/host-names.ts';
 import type { OwnCertificate } from '../access/host-names.ts';
 import type { Settings } from '../start/config.ts';
@@ -8,6 +7,7 @@ import type { HttpPorts } from '../http/handler.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import { Quotas } from '../serve/quotas.ts';
 import type { Transport } from '../tls/listener.ts';
+import { isTls } from '../tls/node-tls.ts';
 import { formatAddress, isLoopback } from '../text/units.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { SUBSCRIPTIONS_DEFAULT, WAITS_DEFAULT } from '../wire/limits.ts';
@@ -106,7 +106,7 @@ export function transportOf(socket: Socket): Transport {
   if (transport === undefined) {
     // A Unix socket has no remote address.
     const local = socket.remoteAddress === undefined || isLoopback(socket.remoteAddress);
-    transport = { encrypted: socket instanceof TLSSocket, local };
+    transport = { encrypted: isTls(socket), local };
     transports.set(socket, transport);
   }
   return transport;

@@ -4,7 +4,6 @@ import type { TlsFiles } from '../access/certificate.ts';
 import type { Channel, LinkHost, PeerLink } from '../peers/link.ts';
 import { asTrustAnchor } from '../tls/chain.ts';
 import type { Connection } from '../tls/connection.ts';
-import { dial } from '../tls/dial.ts';
 import type { Turn } from '../tls/turn.ts';
 import { parseAddress } from '../text/units.ts';
 import type { Watched } from '../start/watched.ts';
@@ -29,7 +28,8 @@ export function dialer({ tls }: PeerTrust, turn: Turn, channelOf: (connection: C
     const authorities = files?.trust.nodes.map(asTrustAnchor) ?? [];
     const options = { address: parseAddress(address), attempt, tls: files, authorities };
     const ports = { turn, monotonicMs: () => performance.now(), closed: () => {} };
-    void dial(options, ports, (connection) => connected(connection, channelOf(connection)), failed);
+    const begin = (connection: Connection): PeerLink => connected(connection, channelOf(connection));
+    void import('../tls/dial.ts').then(({ dial }) => dial(options, ports, begin, failed));
   };
 }
 

@@ -1,9 +1,10 @@
 // Guesses for "did you mean …?": near ones are found, far ones are not made up.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { intendedCommand } from '../../src/cli/commands.ts';
+import { allCommands, intendedCommand } from '../../src/cli/commands.ts';
 import { nearest } from '../../src/text/nearest.ts';
 
+const COMMANDS = await allCommands();
 const test = suite('cli/nearest');
 
 test('a word that is a slip away, or begun, is found; another one is not', () => {
@@ -20,7 +21,7 @@ test('of commands the order and a missing first word are made good too; none is 
     ['consme orders', 'consume'], ['lgo lst', 'log list'], ['logs list', 'log list'], ['create log', 'log create'], ['list', 'log list'], ['pos get', 'position get'],
     ['log level', 'logs level'], ['log crate', 'log create'], ['log rm orders', null], ['log', null], ['log something', null], ['bogus', null], ['', null],
   ];
-  for (const [words, meant] of cases) assert.is(intendedCommand(words.split(' ')), meant, words);
+  for (const [words, meant] of cases) assert.is(intendedCommand(COMMANDS, words.split(' ')), meant, words);
 });
 
 test.run();

@@ -11,7 +11,6 @@ import type { LogEvent } from '../../replica/context.ts';
 import { agreedAheadMs } from '../clock.ts';
 import { keepIdentity, versionField, versionOf } from '../identity.ts';
 import type { NodeIdentity } from '../identity.ts';
-import { ownUid } from './cluster.ts';
 import type { JoinAnswer, JoinQuestion } from './ports.ts';
 
 /** Between two rounds of questions. */
@@ -24,11 +23,6 @@ const SAY_FIRST_MS = 10_000;
 const SAY_EVERY_MS = 60_000;
 const SAY_SOUGHT_MS = 1_000;
 const SAY_OBSTACLE_MS = 2_000;
-
-/** True when the node joined or founded a cluster before. Rejects with DiskError. */
-export async function isMember(disk: Disk, { joined, founding, clusterId }: NodeIdentity): Promise<boolean> {
-  return joined !== undefined || founding?.own?.state === 'founded' || disk.exists(`logs/${ownUid(clusterId)}`);
-}
 
 /** What a node adds to its answers; older builds say less. */
 interface Traits {
