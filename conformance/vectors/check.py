@@ -53,6 +53,16 @@ GROUP = ("group:str,flags:u8,lease_ms:u32,max_attempts:u16,delay_ms:u32,max_dela
          "waiting_claims:u32,oldest_age_ms:u64,attempts:u64,redeliveries:u64,expired_leases:u64,done:u64,dead:u64,"
          "lost:u64,retried:u64,blocked:u8,blocked_reason:str,"
          "open:{offset:u64;state:u8;attempts:u16;left_ms:u32;blocks:u32;error:str}")
+DETAILS = (GROUP + ",paused:u8,max_held:u32,rate_limit:u32,rate_per_ms:u32,timeout_ms:u32,isolation:u8,"
+           "shares_dead_log:u8,snoozed:u64,canceled:u64,discarded:u64,dead_waiting:u64,wait_ms:u64,unattended_ms:u64,"
+           "worker_count:u32,workers:{name:str;identity:str;held:u32;waiting_claims:u32;silent_ms:u32},"
+           "labels:{key:str;value:str}")
+CHANGES = (f"lease_ms:?u32^100-43200000 max_attempts:?u16^1-10000 delay_ms:?u32^0-{WEEK} max_delay_ms:?u32^0-{WEEK} "
+           "dead_log:?name0 paused:?u8=0,1 max_held:?u32^0-10000 rate_limit:?u32^0-1000000 "
+           f"rate_per_ms:?u32^100-86400000 timeout_ms:?u32~100-{WEEK} isolation:?u8=0,1 shares_dead_log:?u8=0,1 "
+           "labels:?{key:str;value:?str} ")
+ONE_JOB = OF_GROUP + "offset:u64 letter_offset:u64n "
+JOB = "offset:u64 state:u8 attempts:u16 left_ms:u32 blocks:u32 worker:str time:u64 letter_offset:u64n reason:str error:str"
 
 # op name: (number, request layout, response layout)
 LAYOUTS = {
@@ -112,8 +122,17 @@ LAYOUTS = {
               "attempt:u16,flags:u8,record:bytes] ext:ext()"),
     "SETTLE": (68, OF_GROUP + "settlements:+{token:token;action:u8=1,2,3,4,5;delay_ms:delay;error:str} " + UID,
                "outcomes:u8s ext:ext()"),
-    "EXTEND": (69, OF_GROUP + "tokens:+tokens " + UID, "outcomes:u8s ext:ext()"),
+    "EXTEND": (69, OF_GROUP + "tokens:+tokens ext:ext(2=log_uid.id16,17=lease_ms.u32)", "outcomes:u8s ext:ext()"),
     "RETRY_DEAD": (70, OF_GROUP + "max_records:u32 " + UID, "retried:u32 skipped:u32 left:u64 ext:ext()"),
+    "DEFINE_GROUP": (80, OF_GROUP + "flags:u8&1 from:u8=0,1,2,3 value:value " + CHANGES + UID, "created:u8 ext:ext()"),
+    "ALTER_GROUP": (81, OF_GROUP + CHANGES + UID, "ext:ext()"),
+    "INSPECT_GROUPS": (82, "log:name group:name0 " + UID, f"log_uid:id16 groups:[{DETAILS}] ext:ext()"),
+    "PURGE_GROUP": (83, OF_GROUP + UID, "canceled:u64 ext:ext()"),
+    "LIST_JOBS": (84, OF_GROUP + "state:u8=1,2,3,4,5 from:u64 limit:u16~1-1000 " + UID,
+                  f"jobs:[{JOB.replace(' ', ',')}] next:u64n ext:ext()"),
+    "DESCRIBE_JOB": (85, ONE_JOB + UID, JOB + " ext:ext()"),
+    "CHANGE_JOB": (86, ONE_JOB + "action:u8=1,2,3,4 " + UID, "ext:ext()"),
+    "DISCARD_DEAD": (87, OF_GROUP + "max_records:u32 " + UID, "discarded:u32 left:u64 ext:ext()"),
 }
 OP_NAME = {number: name for name, (number, _, _) in LAYOUTS.items()}
 ERROR_BODY = "class:u8 0 retry_after_ms:u32 message:str ext:errext"
@@ -218,6 +237,11 @@ class Cursor:
             return value
         if kind[0] == "+":
             return within(self.value(kind[1:], field), lambda items: 1 <= len(items) <= 1000)
+        if kind[0] == "?":
+            return self.value(kind[1:], field) if self.value("u8=0,1", field) else None
+        if "^" in kind:
+            plain, low, high = re.split("[-^]", kind)
+            return within(self.value(plain, field), lambda v: int(low) <= v <= int(high))
         if "~" in kind:
             plain, low, high = re.split("[~-]", kind)
             return within(self.value(plain, field), lambda v: v == 0 or int(low) <= v <= int(high))

@@ -12,6 +12,7 @@ import type { Waiting } from '../serve/tasks.ts';
 import { NOT_QUEUED } from '../serve/tasks.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../wire/errors.ts';
+import { FEATURE_JOBS } from '../wire/features.ts';
 import type { ClaimRequest, ClaimResponse } from '../wire/groups.ts';
 import {
   CLAIM_BYTES_MAX,
@@ -119,7 +120,8 @@ abstract class Claim implements Fetching, Waiting {
     this.drop();
     // Who has closed its side of the connection could not settle them.
     const isWanted = !gone && !session.dead;
-    const sent = isWanted ? answer : { ...answer, records: [] };
+    const timeoutMs = session.lacksFeature?.(FEATURE_JOBS) ? undefined : answer.timeoutMs;
+    const sent = { ...answer, timeoutMs, records: isWanted ? answer.records : [] };
     session.reply(this.id, Op.CLAIM, (w) => claimResponse.write(w, sent));
     return isWanted;
   }

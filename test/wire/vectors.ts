@@ -48,7 +48,11 @@ const camel = (key: string): string => key.replace(/_([a-z])/g, (_, letter: stri
 export function assertMatches(mine: any, theirs: any, path: string): void {
   if (Buffer.isBuffer(mine)) assert.is(mine.toString('hex'), theirs, path);
   else if (typeof mine === 'number') assert.is(mine, theirs === 'NONE' ? -1 : Number(theirs), path);
-  else if (Array.isArray(theirs)) {
+  else if (typeof mine === 'boolean' && typeof theirs === 'number') assert.is(Number(mine), theirs, path);
+  else if (theirs === null) assert.is(mine ?? null, null, path);
+  else if (Array.isArray(theirs) && !Array.isArray(mine)) {
+    assert.equal(Object.entries(mine).map(([key, value]) => ({ key, value })), theirs, path);
+  } else if (Array.isArray(theirs)) {
     assert.is(mine.length, theirs.length, `${path}.length`);
     theirs.forEach((value, i) => assertMatches(mine[i], value, `${path}[${i}]`));
   } else if (theirs !== null && typeof theirs === 'object') {

@@ -16,6 +16,8 @@ OPS = {
     "PUT_POSITION": 0x35, "GET_POSITION": 0x36, "LIST_POSITIONS": 0x37,
     "CREATE_GROUP": 0x40, "DELETE_GROUP": 0x41, "DESCRIBE_GROUPS": 0x42, "CLAIM": 0x43, "SETTLE": 0x44,
     "EXTEND": 0x45, "RETRY_DEAD": 0x46,
+    "DEFINE_GROUP": 0x50, "ALTER_GROUP": 0x51, "INSPECT_GROUPS": 0x52, "PURGE_GROUP": 0x53, "LIST_JOBS": 0x54,
+    "DESCRIBE_JOB": 0x55, "CHANGE_JOB": 0x56, "DISCARD_DEAD": 0x57,
 }
 
 # name: (code, class bits, TLVs that belong to it)
@@ -95,6 +97,13 @@ class Payload:
         """items: Payloads, one per element."""
         raw = u16(len(items)) + b"".join(bytes(i.raw) for i in items)
         return self._put(raw, name, [i.fields for i in items], "list")
+
+    def opt(self, name, write, v):
+        """write: the method that writes the value; v: None = not given."""
+        if v is None:
+            return self._put(u8(0), name, None)
+        given = write(Payload(), name, v)
+        return self._put(u8(1) + given.raw, name, given.fields[name])
 
     def ext(self, *tlvs):
         body = b"".join(tlv(k, v) for k, v in tlvs)

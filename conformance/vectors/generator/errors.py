@@ -54,7 +54,7 @@ def rows_errors():
     yield answer("GROUP_EXISTS", "CREATE_GROUP", "mail has other settings")
     yield answer("IDEMPOTENCY_KEY_REUSED", "APPEND_ONCE", "this key came with another request")
     yield answer("NO_LEADER", "PRODUCE", "this node was removed", (11, b"out-of-service", "reason", "out-of-service"), suffix="-reason")
-    yield answer("WRONG_STATE", "RETRY_DEAD", "job 7 is finished")
+    yield answer("WRONG_STATE", "CHANGE_JOB", "job 7 is finished")
     yield answer("OFFSET_MISMATCH", "PRODUCE", "next offset is 43", t_next(43))
     yield answer("FENCED", "PRODUCE", "the log's token is 9", t_fence(9))
     yield answer("PRODUCER_FENCED", "PRODUCE", "epoch 3 is current")
