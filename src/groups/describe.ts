@@ -1,10 +1,11 @@
-// DESCRIBE_GROUPS and INSPECT_GROUPS.
+// DESCRIBE_GROUPS, INSPECT_GROUPS and GET_GROUP_CONFIG.
 import { JOBS_VERSION } from '../node/active-version.ts';
 import type { LogSlot } from '../node/opener.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { Errand } from '../serve/client.ts';
 import { lacksVersion } from '../serve/version.ts';
+import { type groupConfigRequest, groupConfigResponse } from '../wire/group-settings.ts';
 import { describeGroupsRequest, describeGroupsResponse } from '../wire/groups.ts';
 import type { GroupDetails } from '../wire/jobs.ts';
 import { detailsOf, inspectGroupsResponse } from '../wire/jobs.ts';
@@ -28,6 +29,13 @@ export function describeGroups(request: Request): void {
   } else {
     request.atGroup(fields.group, null, (group, log) => describe(request, log.leader.replica, [group]));
   }
+}
+
+export function getConfig(request: GroupRequest<Values<typeof groupConfigRequest>>): void {
+  request.atGroup(request.fields.group, null, ({ dispatcher }, { leader }) => {
+    const answer = { logUid: leader.replica.uid, ...dispatcher.group.config };
+    return Promise.resolve((w) => groupConfigResponse.write(w, answer));
+  });
 }
 
 async function describe(request: Request, replica: LogReplica, groups: LedGroup[]): Promise<Reply> {

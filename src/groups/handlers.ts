@@ -9,7 +9,12 @@ import type { Action } from '../serve/policy.ts';
 import type { Handlers } from '../serve/service.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
-import { alterGroupRequest, asDefineGroup, defineGroupRequest } from '../wire/group-settings.ts';
+import {
+  alterGroupRequest,
+  asDefineGroup,
+  defineGroupRequest,
+  groupConfigRequest,
+} from '../wire/group-settings.ts';
 import * as wire from '../wire/groups.ts';
 import { Outcome, readToken, Settle } from '../wire/groups.ts';
 import * as jobs from '../wire/jobs.ts';
@@ -17,7 +22,7 @@ import { Op } from '../wire/ops.ts';
 import { alterGroup } from './alter.ts';
 import { ForwardedClaim, LocalClaim } from './claim.ts';
 import { createGroup } from './create.ts';
-import { describeGroups } from './describe.ts';
+import { describeGroups, getConfig } from './describe.ts';
 import { changeJob, describeJob, discardDead, listJobs, purgeGroup, retryDead } from './job-handlers.ts';
 import type { RequestOf } from './requests.ts';
 import { GroupRequest } from './requests.ts';
@@ -63,6 +68,7 @@ export function groupHandlers(groups: GroupService): Handlers {
   add(Op.PURGE_GROUP, jobs.purgeGroupRequest, 'manage', purgeGroup, raising('purging a group'));
   add(Op.DESCRIBE_GROUPS, wire.describeGroupsRequest, 'describe', describeGroups);
   add(Op.INSPECT_GROUPS, wire.describeGroupsRequest, 'describe', describeGroups);
+  add(Op.GET_GROUP_CONFIG, groupConfigRequest, 'describe', getConfig, () => later('a queue'));
   add(Op.LIST_JOBS, jobs.listJobsRequest, 'describe', listJobs, looking);
   add(Op.DESCRIBE_JOB, jobs.describeJobRequest, 'describe', describeJob, looking);
   add(Op.CHANGE_JOB, jobs.changeJobRequest, 'manage', changeJob, raising('handling a single job'));

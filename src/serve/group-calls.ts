@@ -1,6 +1,12 @@
 // The groups of the typed service (wire/session/logs.ts), as requests of the binary protocol.
 import type { Codec } from '../wire/bytes.ts';
-import { alterGroupRequest, asCreateGroup, defineGroupRequest } from '../wire/group-settings.ts';
+import {
+  alterGroupRequest,
+  asCreateGroup,
+  defineGroupRequest,
+  groupConfigRequest,
+  groupConfigResponse,
+} from '../wire/group-settings.ts';
 import * as wire from '../wire/groups.ts';
 import * as jobs from '../wire/jobs.ts';
 import { NONE } from '../wire/limits.ts';
@@ -10,7 +16,7 @@ import type { Groups, LogRef } from '../wire/session/logs.ts';
 
 type Send = <T>(op: Op, codec: Codec<T>, request: NoInfer<T>) => Promise<Answer>;
 
-type Managing = Pick<Groups, 'create' | 'alter' | 'delete' | 'purge' | 'list' | 'describe'>;
+type Managing = Pick<Groups, 'create' | 'alter' | 'delete' | 'purge' | 'list' | 'describe' | 'config'>;
 type Working = Pick<Groups, 'claim' | 'settle' | 'extend'>;
 
 export function groupCalls(send: Send): Groups {
@@ -45,6 +51,10 @@ function managing(send: Send): Managing {
     },
     list: (ref) => inspect(ref, ''),
     describe: async (ref, group) => (await inspect(ref, group))[0]!,
+    async config({ log, logUid }, group) {
+      const { payload } = await send(Op.GET_GROUP_CONFIG, groupConfigRequest, { log, logUid, group });
+      return groupConfigResponse.read(payload);
+    },
   };
 }
 

@@ -18,7 +18,7 @@ import {
   OPEN_PER_GROUP_MAX,
 } from './groups.ts';
 import type { Field, Values } from './layout.ts';
-import { checked, layout, list, name, oneOf, str, struct, u16, u32 } from './layout.ts';
+import { answer, checked, id16, layout, list, name, oneOf, str, struct, u16, u32 } from './layout.ts';
 import { NAME_SIZE_MAX } from './limits.ts';
 import { logUidTlv } from './messages.ts';
 
@@ -165,6 +165,22 @@ export const defineGroupRequest = layout(
 export type AlterGroupRequest = Values<typeof alterGroupRequest>;
 /** Safe to repeat. Answered with `emptyResponse`. Open records keep their attempts, leases and delays. */
 export const alterGroupRequest = layout({ log: name, group: name, changes }, { logUid: logUidTlv });
+
+/** Private: GET_GROUP_CONFIG. */
+export const groupConfigRequest = layout({ log: name, group: name }, { logUid: logUidTlv });
+export const groupConfigResponse = answer({
+  logUid: id16,
+  settings: struct({
+    byKey: flag,
+    leaseMs: u32,
+    maxAttempts: u16,
+    delayMs: u32,
+    maxDelayMs: u32,
+    deadLog: str,
+  }),
+  controls: struct(controlFields),
+  labels,
+});
 
 /** The CREATE_GROUP that says the same; null if there is none. It works on older servers too, so prefer it. */
 export function asCreateGroup({ changes, ...start }: DefineGroupRequest): CreateGroupRequest | null {
