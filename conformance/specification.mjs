@@ -6,6 +6,7 @@ const PAGES = [
   'docs/protocol.md',
   'docs/protocol-origin.md',
   'docs/protocol-groups.md',
+  'docs/protocol-jobs.md',
   'docs/protocol-idempotency.md',
   'docs/protocol-schedules.md',
 ];

@@ -334,6 +334,7 @@ class RunningSidecar implements Sidecar {
     const streamPorts: ApiPorts = {
       service, logger,
       forwards: parts.forwards,
+      loadSqs: async () => (await import('./sqs/front.ts')).front,
       isAdmin: (request) => access.mayUsePages(request, transportOf(request.socket), 'admin'),
       identify: (request) => access.identify(request, transportOf(request.socket)),
       whenWithdrawn: (request, response, end) => access.whenWithdrawn(request, transportOf(request.socket), response, end),

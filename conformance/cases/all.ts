@@ -13,6 +13,7 @@ import { helloCases } from './hello.ts';
 import { httpCases } from './http.ts';
 import { idempotenceCases } from './idempotence.ts';
 import { idleCases, stopCases } from './idle.ts';
+import { jobCases } from './jobs.ts';
 import { leaseCases } from './leases.ts';
 import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
@@ -35,7 +36,7 @@ export const allCases: readonly Case[] = [
   ...payloadCases, ...extCases, ...vectorCases, ...logCases, ...trimCases, ...alterCases, ...trashCases, ...retentionCases, ...nodeCases,
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
-  ...originCases, ...groupCases, ...leaseCases,
+  ...originCases, ...groupCases, ...leaseCases, ...jobCases,
   ...idempotencyKeyCases, ...scheduleCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,

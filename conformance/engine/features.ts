@@ -14,6 +14,7 @@ const PROBES: Readonly<Record<string, OpName>> = {
 const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   origin: ['APPEND_ORIGIN', { origin: 'o' }],
   groups: ['DESCRIBE_GROUPS', {}],
+  jobs: ['PURGE_GROUP', { group: 'g' }],
   schedules: ['LIST_SCHEDULED', {}],
   idempotency: ['APPEND_ONCE', { idempotency_key: Buffer.from('k') }],
 };

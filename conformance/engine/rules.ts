@@ -7,7 +7,7 @@ import { DecodeError, decodeError, decodeFields, decodeRequest } from '../wire/c
 import { FATAL, errorRow, errorTlvs, statusName } from '../wire/errors.ts';
 import { FLAG_MORE, FLAG_RESPONSE } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
-import { CRITICAL, GREASE_TLVS, LAYOUTS, layoutOf, opName } from '../wire/layouts.ts';
+import { CRITICAL, FEATURE_BITS, GREASE_TLVS, LAYOUTS, layoutOf, opName } from '../wire/layouts.ts';
 import type { OpName, Tlv } from '../wire/layouts.ts';
 
 /** Of error bodies and GOAWAY (§11.1). */
@@ -37,6 +37,7 @@ const BEFORE_READY_MAX = 16_384;
 /** One connection's watcher. */
 export class Rules {
   private readonly report: (rule: RuleName, text: string) => void;
+  private hasJobs = false;
   private readonly open = new Map<number, Open>();
   private ready = false;
   private gone = false;
@@ -122,8 +123,10 @@ export class Rules {
       this.broken('layout', what, error);
       return;
     }
-    this.tlvs(fields.ext as Tlv[], layout.answersUid ? [2] : [], what);
+    const ofJobs = this.hasJobs && (name === 'CLAIM' || name === 'CREATE_GROUP' || name === 'DEFINE_GROUP');
+    this.tlvs(fields.ext as Tlv[], layout.answersUid ? [2] : ofJobs ? [16] : [], what);
     if (name === 'HELLO') {
+      this.hasJobs = ((fields.features as bigint) & FEATURE_BITS.jobs) !== 0n;
       this.maxBatch = fields.max_batch as number;
       this.ready = fields.auth_required === 0;
     }

@@ -1,9 +1,10 @@
 // Encodes requests and decodes answers by the tables of layouts.ts. The decoder is strict: what does
 // not have its layout byte for byte is a DecodeError that names the field. Shares no code with any
 // server or client under test.
+import { JOB_FIELDS, LABEL_CHANGE_FIELDS, LABEL_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
 import {
   CLAIMED_FIELDS, ERROR_FIELDS, GROUP_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, OPEN_FIELDS, POSITION_FIELDS,
-  REPLICA_FIELDS, SCHEDULED_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
+  DETAILS_FIELDS, REPLICA_FIELDS, SCHEDULED_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
 } from './layouts.ts';
 import type { Field, FieldType, FieldsOf, InputOf, OpName, ResponseOf, Tlv } from './layouts.ts';
 
@@ -21,6 +22,8 @@ type Input = Record<string, unknown>;
 const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   logs: LOG_FIELDS, nodes: NODE_FIELDS, replicas: REPLICA_FIELDS, positions: POSITION_FIELDS,
   groups: GROUP_FIELDS, open: OPEN_FIELDS, claimed: CLAIMED_FIELDS, settlements: SETTLEMENT_FIELDS,
+  details: DETAILS_FIELDS, workers: WORKER_FIELDS, labels: LABEL_FIELDS, 'label-changes': LABEL_CHANGE_FIELDS,
+  jobs: JOB_FIELDS,
   scheduled: SCHEDULED_FIELDS,
 };
 /** Lists of plain values. */
@@ -57,6 +60,10 @@ export function encodeExt(tlvs: readonly Tlv[]): Buffer {
 
 /** One field's bytes; a missing value is zero, empty, or NONE where that is allowed. */
 export function encodeField(type: FieldType, value: unknown): Buffer {
+  if (type.endsWith('?')) {
+    if (value === undefined || value === null) return Buffer.from([0]);
+    return Buffer.concat([Buffer.from([1]), encodeField(type.slice(0, -1) as FieldType, value)]);
+  }
   switch (type) {
     case 'u8': case 'reserved': return Buffer.from([(value as number | undefined) ?? 0]);
     case 'u16': return u16((value as number | undefined) ?? 0);
@@ -153,6 +160,9 @@ function decodeExt(cursor: Cursor, field: string): Tlv[] {
 }
 
 function decodeField(cursor: Cursor, field: string, type: FieldType): unknown {
+  if (type.endsWith('?')) {
+    return cursor.take(1, field)[0] === 0 ? null : decodeField(cursor, field, type.slice(0, -1) as FieldType);
+  }
   switch (type) {
     case 'u8': return cursor.take(1, field)[0]!;
     case 'reserved': {

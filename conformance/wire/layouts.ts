@@ -1,19 +1,23 @@
 // The layouts of docs/protocol.md as data: every operation's request and response, field by field.
 // One table drives the encoder, the strict decoder, the trace, the generic cases and the proxy, so
 // that no layout is written twice. Knows nothing of sockets or of what a field means.
+import { CHANGE_FIELDS, INSPECTED_FIELDS, JOB_FIELDS } from './job-layouts.ts';
+import type { LABEL_CHANGE_FIELDS, LABEL_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
 
 export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'bytes' | 'reserved' | 'token';
 /** `u64n` is "u64 or NONE"; `batch` and `batches` run to the end of the frame; `strings` is a list of str. */
 export type FieldType =
   | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ids' | 'ext' | 'batch' | 'batches'
-  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'scheduled';
+  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'scheduled'
+  | 'details' | 'workers' | 'labels' | 'label-changes' | 'jobs' | Optional;
+export type Optional = `${'u8' | 'u16' | 'u32' | 'str' | 'label-changes'}?`;
 export type Field = readonly [name: string, type: FieldType];
 export type Profile =
   | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster'
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, schedules: 8n, idempotency: 16n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
@@ -61,6 +65,7 @@ export const GROUP_FIELDS = [
   ['expired_leases', 'u64'], ['done', 'u64'], ['dead', 'u64'], ['lost', 'u64'], ['retried', 'u64'],
   ['blocked', 'u8'], ['blocked_reason', 'str'], ['open', 'open'],
 ] as const;
+export const DETAILS_FIELDS = [...GROUP_FIELDS, ...INSPECTED_FIELDS] as const;
 export const OPEN_FIELDS = [
   ['offset', 'u64'], ['state', 'u8'], ['attempts', 'u16'], ['left_ms', 'u32'], ['blocks', 'u32'],
   ['error', 'str'],
@@ -228,6 +233,37 @@ export const LAYOUTS = {
     op: 0x46, profile: 'groups', tlvs: UID, request: [LOG, GROUP, ['max_records', 'u32'], EXT],
     response: [['retried', 'u32'], ['skipped', 'u32'], ['left', 'u64'], EXT],
   },
+  DEFINE_GROUP: {
+    op: 0x50, profile: 'jobs', tlvs: UID,
+    request: [LOG, GROUP, ['flags', 'u8'], ['from', 'u8'], ['value', 'u64'], ...CHANGE_FIELDS, EXT],
+    response: [['created', 'u8'], EXT],
+  },
+  ALTER_GROUP: { op: 0x51, profile: 'jobs', tlvs: UID, request: [LOG, GROUP, ...CHANGE_FIELDS, EXT], response: [EXT] },
+  INSPECT_GROUPS: {
+    op: 0x52, profile: 'jobs', tlvs: UID, request: [LOG, GROUP, EXT],
+    response: [['log_uid', 'id16'], ['groups', 'details'], EXT],
+  },
+  PURGE_GROUP: {
+    op: 0x53, profile: 'jobs', tlvs: UID,
+    request: [LOG, GROUP, EXT], response: [['canceled', 'u64'], EXT],
+  },
+  LIST_JOBS: {
+    op: 0x54, profile: 'jobs', tlvs: UID,
+    request: [LOG, GROUP, ['state', 'u8'], ['from', 'u64'], ['limit', 'u16'], EXT],
+    response: [['jobs', 'jobs'], ['next', 'u64n'], EXT],
+  },
+  DESCRIBE_JOB: {
+    op: 0x55, profile: 'jobs', tlvs: UID, request: [LOG, GROUP, ['offset', 'u64'], ['letter_offset', 'u64n'], EXT],
+    response: [...JOB_FIELDS, EXT],
+  },
+  CHANGE_JOB: {
+    op: 0x56, profile: 'jobs', tlvs: UID,
+    request: [LOG, GROUP, ['offset', 'u64'], ['letter_offset', 'u64n'], ['action', 'u8'], EXT], response: [EXT],
+  },
+  DISCARD_DEAD: {
+    op: 0x57, profile: 'jobs', tlvs: UID, request: [LOG, GROUP, ['max_records', 'u32'], EXT],
+    response: [['discarded', 'u32'], ['left', 'u64'], EXT],
+  },
 } as const satisfies Record<string, OpLayout>;
 
 export type OpName = keyof typeof LAYOUTS;
@@ -269,6 +305,12 @@ type ValueOf<T> =
   : T extends 'open' ? FieldsOf<typeof OPEN_FIELDS>[]
   : T extends 'claimed' ? ClaimedEntry[]
   : T extends 'settlements' ? Partial<FieldsOf<typeof SETTLEMENT_FIELDS>>[]
+  : T extends 'details' ? GroupDetails[]
+  : T extends 'workers' ? FieldsOf<typeof WORKER_FIELDS>[]
+  : T extends 'labels' ? FieldsOf<typeof LABEL_FIELDS>[]
+  : T extends 'label-changes' ? FieldsOf<typeof LABEL_CHANGE_FIELDS>[]
+  : T extends 'jobs' ? FieldsOf<typeof JOB_FIELDS>[]
+  : T extends `${infer Given}?` ? ValueOf<Given> | null
   : never;
 
 export type FieldsOf<L extends readonly Field[]> = { [F in L[number] as F[0]]: ValueOf<F[1]> };
@@ -280,6 +322,7 @@ export type LogEntry = FieldsOf<typeof LOG_FIELDS>;
 export type NodeEntry = FieldsOf<typeof NODE_FIELDS>;
 export type PositionEntry = FieldsOf<typeof POSITION_FIELDS>;
 export type GroupEntry = FieldsOf<typeof GROUP_FIELDS>;
+export type GroupDetails = FieldsOf<typeof DETAILS_FIELDS>;
 export type ClaimedEntry = FieldsOf<typeof CLAIMED_FIELDS>;
 
 export interface Tlv {

@@ -50,22 +50,30 @@ export function answerJson(
 
 /** One line of text for streams and pages, JSON for the rest of /v1/. */
 export function refuse(request: IncomingMessage, response: ServerResponse, error: HttpError): void {
+  const { url = '' } = request;
+  const isJson = url.startsWith(API_PATH) && !url.startsWith(STREAM_PATH);
+  const body = `${isJson ? JSON.stringify(error) : error.message}\n`;
+  const headers = { ...error.headers, 'Content-Type': isJson ? JSON_TYPE : 'text/plain; charset=utf-8' };
+  refuseWith(request, response, error.status, headers, body);
+}
+
+/** Answers a request whose body may not have been read. */
+export function refuseWith(
+  request: IncomingMessage,
+  response: ServerResponse,
+  status: number,
+  headers: Headers,
+  body: string,
+): void {
   if (response.headersSent) {
     if (!response.writableEnded) response.end();
     return;
   }
-  const { url = '' } = request;
-  const isJson = url.startsWith(API_PATH) && !url.startsWith(STREAM_PATH);
-  const body = `${isJson ? JSON.stringify(error) : error.message}\n`;
-  beginAnswer(response, error.status, {
-    ...error.headers,
-    'Content-Type': isJson ? JSON_TYPE : 'text/plain; charset=utf-8',
-    'Content-Length': String(Buffer.byteLength(body)),
-  });
+  beginAnswer(response, status, { ...headers, 'Content-Length': String(Buffer.byteLength(body)) });
   // The rest of the request's body is discarded, for as long as deadlines.ts allows.
   request.resume();
   const isLast = !response.shouldKeepAlive || response.getHeader('connection') === 'close';
-  if (!isLast || request.complete || error.status === 408) {
+  if (!isLast || request.complete || status === 408) {
     response.end(body);
     return;
   }

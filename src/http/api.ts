@@ -16,6 +16,7 @@ import type { ApiPorts, Methods, Shared } from './call.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
+import type { SqsFront } from './sqs/port.ts';
 
 const INCOMING_SIZE_MIN = 32 * 1024 * 1024;
 const OUTGOING_SIZE_MIN = 128 * 1024 * 1024;
@@ -32,6 +33,7 @@ export class Api {
   /** Loaded by the first request. */
   #routes: typeof import('./routes.ts') | null = null;
   #drained: (() => void) | null = null;
+  #sqs: SqsFront | undefined;
 
   constructor(ports: ApiPorts) {
     this.spool = new SpoolWatch(ports.forwards?.configured ?? [], ports.logger);
@@ -83,6 +85,25 @@ export class Api {
     }
   }
 
+  /** The same for a request of Amazon SQS's protocol. `refusal` is of its transport, Host or Origin. */
+  async handleSqs(request: IncomingMessage, response: ServerResponse, refusal: HttpError | null): Promise<void> {
+    this.#sqs ??= await this.#shared.ports.loadSqs?.();
+    const front = this.#sqs;
+    if (front === undefined) return refuse(request, response, new HttpError(404, 'SQS is not served here'));
+    let call: Call | null = null;
+    try {
+      if (refusal !== null) throw refusal;
+      front.prepare(request);
+      call = new Call(this.#shared, request, response, this.#admit(request, response), '');
+      this.#calls.add(call);
+      await front.serve(call);
+    } catch (error) {
+      front.refuse(request, response, error);
+    } finally {
+      if (call !== null) this.#end(call);
+    }
+  }
+
   #admit(request: IncomingMessage, response: ServerResponse): Identity {
     const { ports } = this.#shared;
     const { identity, refusal } = ports.identify(request);
@@ -112,7 +133,8 @@ export class Api {
     response: ServerResponse,
     { name }: Identity,
   ): void {
-    const about = url.slice(url.startsWith(STREAM_PATH) ? STREAM_PATH.length : API_PATH.length).split('?')[0];
+    const path = url.slice(url.startsWith(STREAM_PATH) ? STREAM_PATH.length : API_PATH.length).split('?')[0];
+    const about = url.startsWith(API_PATH) ? path : String(headers['x-amz-target']).slice(0, 80);
     const traceparent = traceparentOf(headers[TRACE_HEADER]);
     const fields = { peer: peerOf(socket), identity: name, op: method, about, traceparent };
     response.once('close', () => {

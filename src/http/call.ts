@@ -15,10 +15,12 @@ import type { Chunk, ScannedRecord } from './chunk.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, notNow, quoted, unauthorized } from './http-error.ts';
 import type { Headers } from './http-error.ts';
+import type { SqsFront } from './sqs/port.ts';
 
 export interface ApiPorts {
   readonly service: LogService;
   readonly forwards?: ForwardControl;
+  loadSqs?(): Promise<SqsFront>;
   readonly logger: Logger;
   /** Of all logs. */
   isAdmin(request: IncomingMessage): boolean;
@@ -207,9 +209,13 @@ export class Call implements Receiver {
 
 const NAME = /^[\w-][\w.-]*$/;
 
+export function isName(name: string): boolean {
+  return name.length <= NAME_SIZE_MAX && NAME.test(name);
+}
+
 /** The name of a log or position, as a path or query has it. Throws HttpError 400. */
 export function checkName(what: string, name: string): string {
-  if (name.length <= NAME_SIZE_MAX && NAME.test(name)) return name;
+  if (isName(name)) return name;
   const rule = `1 to ${NAME_SIZE_MAX} of the characters A-Z a-z 0-9 . _ - and no dot in front`;
   const advice = name.includes('/') ? '; write a dot in the place of each slash' : '';
   throw new HttpError(400, `${quoted(name)} is not a name for a ${what}: expected ${rule}${advice}`);

@@ -12,6 +12,7 @@ import type { Api } from './api.ts';
 import { HttpError, notNow, unauthorized } from './http-error.ts';
 import { pageDocument } from './live.ts';
 import type { Live } from './live.ts';
+import { isSqsRequest } from './sqs/port.ts';
 
 const ADMIN_PATH = '/v1/admin/';
 const ADMIN_KEYRING_PATH = `${ADMIN_PATH}keyring/`;
@@ -62,7 +63,7 @@ export interface HttpPorts extends AccessRules, ProbePorts {
   /** Serve /metrics and /status over plaintext from other hosts too. */
   readonly open: boolean;
   /** Logs over HTTP; null while the node has none. */
-  readonly streams: (Pick<Api, 'handle'> & Partial<Pick<Api, 'spool'>>) | null;
+  readonly streams: (Pick<Api, 'handle'> & Partial<Pick<Api, 'spool' | 'handleSqs'>>) | null;
   /** The events of the page; missing before there is a node. */
   readonly live?: Pick<Live, 'watch'>;
   /** Take plaintext from other hosts for streams, as for every client. */
@@ -81,6 +82,7 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     // A node that stops keeps no connection open for the next request.
     if (ports.notReady() !== null) response.setHeader('Connection', 'close');
     if (path.startsWith(API_PATH)) return handleApi(ports, request, response, path);
+    if (isSqsRequest(request)) return handleSqs(ports, request, response);
     // For `consume --since`, whose user may lack the right to see /status.
     if (path === '/livez' && ports.timeMs) response.setHeader('Sidelog-Time', ports.timeMs());
     if (isProbe(ports, path, request, response)) return;
@@ -190,6 +192,13 @@ function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerR
   if (!isAdmin) welcomeOrigin(request, response, ports);
   if (ports.streams === null) return refuse(request, response, notNow(`not ready: ${ports.notReady()}`));
   void ports.streams.handle(request, response);
+}
+
+function handleSqs(ports: HttpPorts, request: IncomingMessage, response: ServerResponse): void {
+  if (ports.streams?.handleSqs === undefined) return refuse(request, response, notNow('not ready'));
+  const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
+  const refusal = isTrusted ? refusalOf(request, ports, false) : UNTRUSTED;
+  void ports.streams.handleSqs(request, response, refusal && new HttpError(refusal.status, refusal.message));
 }
 
 /** `operands` is CHANGE/KEY_ID. */

@@ -100,6 +100,8 @@ const OPS = {
   DISCARD_DEAD: { code: 0x57, kind: REQUEST, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
   /** Private: a log's former leader tells the next one of claims that reached no worker. */
   RELEASE_UNSEEN: { code: 0x58, kind: UNKNOWN, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  /** Private: the typed service asks for a group's settings alone. */
+  GET_GROUP_CONFIG: { code: 0x59, kind: UNKNOWN, feature: FEATURE_JOBS, route: 'leader-state', effect: 'none' },
   /** Private ones of this node's HTTP side (stream.ts); on a connection they are unknown. */
   APPEND_STREAM: { code: 0x70, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   DESCRIBE_STREAM: { code: 0x71, kind: UNKNOWN, feature: 0, route: 'in-sync', effect: 'none' },

@@ -16,7 +16,7 @@ const SERVER = ['sidecar.ts', 'node/', 'replica/', 'raft/', 'serve/', 'groups/',
 const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts'];
 const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
 const BUCKET = ['bucket/', 's3/', 'wiring/bucket.ts'];
-const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/'];
+const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/', 'sqs/'];
 const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
 
 function checkAbsent(loaded: readonly string[], prefixes: readonly string[]): void {

@@ -3,7 +3,7 @@
 
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
-  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'http/', 'page/', 'start/',
+  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'sqs/', 'http/', 'page/', 'start/',
   'upstream/', 'tls/', 'client/', 'pool/', 'bucket/', 'forward/', 'schedule/', 'groups/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
@@ -32,6 +32,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
   'http/': ['http/', 'bucket/status.ts', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'sqs/': ['sqs/', 'http/', 'wire/', 'text/'],
   'page/': ['page/'],
   'text/': ['text/'],
 };
@@ -42,7 +43,7 @@ export const ROOTS: readonly string[] = ['main.ts', 'cli/', 'embedded.ts', 'side
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
   ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'upstream/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
-  's3/',
+  's3/', 'sqs/',
 ];
 
 export interface Ban {

@@ -1,6 +1,8 @@
 // Which codec reads the payload of which frame: for tests that go over every op.
 import type { Reader } from '../../src/wire/bytes.ts';
 import { goAway } from '../../src/wire/error-body.ts';
+import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
+import * as jobs from '../../src/wire/jobs.ts';
 import * as groups from '../../src/wire/groups.ts';
 import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import type { Layout } from '../../src/wire/layout.ts';
@@ -10,6 +12,15 @@ import * as schedules from '../../src/wire/schedules.ts';
 import * as wire from '../../src/wire/messages.ts';
 
 export type AnyCodec = { write: Layout<any>['write']; read(r: Reader): any };
+
+/** The vectors have the fields of the part `name` beside all others. */
+function flattened(codec: AnyCodec, name: string): AnyCodec {
+  const read = (r: Reader): object => {
+    const value = codec.read(r);
+    return { ...value, ...value[name] };
+  };
+  return { write: codec.write, read };
+}
 
 export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.HELLO]: wire.helloRequest,
@@ -50,6 +61,14 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.SETTLE]: groups.settleRequest,
   [Op.EXTEND]: groups.extendRequest,
   [Op.RETRY_DEAD]: groups.retryDeadRequest,
+  [Op.DEFINE_GROUP]: flattened(defineGroupRequest, 'changes'),
+  [Op.ALTER_GROUP]: flattened(alterGroupRequest, 'changes'),
+  [Op.INSPECT_GROUPS]: groups.describeGroupsRequest,
+  [Op.PURGE_GROUP]: jobs.purgeGroupRequest,
+  [Op.LIST_JOBS]: jobs.listJobsRequest,
+  [Op.DESCRIBE_JOB]: jobs.describeJobRequest,
+  [Op.CHANGE_JOB]: jobs.changeJobRequest,
+  [Op.DISCARD_DEAD]: groups.retryDeadRequest,
 };
 
 export const RESPONSE_CODECS: Record<number, AnyCodec> = {
@@ -89,4 +108,12 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.SETTLE]: groups.outcomesResponse,
   [Op.EXTEND]: groups.outcomesResponse,
   [Op.RETRY_DEAD]: groups.retryDeadResponse,
+  [Op.DEFINE_GROUP]: groups.createGroupResponse,
+  [Op.ALTER_GROUP]: wire.emptyResponse,
+  [Op.INSPECT_GROUPS]: jobs.inspectGroupsResponse,
+  [Op.PURGE_GROUP]: jobs.purgeGroupResponse,
+  [Op.LIST_JOBS]: jobs.listJobsResponse,
+  [Op.DESCRIBE_JOB]: flattened(jobs.describeJobResponse, 'job'),
+  [Op.CHANGE_JOB]: wire.emptyResponse,
+  [Op.DISCARD_DEAD]: jobs.discardDeadResponse,
 };

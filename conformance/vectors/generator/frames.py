@@ -4,6 +4,7 @@ from .batch import APPEND_TIME, GZIP, IDEMPOTENT, NEXT, PRODUCER, STAMPED
 from .features import rows_features
 from .idempotency import rows_idempotency
 from .schedules import rows_schedules
+from .jobs import rows_jobs
 from .rows import (
     CLUSTER, GREASE, MIB, NODE_ID, OLD_UID, UID, UID_ANSWER, UID_ASK, error, request, response, t_field,
     t_leader, t_limit, t_range)
@@ -172,5 +173,6 @@ def rows_frames():
     yield from rows_write()
     yield from rows_read()
     yield from rows_features()
+    yield from rows_jobs()
     yield from rows_idempotency()
     yield from rows_schedules()

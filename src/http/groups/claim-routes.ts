@@ -62,7 +62,7 @@ async function claim(call: Call): Promise<void> {
     isSent = !call.response.destroyed && !call.response.headersSent;
     call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(body));
   } finally {
-    if (!isSent && records.length > 0) await giveBack(call, ref, records);
+    if (!isSent && records.length > 0) await giveBack(call, ref, groupOf(call), records);
   }
 }
 
@@ -79,13 +79,18 @@ function jsonOfClaimed({ token, offset, appendTime, attempt, flags, record }: wi
 }
 
 /** Records that no worker will see must not wait for their leases, or lose an attempt. */
-async function giveBack(call: Call, ref: LogRef, records: readonly wire.ClaimedRecord[]): Promise<void> {
+export async function giveBack(
+  call: Call,
+  ref: LogRef,
+  group: string,
+  records: readonly wire.ClaimedRecord[],
+): Promise<void> {
   const release = { action: wire.Settle.RELEASE, delayMs: NONE, error: '' };
   const settlements = records.map(({ token }) => ({ token, ...release }));
   // The request's own `logs` has ended with its connection.
   const logs = call.ports.service.open(call.identity);
   try {
-    await logs.groups.settle(ref, groupOf(call), settlements);
+    await logs.groups.settle(ref, group, settlements);
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
   } finally {

@@ -3,7 +3,7 @@
 //
 // Every call is made for one identity. Permissions, quotas, forwarding to the leader and read-your-writes lie
 // below this interface, and are those of the binary protocol. Calls reject with ProtocolError.
-import type { GroupChanges } from '../group-settings.ts';
+import type { GroupChanges, GroupConfig } from '../group-settings.ts';
 import type { ClaimResponse, Outcome, RetryDeadResponse, Settlement } from '../groups.ts';
 import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
 import type * as jobs from '../jobs.ts';
@@ -160,6 +160,8 @@ export interface Groups {
   list(ref: LogRef): Promise<jobs.GroupDetails[]>;
   /** With its lowest open records, its workers and its labels. */
   describe(ref: LogRef, group: string): Promise<jobs.GroupDetails>;
+  /** Its settings alone, which costs the leader no round to its followers. A deposed leader may answer. */
+  config(ref: LogRef, group: string): Promise<GroupConfig & { readonly logUid: Buffer }>;
   /** After `goAway` it stops waiting. After `end` what it has taken is given back. */
   claim(ref: LogRef, group: string, limits: ClaimLimits): Promise<ClaimResponse>;
   settle(ref: LogRef, group: string, settlements: Settlement[]): Promise<Outcome[]>;

@@ -127,6 +127,8 @@ export interface Session {
   readonly identity: Identity;
   /** Another node has passed its requests on; they go no further. */
   readonly isForwarded: boolean;
+  /** Only a connection of the binary protocol can lack a feature bit. */
+  lacksFeature?(feature: number): boolean;
   /** Largest frame length that the client takes, in bytes. */
   readonly peerMaxFrame: number;
   /** GOAWAY was exchanged or the peer's stream ended: begin no new waits. */

@@ -118,7 +118,11 @@ export class Session extends SessionLife implements ConnectedSession {
 
   #kindOf(op: number): OpKind {
     const { feature, kind } = traitsOf(op);
-    return (feature & ~this.#features) === 0 ? kind : OpKind.UNKNOWN;
+    return this.lacksFeature(feature) ? OpKind.UNKNOWN : kind;
+  }
+
+  lacksFeature(feature: number): boolean {
+    return (feature & ~this.#features) !== 0;
   }
 
   #dispatch(frame: FrameReader): void {
