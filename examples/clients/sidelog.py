@@ -489,9 +489,9 @@ class _Connection:
         """What is unanswered has an unknown outcome."""
         why.outcome_unknown = True
         with self._lock:
-            self._write(b"")
             self.is_draining, self.ended_at = True, self.ended_at or time.monotonic()
             slots, self._slots = self._slots, {}
+        self.wake()
         for slot in slots.values():
             slot.fill(_copy(why))
 

@@ -1,4 +1,9 @@
-import { runScenarios } from './scenarios.ts';
+import { suite } from 'uvu';
+import { addScenarios } from './scenarios.ts';
 import { GO } from './support.ts';
 
-runScenarios(GO);
+const test = suite('libraries/go');
+
+addScenarios(test, GO);
+
+test.run();

@@ -1,4 +1,9 @@
-import { runScenarios } from './scenarios.ts';
+import { suite } from 'uvu';
+import { addScenarios } from './scenarios.ts';
 import { PYTHON } from './support.ts';
 
-runScenarios(PYTHON);
+const test = suite('libraries/python');
+
+addScenarios(test, PYTHON);
+
+test.run();

@@ -1,7 +1,7 @@
 // What each library has to show, against real servers.
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { suite } from 'uvu';
+import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../releases/builds.mjs';
@@ -292,8 +292,7 @@ async function survivesKills({ start }) {
   await client.close();
 }
 
-export function runScenarios({ name, toolchain, build }: Language): void {
-  const test = suite(`libraries/${name}`);
+export function addScenarios(test: Test, { toolchain, build }: Language): void {
   if (real.skipUnless(real.hasProgram(toolchain), `it needs ${toolchain}`)) {
     withSidecar(test);
     test.before(async (context) => {
@@ -316,5 +315,4 @@ export function runScenarios({ name, toolchain, build }: Language): void {
     });
     test('many threads append once each, and all jobs are done, while leaders are killed', survivesKills);
   } else test.skip('needs what is not here');
-  test.run();
 }

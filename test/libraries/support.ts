@@ -12,20 +12,17 @@ export const LIBRARIES = resolve('examples/clients');
 const PATIENCE_MS = 60_000;
 
 export interface Language {
-  readonly name: string;
   readonly toolchain: string;
   /** Resolves with the command that runs the program. */
   build(): Promise<string[]>;
 }
 
 export const PYTHON: Language = {
-  name: 'python',
   toolchain: 'python3',
   build: async () => ['env', `PYTHONPATH=${LIBRARIES}`, 'python3', '-B', 'test/libraries/program.py'],
 };
 
 export const GO: Language = {
-  name: 'go',
   toolchain: 'go',
   async build() {
     const folder = real.temporaryFolder();
