@@ -121,8 +121,9 @@ export function invalidValue(parameter: string, value: unknown, reason: string):
 
 const SHOWN_LENGTH_MAX = 256;
 
-/** A client's value inside a message. */
+/** A client's value inside a message. One that is nested may be too deep to be written out. */
 export function shown(value: unknown): string {
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
+  if (typeof value === 'object' && value !== null) return Array.isArray(value) ? '[…]' : '{…}';
+  const text = String(value);
   return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX).toWellFormed()}…` : text;
 }
