@@ -1,84 +1,79 @@
-// Compares builds of the server in turn, in one run: start time, idle memory, and the produce cases P1 to P3
-// with the server's processor time per record. Prints medians, and the median of the round-by-round ratios to
-// the first build. It reads /proc, so it needs Linux.
+// Compares builds of the server in turn, in one run: what a process costs that does nothing, single requests,
+// jobs, HTTP, and many logs. Prints medians, and the median of the round-by-round ratios to the first build.
+// Bare Node, the bare HTTP loop and, with --redis, Redis stand beside them. It reads /proc, so it needs Linux.
 //
-//   node bench/builds.mjs [--rounds N] [--case start,P1,P2,P3] OLD/sidelog.cjs dist/sidelog.cjs
-import { rmSync } from 'node:fs';
+//   node bench/builds.mjs                                  the last release, and dist/sidelog.cjs
+//   node bench/builds.mjs --case start,P1 OLD.cjs NEW.cjs  any builds
+import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { cpuMicroseconds, median, PRODUCE, Processes, residentMiB } from './processes.mjs';
+import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
+import { FOOTPRINT_CASES } from './builds/footprint.mjs';
+import { LOG_CASES } from './builds/logs.mjs';
+import { REQUEST_CASES } from './builds/requests.mjs';
+import { median, Processes, product } from './processes.mjs';
+import { inTurns, rounded } from './rounds.mjs';
 
-/** A fixed amount of work, so that processor time can be compared even on a busy machine. */
-const REQUESTS = { P1: 2000, P2: 100_000, P3: 300_000 };
-const WARM_UP_ROUNDS = 2;
+/**
+ * Each has a `title`, and `sides(builds, tools)`, which resolves with what takes turns: a `label`, `measure` and
+ * perhaps `end`. A measure resolves with figures by their names. `warmRounds` and `roundsMax` may be given.
+ */
+const CASES = { ...FOOTPRINT_CASES, ...REQUEST_CASES, ...LOG_CASES };
 
-const { values, positionals: builds } = parseArgs({
+const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    rounds: { type: 'string', default: '7' },
-    case: { type: 'string', default: 'start,P1,P2,P3' },
+    quick: { type: 'boolean', default: false },
+    rounds: { type: 'string', default: '5' },
+    case: { type: 'string', default: Object.keys(CASES).join() },
+    dir: { type: 'string', default: tmpdir() },
+    redis: { type: 'string' },
   },
 });
-const rounds = Number(values.rounds);
-const cases = values.case.split(',');
-if (builds.length < 2 || !(rounds >= 1) || !cases.every((name) => name === 'start' || name in REQUESTS)) {
-  console.error('usage: node bench/builds.mjs [--rounds N] [--case start,P1,P2,P3] BUILD BUILD...');
+const wanted = values.case.split(',');
+if (!(values.rounds >= 1) || !positionals.every(existsSync) || !wanted.every((name) => name in CASES)) {
+  const flags = `[--quick] [--rounds N] [--case ${Object.keys(CASES).join()}] [--dir DIR] [--redis PATH]`;
+  console.error(`usage: node bench/builds.mjs ${flags} [BUILD...]`);
   process.exit(2);
 }
 
-const processes = new Processes(process.execPath, tmpdir());
-for (const name of cases) {
-  report(name, name === 'start' ? await measureStarts() : await measureProduce(name));
+const builds =
+  positionals.length > 0 ? positionals.map((path) => ({ label: path, path: resolve(path) })) : usualBuilds();
+// --quick only shows that the cases run: one cold round with a twentieth of the work.
+const share = values.quick ? 0.05 : 1;
+const tools = { processes: new Processes(process.execPath, values.dir), redis: values.redis, share };
+console.log(`Node ${process.version}`);
+for (const name of wanted) {
+  const { title, sides: begin, warmRounds = 1, roundsMax = Number.POSITIVE_INFINITY } = CASES[name];
+  const sides = await begin(builds, tools);
+  const turns = values.quick
+    ? { rounds: 1, warmRounds: 0 }
+    : { rounds: Math.min(values.rounds, roundsMax), warmRounds };
+  const results = await inTurns(sides, turns, (side) => side.measure());
+  for (const side of sides) await side.end?.();
+  report(`${name}: ${title}`, results);
 }
 
-async function measureStarts() {
-  const samples = builds.map(() => []);
-  for (let round = -1; round < rounds; round++) {
-    for (const [index, build] of builds.entries()) {
-      const server = await start(build, processes.folder(`start-${index}`));
-      const cpuMs = cpuMicroseconds(server) / 1000;
-      await sleep(300);
-      if (round >= 0) samples[index].push({ readyMs: server.readyMs, cpuMs, idleMiB: residentMiB(server) });
-      await processes.stop(server);
-    }
-  }
-  return samples;
+function usualBuilds() {
+  const { commit } = RELEASES.at(-1);
+  return [
+    { label: commit, path: join(buildRelease(commit), 'dist', 'sidelog.cjs') },
+    { label: 'this build', path: product },
+  ];
 }
 
-async function measureProduce(name) {
-  const folders = builds.map((_, index) => processes.folder(`${name}-${index}`));
-  const servers = await Promise.all(builds.map((build, index) => start(build, folders[index])));
-  const samples = builds.map(() => []);
-  const total = REQUESTS[name];
-  for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
-    for (const [index, server] of servers.entries()) {
-      const before = cpuMicroseconds(server);
-      const load = { ...PRODUCE[name], total, port: server.port, log: 'default', hello: true, warmMs: 0 };
-      const { rps } = await processes.client('load.mjs', { ...load, runMs: 0 });
-      const cpuMicrosecondsPerRecord = (cpuMicroseconds(server) - before) / total;
-      if (round >= 0) samples[index].push({ recordsPerSecond: rps, cpuMicrosecondsPerRecord });
-    }
-  }
-  await processes.stop(...servers);
-  for (const folder of folders) rmSync(folder, { recursive: true });
-  return samples;
-}
-
-function start(build, data) {
-  const options = ['--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'warn'];
-  return processes.serve([build, 'serve', ...options]);
-}
-
-function report(name, samples) {
-  for (const figure of Object.keys(samples[0][0])) {
-    console.log(`${name} ${figure}`);
-    for (const [index, build] of builds.entries()) {
-      const ratios = samples[index].map((sample, round) => sample[figure] / samples[0][round][figure]);
+function report(title, results) {
+  console.log(`\n${title}`);
+  for (const figure of Object.keys(results[0].samples[0])) {
+    console.log(`  ${figure}`);
+    for (const [index, { label, samples }] of results.entries()) {
+      if (!(figure in samples[0])) continue;
+      const ratios = samples.map((sample, round) => sample[figure] / results[0].samples[round][figure]);
       ratios.sort((a, b) => a - b);
       const [low, middle, high] = [0, ratios.length >> 1, -1].map((at) => ratios.at(at).toFixed(2));
-      const value = median(samples[index], figure).toFixed(2).padStart(10);
-      console.log(`${value}  ratio ${middle} (${low} to ${high})  ${build}`);
+      const ratio = index > 0 && ratios.every(Number.isFinite) ? `${middle} (${low} to ${high})` : '';
+      console.log(`${rounded(median(samples, figure)).padStart(12)}  ${ratio.padEnd(21)} ${label}`);
     }
   }
 }

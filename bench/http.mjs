@@ -23,7 +23,7 @@ export const HTTP = {
   H5: { what: 'read 1,000 JSON records', path: '/v1/logs/default/records', records: 1000 },
 };
 
-function requestOf(path, body) {
+export function requestOf(path, body) {
   if (body === undefined) return `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
   const headers = `Host: localhost\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
   return `POST ${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`;
@@ -40,7 +40,7 @@ function processorUs({ child }) {
 }
 
 /** Fills the log, and resolves with the request for which the bare loop sends as many bytes. */
-async function fill({ port }, { path, records }) {
+export async function fill({ port }, { path, records }) {
   const base = `http://127.0.0.1:${port}`;
   await fetch(`${base}/v1/logs/default/records`, { method: 'POST', body: `${VALUE}\n`.repeat(records) });
   const { byteLength } = await (await fetch(base + path)).arrayBuffer();

@@ -6,9 +6,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { cpuMicroseconds, freeAddress, product } from './processes.mjs';
 
 /** Resolves with the server's process, port and address. `end` stops it and removes its data. */
-export async function startNode(processes, { flags = [], data = processes.newFolder() } = {}) {
+export async function startNode(processes, options = {}) {
+  const { flags = [], data = processes.newFolder(), build = product, preload } = options;
+  const program = preload === undefined ? [build] : ['--require', preload, build];
   const own = ['--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'error'];
-  const server = await processes.serve([product, 'serve', ...own, ...flags]);
+  const server = await processes.serve([...program, 'serve', ...own, ...flags]);
   const end = async () => {
     await processes.stop(server);
     rmSync(data, { recursive: true });

@@ -24,7 +24,7 @@ export async function clusters(processes, { nats }) {
   return [sidelog, await startJetStream(processes, nats, true), await startJetStream(processes, nats, false)];
 }
 
-async function startRedis(processes, program) {
+export async function startRedis(processes, program) {
   const data = processes.newFolder();
   const port = portOf(await freeAddress());
   const server = processes.start(program, [

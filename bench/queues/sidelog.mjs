@@ -4,8 +4,6 @@ import { buildBatch, FRAME_HEADER_SIZE, frame, opening, produceFrame } from '../
 import { product } from '../processes.mjs';
 import { openLine, VALUE } from './line.mjs';
 
-const { connect } = createRequire(import.meta.url)(product);
-
 const CLAIM = 0x43;
 const SETTLE = 0x44;
 const FEATURE_GROUPS = 2;
@@ -57,7 +55,8 @@ function open(port) {
   };
 }
 
-export async function openQueue({ ports: [port], log = 'default', group }) {
+export async function openQueue({ ports: [port], log = 'default', group, build = product }) {
+  const { connect } = createRequire(import.meta.url)(build);
   const admin = await connect(`127.0.0.1:${port}`);
   const head = names(log, group);
   const ask = open(port);
