@@ -4,6 +4,7 @@ import { Adoption, type AdoptionResult } from './adoption.ts';
 import type { Claim } from './claim.ts';
 import { type InstanceView, listInstances, RENEW_MS } from './markers.ts';
 import type { PoolPorts } from './ports.ts';
+import type { PoolCounts } from './status.ts';
 
 /** An adopted instance that delivers nothing for so long makes way for one that waits. */
 export const TURN_MS = 600_000;
@@ -13,13 +14,7 @@ export const TURN_MS = 600_000;
  */
 const RECOVERY_MS = 50_000;
 
-export interface PoolCounts {
-  /** Instances that somebody runs or has adopted. */
-  readonly held: number;
-  /** Those that have gone, and that nobody has adopted yet. */
-  readonly waiting: number;
-  readonly parked: number;
-}
+
 
 type OwnView = Pick<Claim, 'instance' | 'steadySinceMs'>;
 

@@ -4,6 +4,7 @@
 // Invariant: a marker is deleted only after a higher one, or `drained`, was created. So a prefix with
 // undelivered records can always be found.
 import { StoreError } from '../bucket/store.ts';
+import { eraseData } from './erase.ts';
 import {
   DRAINED_KEY,
   type InstanceView,
@@ -66,7 +67,7 @@ export class Claim {
    * whoever finds its marker then goes on.
    */
   async erase(): Promise<void> {
-    const { store, eraseData } = this.#ports;
+    const { store } = this.#ports;
     const own = storeOf(store, this.instance);
     // A prefix that is half deleted could not be told from a damaged one.
     await own.create(DRAINED_KEY, markerBytes(this.#holder));

@@ -4,18 +4,14 @@
 // Invariant: an instance's fence comes before its first marker, and that before its first ack. So every adopter
 // fences after the instance, which never takes its prefix back.
 import { StoreError } from '../bucket/store.ts';
-import { Adopter, type PoolCounts } from './adopter.ts';
+import { Adopter } from './adopter.ts';
 import { unsentText } from './adoption.ts';
 import { Claim, RETRY_MS } from './claim.ts';
 import { instanceId, storeOf } from './markers.ts';
 import type { Backlog, MemberPorts, OwnNode } from './ports.ts';
+import type { PoolStatus } from './status.ts';
 
-export interface PoolStatus extends PoolCounts {
-  readonly instance: string;
-  /** The instance whose backlog this one is delivering; '' = none. */
-  readonly adopted: string;
-  readonly adoptedUnsent: number;
-}
+
 
 interface Instance {
   readonly claim: Claim;
@@ -124,7 +120,7 @@ export class PoolMember {
 
 /** '' if nothing is. */
 function whatIsLeft(backlog: Backlog | null): string {
-  if (backlog === null) return 'it did not stop in time';
+  if (backlog === null) return 'its backlog is not known';
   const { unsent, obstacles } = backlog;
   return [...(unsent > 0 ? [unsentText(unsent)] : []), ...obstacles].join('; ');
 }

@@ -44,8 +44,7 @@ export interface PoolPorts {
   readonly logEvent: LogEvent;
   /** Takes the prefix over. Rejects with AdoptionError or StoreError, also when the signal is aborted. */
   adopt(instance: string, store: ObjectStore, signal: AbortSignal): Promise<AdoptedNode>;
-  /** Deletes a node's objects but for its fences. Rejects with StoreError. */
-  eraseData(store: ObjectStore): Promise<void>;
+  
 }
 
 /** The node that serves this instance's clients. */

@@ -10,8 +10,8 @@ export const poolBugs: readonly Patch[] = [
   },
   {
     file: 'src/pool/member.ts',
-    find: "if (backlog === null) return 'it did not stop in time';",
-    replace: "if (backlog === null) return MUT('unknown-backlog-is-none') ? '' : 'it did not stop in time';",
+    find: "if (backlog === null) return 'its backlog is not known';",
+    replace: "if (backlog === null) return MUT('unknown-backlog-is-none') ? '' : 'its backlog is not known';",
   },
   {
     file: 'src/pool/member.ts',
@@ -51,6 +51,11 @@ export const poolBugs: readonly Patch[] = [
     file: 'src/pool/claim.ts',
     find: 'if (found === null ||',
     replace: "if (MUT('own-marker-is-a-strangers') || found === null ||",
+  },
+  {
+    file: 'src/pool/erase.ts',
+    find: 'return !isFence &&',
+    replace: "return (MUT('fences-are-deleted') || !isFence) &&",
   },
   {
     file: 'src/pool/adopter.ts',

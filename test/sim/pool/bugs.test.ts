@@ -19,6 +19,7 @@ const CHECKS = {
   'markers-go-before-data': 'tidy',
   'marker-goes-before-the-next': 'lost',
   'own-marker-is-a-strangers': 'needless',
+  'fences-are-deleted': 'lost',
   'outage-makes-all-dead': 'needless',
   'stuck-instance-blocks-others': 'progress',
 };
@@ -34,7 +35,7 @@ for (const [bug, check] of Object.entries(CHECKS)) {
     const run = await worlds;
     let seed = 1;
     while (seed <= SEEDS_MAX && !(await run(bug, seed))?.startsWith(`${check}:`)) seed++;
-    console.log(`# ${bug}: seed ${seed}`);
+    
     assert.ok(seed <= SEEDS_MAX, 'no world has noticed it');
   });
 }

@@ -1,5 +1,6 @@
 // A node on a prefix, reduced to what a pool sees of it: numbered packs that are created once, a fence for each
 // start, an ack after its pack, and a forward. The bucket's own rules have worlds of their own.
+import { FENCE_SIZE } from '../../../src/bucket/format/objects.ts';
 import { type ObjectStore, StoreError } from '../../../src/bucket/store.ts';
 import { AdoptionError, type Backlog } from '../../../src/pool/ports.ts';
 import type { Host } from './host.ts';
@@ -16,14 +17,6 @@ export type Endpoint = (record: string) => 'accepted' | 'refused' | 'away';
 
 export function isFence(bytes: Uint8Array): boolean {
   return JSON.parse(bytes.toString()).isFence === true;
-}
-
-/** In any order, as parallel requests would. */
-export async function eraseData(host: Host, store: ObjectStore): Promise<void> {
-  for (const { key } of host.site.prng.shuffle(await store.list('packs/'))) {
-    const bytes = await store.get(key);
-    if (bytes !== null && !isFence(bytes)) await store.delete(key);
-  }
 }
 
 export class ModelNode {
@@ -106,7 +99,7 @@ export class ModelNode {
   }
 
   async #create(pack: Pack, signal?: AbortSignal): Promise<boolean> {
-    const bytes = Buffer.from(JSON.stringify(pack));
+    const bytes = Buffer.from(JSON.stringify(pack).padEnd(pack.isFence ? FENCE_SIZE : FENCE_SIZE + 1));
     if ((await this.#insist(() => this.#store.create(this.#key, bytes), signal)) === 'created') return true;
     const found = await this.#insist(() => this.#store.get(this.#key), signal);
     return found !== null && bytes.equals(found);

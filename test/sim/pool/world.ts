@@ -5,7 +5,7 @@ import { PoolMember } from '../../../src/pool/member.ts';
 import type { MemberPorts, OwnNode, OwnStart, PoolPorts } from '../../../src/pool/ports.ts';
 import { Prng } from '../../support/prng.ts';
 import { Host, Site } from './host.ts';
-import { type Endpoint, eraseData, isFence, ModelNode } from './model-node.ts';
+import { type Endpoint, isFence, ModelNode } from './model-node.ts';
 
 const MINUTE_MS = 60_000;
 const FAULTS_MS = 60 * MINUTE_MS;
@@ -112,7 +112,7 @@ class World {
       sleep: (ms, signal) => host.sleep(ms, signal),
       newId: () => this.#prng.bytes(6).toString('hex'),
       logEvent: () => {},
-      eraseData: (store) => eraseData(host, store),
+      
       adopt: async (_, store, signal) => {
         const node = new ModelNode(host, store);
         await node.open(this.#endpoint, signal);

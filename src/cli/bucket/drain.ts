@@ -1,0 +1,103 @@
+// What `sidelog bucket drain` does.
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { StoreError } from '../../bucket/store.ts';
+import type { AdoptionResult } from '../../pool/adoption.ts';
+import { abandonedInstances, type DrainOptions, drainInstances } from '../../pool/drain.ts';
+import type { LogEvent } from '../../replica/context.ts';
+import { loadSettings, SettingError, type Settings } from '../../start/config.ts';
+import { forwardsOf } from '../../start/forwards/build.ts';
+import { createLogger } from '../../text/logger.ts';
+import { printable } from '../../text/printable.ts';
+import { type ClosableStore, storeAt } from '../../wiring/bucket.ts';
+import { poolPorts } from '../../wiring/pool/ports.ts';
+import { durationOption } from '../amounts.ts';
+import { CliError, type CommandInput, Exit, type ExitCode, type OptionValues } from '../command.ts';
+import { leaveSignals } from '../interrupt.ts';
+import { counted, printResult, wantsJson } from '../output.ts';
+import { writeStdout } from '../stdout.ts';
+
+const PATIENCE_MS_DEFAULT = 60_000;
+
+export async function drain({ values, operands: [url] }: CommandInput): Promise<ExitCode> {
+  const stopped = new AbortController();
+  const options: DrainOptions = {
+    signal: stopped.signal,
+    patienceMs: durationOption(values, 'timeout') ?? PATIENCE_MS_DEFAULT,
+    retriesDead: values['retry-dead'] === true,
+    discard: (values.discard ?? []) as string[],
+  };
+  const { settings, store } = prepare(values, url!);
+  leaveSignals();
+  // A second signal ends the process.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stopped.abort());
+  try {
+    const results = await drainAll(store, settings, options, values);
+    const open = results.filter(({ outcome }) => outcome === 'left' || outcome === 'parked');
+    if (stopped.signal.aborted) return Exit.interrupted;
+    if (open.length === 0) return Exit.ok;
+    throw new CliError(`${counted(open.length, 'instance')} could not be drained; see sidelog bucket drain --help`);
+  } catch (error) {
+    throw error instanceof StoreError ? new CliError(error.message) : error;
+  } finally {
+    store.close();
+  }
+}
+
+function prepare(values: OptionValues, url: string): { settings: Settings; store: ClosableStore } {
+  try {
+    const settings = loadSettings(values, process.env);
+    // Without any, it would only park what the next instance could deliver.
+    if (forwardsOf(settings).length === 0) {
+      throw new SettingError("give the pool's forwards, with --config or --forward as for sidelog serve");
+    }
+    return { settings, store: storeAt(url) };
+  } catch (error) {
+    throw error instanceof SettingError ? new CliError(error.message, Exit.usage) : error;
+  }
+}
+
+async function drainAll(
+  store: ClosableStore,
+  settings: Settings,
+  options: DrainOptions,
+  values: OptionValues,
+): Promise<AdoptionResult[]> {
+  const views = await abandonedInstances({ store });
+  const unknown = options.discard.find((name) => !views.some(({ instance }) => instance === name));
+  if (unknown !== undefined) {
+    throw new CliError(`--discard ${printable(unknown)}: the pool has no such instance, or somebody holds it`);
+  }
+  if (views.length === 0 && !wantsJson(values)) void writeStdout(`No instance of ${store.url} needs draining.\n`);
+  const folder = await makeFolder(values['data-dir'] === undefined ? tmpdir() : settings.dataDir);
+  const results: AdoptionResult[] = [];
+  try {
+    const ports = poolPorts(store, settings, folder, warningsToStderr());
+    for await (const result of drainInstances(ports, views, options)) {
+      results.push(result);
+      printResult(values, result, printable(describe(result)));
+    }
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+  return results;
+}
+
+function makeFolder(parent: string): Promise<string> {
+  return mkdtemp(join(parent, 'sidelog-drain-')).catch((error: Error) => {
+    throw new CliError(`no folder for the downloads (${error.message}): give a --data-dir that exists`);
+  });
+}
+
+function warningsToStderr(): LogEvent {
+  const write = (line: string): boolean => process.stderr.write(line) || true;
+  const logger = createLogger(write, process.stderr.isTTY === true ? 'pretty' : 'json', 'warn');
+  return (level, event, fields) => logger.log(level, event, fields);
+}
+
+function describe({ instance, outcome, reason }: AdoptionResult): string {
+  if (outcome === 'taken') return `${instance}: another has adopted it.`;
+  if (outcome === 'drained') return `${instance}: drained${reason && `, and discarded although ${reason}`}.`;
+  return `${instance}: ${outcome}, because ${reason}.`;
+}

@@ -1,0 +1,155 @@
+// A sidecar in a pool. To its process it is one sidecar; inside, each instance is a sidecar of its own, on a new
+// prefix and in a new folder of the data directory. Loaded only with `--bucket-pool`.
+//
+// Invariant: nothing in those folders is needed again, since each ack has waited for the bucket.
+import { existsSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { StoreError } from './bucket/store.ts';
+import { addedSince, extentsOf, measure } from './pool/backlog.ts';
+import { PoolMember } from './pool/member.ts';
+import type { Backlog, OwnNode, OwnStart } from './pool/ports.ts';
+import { POOL_REFUSALS } from './pool/refusals.ts';
+import type { LogEvent } from './replica/context.ts';
+import { lockDirectory } from './segment/lock.ts';
+import { type Sidecar, startSidecar } from './sidecar.ts';
+import { SettingError, type Settings } from './start/config.ts';
+import { makeDataDirectory, StartError } from './start/start-checks.ts';
+import type { Logger } from './text/logger.ts';
+import { parseAddress } from './text/units.ts';
+import { type ClosableStore, storeAt } from './wiring/bucket.ts';
+import { poolPorts } from './wiring/pool/ports.ts';
+import { within } from './wiring/within.ts';
+
+/** For a step of a stop, however short the grace is. */
+const STEP_MS = 1_000;
+
+/** Rejects as `startSidecar` does. */
+export async function startPooledSidecar(settings: Settings, logger: Logger): Promise<Sidecar> {
+  const { dataDir, bucketPool } = settings;
+  const store = storeAt(bucketPool!);
+  makeDataDirectory(dataDir);
+  if (existsSync(join(dataDir, 'node.json'))) {
+    throw new SettingError(`--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`);
+  }
+  const lock = await lockDirectory(dataDir);
+  const sidecar = new PooledSidecar(settings, logger, store, () => lock.release());
+  try {
+    await sidecar.start();
+    return sidecar;
+  } catch (error) {
+    store.close();
+    await lock.release();
+    throw error;
+  }
+}
+
+class PooledSidecar implements Sidecar {
+  readonly isPooled = true;
+  readonly peers = null;
+  /** A successor is no reason to end. A new instance that cannot start is. */
+  readonly bucket = { isComplete: true, onGiveUp: (_reason: string): void => {} };
+  readonly #settings: Settings;
+  readonly #logger: Logger;
+  readonly #store: ClosableStore;
+  readonly #unlock: () => Promise<void>;
+  readonly #folder: string;
+  readonly #member: PoolMember;
+  /** The newest that has started. */
+  #current: Sidecar | undefined;
+  #isDiskStuck = false;
+
+  constructor(settings: Settings, logger: Logger, store: ClosableStore, unlock: () => Promise<void>) {
+    this.#settings = settings;
+    this.#logger = logger;
+    this.#store = store;
+    this.#unlock = unlock;
+    this.#folder = join(settings.dataDir, 'pool-instances');
+    const logEvent: LogEvent = (level, event, fields) => logger.log(level, event, fields);
+    const ports = {
+      ...poolPorts(store, settings, this.#folder, logEvent),
+      startOwn: (start: OwnStart) => this.#startOwn(start),
+      onFailure: (error: unknown) => this.#giveUp(error),
+    };
+    this.#member = new PoolMember(ports, settings.nodeName);
+  }
+
+  get ready(): Sidecar['ready'] {
+    return this.#current!.ready;
+  }
+
+  get node(): Sidecar['node'] {
+    return this.#current!.node;
+  }
+
+  get forwards(): Sidecar['forwards'] {
+    return this.#current!.forwards;
+  }
+
+  get clientCount(): number {
+    return this.#current!.clientCount;
+  }
+
+  reload(): Promise<void> {
+    return this.#current!.reload();
+  }
+
+  async start(): Promise<void> {
+    await rm(this.#folder, { recursive: true, force: true });
+    await mkdir(this.#folder, { mode: 0o700 });
+    await this.#member.start();
+  }
+
+  async stop(): Promise<boolean> {
+    const stopped = this.#member.stop();
+    // One grace is for the node, and one for its prefix.
+    await within(2 * Math.max(this.#settings.shutdownGrace, STEP_MS), stopped);
+    // Whatever this cuts short, another finishes once the marker is stale.
+    this.#store.close();
+    if (!(await within(2 * STEP_MS, stopped)) || this.#isDiskStuck) return false;
+    await this.#unlock();
+    return true;
+  }
+
+  async #startOwn({ instance, store, announce, onFenced }: OwnStart): Promise<OwnNode> {
+    const dataDir = join(this.#folder, instance);
+    // A port that the system has chosen is kept.
+    const listen = this.#current === undefined ? this.#settings.listen : parseAddress(this.ready.address);
+    const sidecar = await startSidecar({ ...this.#settings, dataDir, listen, bucket: store.url }, this.#logger, {
+      handlers: POOL_REFUSALS,
+      status: () => this.#member.status,
+      join: ({ owner }) => {
+        owner.onFenced = onFenced;
+        return announce().catch((error: unknown) => {
+          throw error instanceof StoreError ? new StartError(error.message) : error;
+        });
+      },
+    });
+    this.#current = sidecar;
+    return { stop: () => this.#stopOwn(sidecar, dataDir) };
+  }
+
+/** Only a running node can tell its backlog, so what comes in between counts as unsent. */
+async #stopOwn(sidecar: Sidecar, dataDir: string): Promise<Backlog | null> {
+  const measuring = measure(sidecar.node, sidecar.forwards);
+  const measured = (await within(STEP_MS, measuring)) ? await measuring : null;
+  if (!(await sidecar.stop())) {
+ this.#isDiskStuck = true;
+ return null;
+}
+  // What cannot be removed now goes at the next start.
+  await rm(dataDir, { recursive: true, force: true }).catch(() => undefined);
+  if (measured === null) return null;
+  const { unsent, obstacles } = measured.backlog;
+  const added = addedSince(measured.extents, extentsOf(sidecar.node));
+  return Number.isNaN(added) ? null : { unsent: unsent + added, obstacles };
+}
+
+  #giveUp(error: unknown): void {
+    const reason = (error as Error).message;
+    const effect = 'this process ends; what it has acked is in the bucket';
+    this.#logger.log('error', 'new instance did not start', { reason, effect });
+    this.bucket.isComplete = false;
+    this.bucket.onGiveUp(reason);
+  }
+}

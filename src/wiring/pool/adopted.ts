@@ -1,0 +1,145 @@
+// The second node of a process: it has no listener, is filled from another instance's prefix, and runs this
+// process's forwards on it.
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm } from 'node:fs/promises';
+import { BadObjectError, BucketError, EndedError } from '../../bucket/errors.ts';
+import { BucketOwner } from '../../bucket/owner.ts';
+import { BUCKET_LIMITS } from '../../bucket/ports.ts';
+import type { Forwards } from '../../forward/forwards.ts';
+import { DiskError } from '../../index/disk.ts';
+import { IdentityError, openIdentity } from '../../node/identity.ts';
+import { Node } from '../../node/node.ts';
+import { measure } from '../../pool/backlog.ts';
+import { type AdoptedNode, AdoptionError, type Backlog } from '../../pool/ports.ts';
+import type { LogEvent } from '../../replica/context.ts';
+import { NodeDisk } from '../../segment/node-disk.ts';
+import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { NodeService } from '../../serve/service.ts';
+import { SettingError, type Settings } from '../../start/config.ts';
+import { attachForwards } from '../../start/forwarding.ts';
+import { forwardsOf } from '../../start/forwards/build.ts';
+import { Turn } from '../../tls/turn.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import { bucketPorts, type ClosableStore, INTERVAL_MS } from '../bucket.ts';
+import { nodeConfig } from '../from-settings.ts';
+import { within } from '../within.ts';
+
+const TICK_MS = 50;
+/** It takes its files from those that the process's own node leaves over. */
+const OPEN_LOGS_MAX = 16;
+/** For the answers under way, whose requests would else be repeated. */
+const FINISH_MS = 400;
+/** A takeover is given up when the store has failed for so long. */
+const AWAY_MS = 60_000;
+const NOT_KNOWN: Backlog = { unsent: 1, obstacles: [] };
+
+export class Adopted implements AdoptedNode {
+  readonly #settings: Settings;
+  readonly #store: ClosableStore;
+  readonly #logEvent: LogEvent;
+  #owner: BucketOwner | null = null;
+  #node: Node | null = null;
+  #forwards: Forwards | null = null;
+  #ticking: NodeJS.Timeout | undefined;
+
+  /** `settings.dataDir` is its own, and lies in a directory that the process has locked or made. */
+  constructor(settings: Settings, store: ClosableStore, logEvent: LogEvent) {
+    this.#settings = settings;
+    this.#store = store;
+    this.#logEvent = logEvent;
+  }
+
+  get isFenced(): boolean {
+    return this.#owner!.fenced !== '';
+  }
+
+  /** Rejects with AdoptionError, and is closed then. */
+  async open(signal: AbortSignal): Promise<void> {
+    const end = (): void => this.#endBucket();
+    signal.addEventListener('abort', end);
+    try {
+      await this.#start(signal);
+    } catch (error) {
+      const problem = this.#owner?.status.problem;
+      await this.close();
+      throw adoptionErrorOf(error, problem);
+    } finally {
+      signal.removeEventListener('abort', end);
+    }
+  }
+
+  async backlog(): Promise<Backlog> {
+    return (await measure(this.#node!, this.#forwards!))?.backlog ?? NOT_KNOWN;
+  }
+
+  async retryDead(): Promise<void> {
+    const forwards = this.#forwards!;
+    try {
+      for (const { name } of forwards.configured) await forwards.retryDead(SERVER_IDENTITY, name, {});
+    } catch (error) {
+      throw adoptionErrorOf(error);
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#forwards !== null) await within(FINISH_MS, this.#forwards.finish());
+    this.#forwards?.stop();
+    // It has acked nothing, so nothing needs to be shipped.
+    this.#endBucket();
+    await this.#node?.stop(0);
+    clearInterval(this.#ticking);
+    // What cannot be removed now goes at the next start.
+    await rm(this.#settings.dataDir, { recursive: true, force: true }).catch(() => undefined);
+  }
+
+  async #start(signal: AbortSignal): Promise<void> {
+    const settings = this.#settings;
+    await mkdir(settings.dataDir, { mode: 0o700 });
+    if (signal.aborted) throw new EndedError();
+    const disk = new NodeDisk(settings.dataDir, settings.indexBackend);
+    const ports = bucketPorts(this.#store, disk, this.#logEvent);
+    const intervalMs = settings.bucketInterval ?? INTERVAL_MS.bucket;
+    const owner = new BucketOwner(ports, { ack: 'bucket', intervalMs, limits: BUCKET_LIMITS });
+    this.#owner = owner;
+    await this.#takeOver(owner);
+    const identity = await openIdentity(disk, randomBytes, true, () => {});
+    const config = { ...nodeConfig(settings, identity, 0, OPEN_LOGS_MAX), createDefault: false, ballastBytes: 0 };
+    const { defer } = new Turn();
+    const node = await Node.start({ ...ports, defer, onMemoryPause: () => {}, offsite: owner.offsite }, config);
+    this.#node = node;
+    owner.attach(node);
+    const service = new NodeService(node, { cluster: config });
+    const configured = forwardsOf(settings);
+    this.#forwards = await attachForwards(node, service, configured).catch((error: unknown) => {
+      // It has stopped the node.
+      this.#node = null;
+      throw error;
+    });
+    this.#ticking = setInterval(() => node.tick(), TICK_MS);
+    await this.#forwards.begin();
+  }
+
+  async #takeOver(owner: BucketOwner): Promise<void> {
+    let answeredMs = performance.now();
+    const watch = setInterval(() => {
+      if (owner.status.problem === '') answeredMs = performance.now();
+      if (performance.now() - answeredMs > AWAY_MS) this.#endBucket();
+    }, 1000);
+    await owner.start().finally(() => clearInterval(watch));
+  }
+
+  #endBucket(): void {
+    this.#owner?.end();
+    this.#store.close();
+  }
+}
+
+/** `problem`: what the store last failed with. Anything that is not the world's fault is returned as it is. */
+function adoptionErrorOf(error: unknown, problem = ''): unknown {
+  if (error instanceof EndedError) return new AdoptionError(problem || 'the takeover was broken off', false);
+  const isExpected = [BucketError, DiskError, IdentityError, ProtocolError, SettingError].some(
+    (kind) => error instanceof kind,
+  );
+  if (!isExpected && (error as NodeJS.ErrnoException).syscall === undefined) return error;
+  return new AdoptionError((error as Error).message, error instanceof BadObjectError);
+}
