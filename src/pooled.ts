@@ -30,7 +30,9 @@ export async function startPooledSidecar(settings: Settings, logger: Logger): Pr
   const store = storeAt(bucketPool!);
   makeDataDirectory(dataDir);
   if (existsSync(join(dataDir, 'node.json'))) {
-    throw new SettingError(`--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`);
+    throw new SettingError(
+      `--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`,
+    );
   }
   const lock = await lockDirectory(dataDir);
   const sidecar = new PooledSidecar(settings, logger, store, () => lock.release());
@@ -115,35 +117,39 @@ class PooledSidecar implements Sidecar {
     const dataDir = join(this.#folder, instance);
     // A port that the system has chosen is kept.
     const listen = this.#current === undefined ? this.#settings.listen : parseAddress(this.ready.address);
-    const sidecar = await startSidecar({ ...this.#settings, dataDir, listen, bucket: store.url }, this.#logger, {
-      handlers: POOL_REFUSALS,
-      status: () => this.#member.status,
-      join: ({ owner }) => {
-        owner.onFenced = onFenced;
-        return announce().catch((error: unknown) => {
-          throw error instanceof StoreError ? new StartError(error.message) : error;
-        });
+    const sidecar = await startSidecar(
+      { ...this.#settings, dataDir, listen, bucket: store.url },
+      this.#logger,
+      {
+        handlers: POOL_REFUSALS,
+        status: () => this.#member.status,
+        join: ({ owner }) => {
+          owner.onFenced = onFenced;
+          return announce().catch((error: unknown) => {
+            throw error instanceof StoreError ? new StartError(error.message) : error;
+          });
+        },
       },
-    });
+    );
     this.#current = sidecar;
     return { stop: () => this.#stopOwn(sidecar, dataDir) };
   }
 
-/** Only a running node can tell its backlog, so what comes in between counts as unsent. */
-async #stopOwn(sidecar: Sidecar, dataDir: string): Promise<Backlog | null> {
-  const measuring = measure(sidecar.node, sidecar.forwards);
-  const measured = (await within(STEP_MS, measuring)) ? await measuring : null;
-  if (!(await sidecar.stop())) {
- this.#isDiskStuck = true;
- return null;
-}
-  // What cannot be removed now goes at the next start.
-  await rm(dataDir, { recursive: true, force: true }).catch(() => undefined);
-  if (measured === null) return null;
-  const { unsent, obstacles } = measured.backlog;
-  const added = addedSince(measured.extents, extentsOf(sidecar.node));
-  return Number.isNaN(added) ? null : { unsent: unsent + added, obstacles };
-}
+  /** Only a running node can tell its backlog, so what comes in between counts as unsent. */
+  async #stopOwn(sidecar: Sidecar, dataDir: string): Promise<Backlog | null> {
+    const measuring = measure(sidecar.node, sidecar.forwards);
+    const measured = (await within(STEP_MS, measuring)) ? await measuring : null;
+    if (!(await sidecar.stop())) {
+      this.#isDiskStuck = true;
+      return null;
+    }
+    // What cannot be removed now goes at the next start.
+    await rm(dataDir, { recursive: true, force: true }).catch(() => undefined);
+    if (measured === null) return null;
+    const { unsent, obstacles } = measured.backlog;
+    const added = addedSince(measured.extents, extentsOf(sidecar.node));
+    return Number.isNaN(added) ? null : { unsent: unsent + added, obstacles };
+  }
 
   #giveUp(error: unknown): void {
     const reason = (error as Error).message;

@@ -14,8 +14,6 @@ export const TURN_MS = 600_000;
  */
 const RECOVERY_MS = 50_000;
 
-
-
 type OwnView = Pick<Claim, 'instance' | 'steadySinceMs'>;
 
 export class Adopter {

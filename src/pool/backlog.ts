@@ -62,7 +62,9 @@ export function backlogOf(logs: readonly LogExtent[], forwards: readonly Standin
     if (state !== 'unconfigured') unsent += Number.isNaN(behind) ? 1 : behind + resending;
     else if (behind !== 0) obstacles.push(`the forward ${name} is not in the settings, and is behind`);
     if (deadWaiting > 0 && !isForwarded(deadLetterLog)) {
-      obstacles.push(`the forward ${name} has ${deadWaiting} dead ${deadWaiting === 1 ? 'letter' : 'letters'}`);
+      obstacles.push(
+        `the forward ${name} has ${deadWaiting} dead ${deadWaiting === 1 ? 'letter' : 'letters'}`,
+      );
     }
   }
   return { unsent, obstacles };

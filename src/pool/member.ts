@@ -11,8 +11,6 @@ import { instanceId, storeOf } from './markers.ts';
 import type { Backlog, MemberPorts, OwnNode } from './ports.ts';
 import type { PoolStatus } from './status.ts';
 
-
-
 interface Instance {
   readonly claim: Claim;
   readonly node: OwnNode;

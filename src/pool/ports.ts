@@ -44,7 +44,6 @@ export interface PoolPorts {
   readonly logEvent: LogEvent;
   /** Takes the prefix over. Rejects with AdoptionError or StoreError, also when the signal is aborted. */
   adopt(instance: string, store: ObjectStore, signal: AbortSignal): Promise<AdoptedNode>;
-  
 }
 
 /** The node that serves this instance's clients. */

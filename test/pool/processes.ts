@@ -26,7 +26,8 @@ export class Pool {
     this.endpoint = endpoint;
     endpoint.answer = ({ body, headers }, response) => {
       const [text, status] = [String(body), this.statusFor(String(body))];
-      if (status === 200) this.accepted.set(text, [...(this.accepted.get(text) ?? []), headers['idempotency-key']]);
+      if (status === 200)
+        this.accepted.set(text, [...(this.accepted.get(text) ?? []), headers['idempotency-key']]);
       response.writeHead(status).end();
     };
   }

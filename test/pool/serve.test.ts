@@ -119,7 +119,10 @@ test('records without a forward are parked, can be restored, and go only when di
   const { instance } = await poolStatusOf(server);
   await server.end();
   const parked = await pool.drain();
-  assert.equal([parked.code, JSON.parse(parked.stdout).reason], [1, 'the log default has records and no forward']);
+  assert.equal(
+    [parked.code, JSON.parse(parked.stdout).reason],
+    [1, 'the log default has records and no forward'],
+  );
   const dataDir = join(temporaryFolder(), 'copy');
   await run(['restore', `${pool.url}/instances/${instance}`, '--data-dir', dataDir], { env: pool.env });
   const copy = await serve({ dataDir });
@@ -164,7 +167,8 @@ test('groups, schedules and settings that do not fit are refused in words', asyn
     ['group', 'create', 'hooks', 'workers', ...to],
     ['produce', 'hooks', '--after', '1h', ...to],
   ];
-  for (const args of commands) assert.match((await run(args, { input: 'x\n' })).stderr, 'is in a pool', args[0]);
+  for (const args of commands)
+    assert.match((await run(args, { input: 'x\n' })).stderr, 'is in a pool', args[0]);
   const plain = await serve();
   await plain.end();
   const starts: [string[], string][] = [
@@ -177,7 +181,10 @@ test('groups, schedules and settings that do not fit are refused in words', asyn
     const all = ['serve', '--listen', '127.0.0.1:0', '--bucket-pool', pool.url, ...args];
     assert.match((await run(all, { env: pool.env, cwd: temporaryFolder() })).stderr, expected);
   }
-  assert.match((await run(['bucket', 'drain', pool.url], { env: pool.env })).stderr, "give the pool's forwards");
+  assert.match(
+    (await run(['bucket', 'drain', pool.url], { env: pool.env })).stderr,
+    "give the pool's forwards",
+  );
 });
 
 test.run();

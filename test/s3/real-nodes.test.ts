@@ -29,7 +29,8 @@ async function takeOverInTurns(prefix: Prefix): Promise<void> {
     const signal = (['SIGKILL', 'SIGTERM', null] as const)[round % 3]!;
     if (signal !== null) await former.end(signal);
     owner = await prefix.serve();
-    if (signal === null) assert.not.ok((await post(former, 'default', 'late')).ok, 'the former owner is fenced');
+    if (signal === null)
+      assert.not.ok((await post(former, 'default', 'late')).ok, 'the former owner is fenced');
     await former.end('SIGKILL');
     rmSync(former.dataDir, { recursive: true });
   }

@@ -3,7 +3,10 @@ import type { Command } from '../command.ts';
 import { JSON_OPTION } from '../output.ts';
 import { serveCommand } from '../serve.ts';
 
-const OF_SERVE = Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }]);
+const OF_SERVE = Object.entries(serveCommand.options).map(([name, spec]) => [
+  name,
+  { ...spec, unlisted: true },
+]);
 
 export const drainCommand: Command = {
   name: 'bucket drain',

@@ -37,7 +37,9 @@ export async function drain({ values, operands: [url] }: CommandInput): Promise<
     const open = results.filter(({ outcome }) => outcome === 'left' || outcome === 'parked');
     if (stopped.signal.aborted) return Exit.interrupted;
     if (open.length === 0) return Exit.ok;
-    throw new CliError(`${counted(open.length, 'instance')} could not be drained; see sidelog bucket drain --help`);
+    throw new CliError(
+      `${counted(open.length, 'instance')} could not be drained; see sidelog bucket drain --help`,
+    );
   } catch (error) {
     throw error instanceof StoreError ? new CliError(error.message) : error;
   } finally {
@@ -67,9 +69,12 @@ async function drainAll(
   const views = await abandonedInstances({ store });
   const unknown = options.discard.find((name) => !views.some(({ instance }) => instance === name));
   if (unknown !== undefined) {
-    throw new CliError(`--discard ${printable(unknown)}: the pool has no such instance, or somebody holds it`);
+    throw new CliError(
+      `--discard ${printable(unknown)}: the pool has no such instance, or somebody holds it`,
+    );
   }
-  if (views.length === 0 && !wantsJson(values)) void writeStdout(`No instance of ${store.url} needs draining.\n`);
+  if (views.length === 0 && !wantsJson(values))
+    void writeStdout(`No instance of ${store.url} needs draining.\n`);
   const folder = await makeFolder(values['data-dir'] === undefined ? tmpdir() : settings.dataDir);
   const results: AdoptionResult[] = [];
   try {

@@ -8,5 +8,7 @@ export function poolRows(pool: PoolStatus | null | undefined): string[][] {
   const { held, waiting, parked, adopted, adoptedUnsent } = pool;
   const counts = `${counted(held, 'instance')} held, ${waiting} waiting, ${parked} parked`;
   const rows = [['pool', parked === 0 ? counts : `${counts}: see "sidelog bucket drain --help"`]];
-  return adopted === '' ? rows : [...rows, ['', `adopted ${adopted}: ${counted(adoptedUnsent, 'record')} unsent`]];
+  return adopted === ''
+    ? rows
+    : [...rows, ['', `adopted ${adopted}: ${counted(adoptedUnsent, 'record')} unsent`]];
 }

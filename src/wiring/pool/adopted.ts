@@ -103,9 +103,16 @@ export class Adopted implements AdoptedNode {
     this.#owner = owner;
     await this.#takeOver(owner);
     const identity = await openIdentity(disk, randomBytes, true, () => {});
-    const config = { ...nodeConfig(settings, identity, 0, OPEN_LOGS_MAX), createDefault: false, ballastBytes: 0 };
+    const config = {
+      ...nodeConfig(settings, identity, 0, OPEN_LOGS_MAX),
+      createDefault: false,
+      ballastBytes: 0,
+    };
     const { defer } = new Turn();
-    const node = await Node.start({ ...ports, defer, onMemoryPause: () => {}, offsite: owner.offsite }, config);
+    const node = await Node.start(
+      { ...ports, defer, onMemoryPause: () => {}, offsite: owner.offsite },
+      config,
+    );
     this.#node = node;
     owner.attach(node);
     const service = new NodeService(node, { cluster: config });

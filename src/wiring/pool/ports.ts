@@ -13,7 +13,12 @@ import { Adopted } from './adopted.ts';
 const ID_SIZE = 8;
 
 /** Adopted nodes get their directories in `folder`. */
-export function poolPorts(store: ObjectStore, settings: Settings, folder: string, logEvent: LogEvent): PoolPorts {
+export function poolPorts(
+  store: ObjectStore,
+  settings: Settings,
+  folder: string,
+  logEvent: LogEvent,
+): PoolPorts {
   const newId = (): string => randomBytes(ID_SIZE).toString('hex');
   return {
     store,
@@ -22,7 +27,11 @@ export function poolPorts(store: ObjectStore, settings: Settings, folder: string
     clockMs: () => performance.now(),
     sleep: (ms, signal) => sleep(ms, undefined, { signal }).catch(() => undefined),
     async adopt(instance, { url }, signal) {
-      const own = { ...settings, nodeName: nodeNameOf(instance), dataDir: join(folder, `adopted-${newId()}`) };
+      const own = {
+        ...settings,
+        nodeName: nodeNameOf(instance),
+        dataDir: join(folder, `adopted-${newId()}`),
+      };
       const node = new Adopted(own, storeAt(url), (level, event, fields) =>
         logEvent(level, event, { adopted: instance, ...fields }),
       );

@@ -35,7 +35,7 @@ for (const [bug, check] of Object.entries(CHECKS)) {
     const run = await worlds;
     let seed = 1;
     while (seed <= SEEDS_MAX && !(await run(bug, seed))?.startsWith(`${check}:`)) seed++;
-    
+
     assert.ok(seed <= SEEDS_MAX, 'no world has noticed it');
   });
 }

@@ -112,7 +112,7 @@ class World {
       sleep: (ms, signal) => host.sleep(ms, signal),
       newId: () => this.#prng.bytes(6).toString('hex'),
       logEvent: () => {},
-      
+
       adopt: async (_, store, signal) => {
         const node = new ModelNode(host, store);
         await node.open(this.#endpoint, signal);
