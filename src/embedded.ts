@@ -15,7 +15,8 @@ export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar
   };
   const logger = createLogger(write, settings.logFormat === 'json' ? 'json' : 'pretty', settings.logLevel);
   for (const reason of doubts) logger.log('warn', 'check this setting', { reason });
-  const sidecar = await startSidecar(settings, logger);
+  const start = settings.bucketPool === null ? startSidecar : (await import('./pooled.ts')).startPooledSidecar;
+  const sidecar = await start(settings, logger);
   return {
     address: sidecar.ready.address,
     async stop() {

@@ -32,6 +32,9 @@ import type { SidecarFacts, Status } from './http/status.ts';
 import { createHttpServer } from './http/server.ts';
 import { checkAddresses } from './start/addresses.ts';
 import type { SidecarBucket } from './wiring/bucket.ts';
+import { within } from './wiring/within.ts';
+import type { PoolStatus } from './pool/status.ts';
+import type { Handlers } from './serve/service.ts';
 import { refuseWithoutBucket } from './node/bucket-note.ts';
 import type { Gossiping } from './start/gossiping.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
@@ -101,8 +104,10 @@ export interface Sidecar {
   readonly ready: ReadyInfo;
   readonly node: Node;
   readonly forwards: Forwards;
-  /** Null without `--bucket`. */
-  readonly bucket: SidecarBucket | null;
+  /** Null without `--bucket` and `--bucket-pool`. */
+  readonly bucket: Pick<SidecarBucket, 'isComplete' | 'onGiveUp'> | null;
+  /** What it leaves unsent is delivered by another instance. */
+  readonly isPooled?: boolean;
   /** The other nodes of the cluster; null when this one takes no peers. */
   readonly peers: Peers | null;
   /** Clients that are connected now; probes and scrapes are none. */
@@ -116,10 +121,19 @@ export interface Sidecar {
   reload(): Promise<void>;
 }
 
+/** What pooled.ts adds to a sidecar that is an instance of a pool. */
+export interface PoolSeat {
+  /** They replace those of the features. */
+  readonly handlers: Handlers;
+  status(): PoolStatus;
+  /** Awaited after the fence, and before anything is served. */
+  join(bucket: SidecarBucket): Promise<void>;
+}
+
 type Lock = Awaited<ReturnType<typeof lockDirectory>>;
 
 /** Starts a sidecar. Rejects with an error whose message is for the operator. */
-export async function startSidecar(given: Settings, logger: Logger): Promise<Sidecar> {
+export async function startSidecar(given: Settings, logger: Logger, seat?: PoolSeat): Promise<Sidecar> {
   checkPlatform();
   const paths = tlsPaths(given);
   const tls = paths === null ? null : await Watched.open(tlsSource(paths), logger);
@@ -144,7 +158,7 @@ export async function startSidecar(given: Settings, logger: Logger): Promise<Sid
   const probes = new ProbePort();
   try {
     await openProbes(probes, settings);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch, forwards, bucket);
+    return await bringUp(settings, logger, trust, access, probes, lock, watch, forwards, bucket, seat);
   } catch (error) {
     bucket.opened?.close();
     probes.close();
@@ -184,6 +198,7 @@ async function bringUp(
   watch: LockWatch,
   configuredForwards: readonly Forward[],
   bucketStart: BucketStart,
+  seat: PoolSeat | undefined,
 ): Promise<Sidecar> {
   let running: RunningSidecar | null = null;
   const room = shareDescriptors(settings, logger);
@@ -191,6 +206,7 @@ async function bringUp(
   const disk = new OwnedDisk(nodeDisk, watch);
   await bucketStart.open(disk);
   const bucket = bucketStart.opened;
+  await seat?.join(bucket!);
   const { opened, isCounted } = await countStart(settings, logger, disk);
   const turn = new Turn();
   const { identity, listen } = await belong(settings, logger, trust, disk, opened, turn, room.openLogs);
@@ -220,10 +236,11 @@ async function bringUp(
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
   const features = attachFeatures(node, service);
   features.schedules.alarm = (ms, task) => void setTimeout(task, ms).unref();
+  if (seat !== undefined) service.addHandlers(seat.handlers);
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
-    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards, bucket,
+    disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards, bucket, seat,
     forwardCertificates: new ForwardCertificates(configuredForwards),
   });
   await running.listen();
@@ -307,6 +324,7 @@ interface Parts {
   readonly service: NodeService;
   readonly features: Features;
   readonly bucket: SidecarBucket | null;
+  readonly seat: PoolSeat | undefined;
   readonly forwardCertificates: ForwardCertificates;
   readonly forwards: Forwards;
 }
@@ -545,6 +563,7 @@ class RunningSidecar implements Sidecar {
       work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
       spool: this.#streams.spool,
       bucket: this.bucket?.owner.status ?? null,
+      pool: this.#parts.seat?.status() ?? null,
       address: config.address, uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000, notReady: this.#notReady,
     };
   }
@@ -600,13 +619,4 @@ function monotonicMs(): number {
 
 function createHttp(ports: HttpPorts): HttpServer {
   return createHttpServer(createHttpHandler(ports));
-}
-
-/** Resolves with true when `work` is done, or with false after `ms`. */
-async function within(ms: number, work: Promise<unknown>): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => (timer = setTimeout(() => resolve(false), ms)));
-  const inTime = await Promise.race([work.then(() => true), late]);
-  clearTimeout(timer);
-  return inTime;
 }

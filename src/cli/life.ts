@@ -8,13 +8,20 @@ import { endAtOnce } from './interrupt.ts';
 const LOOK_MS = 100;
 /** Named positions in the report. */
 const READERS_SHOWN = 100;
+const LEFT_ON_DISK = {
+  effect: 'they stay in the data directory',
+  remedy: 'start sidelog again with this directory and this forward',
+};
+const LEFT_IN_POOL = {
+  effect: 'they stay in the bucket, and another instance of the pool delivers them',
+  remedy: 'if no other instance runs, run "sidelog bucket drain"',
+};
 
 /** Calls `end` with the reason when nobody needs the sidecar any more, as the settings say. */
 export function watchForEnd(sidecar: Sidecar, { exitWhenIdleAfter, exitWithParent }: Settings, end: (reason: string) => void): void {
   if (sidecar.bucket !== null) sidecar.bucket.onGiveUp = end;
   if (exitWhenIdleAfter === null && !exitWithParent) return;
   const parent = process.ppid;
-  const { counters } = sidecar.node;
   let requests = -1;
   let usedMs = 0;
   const done = (reason: string): void => {
@@ -24,7 +31,7 @@ export function watchForEnd(sidecar: Sidecar, { exitWhenIdleAfter, exitWithParen
   const timer = setInterval(() => {
     if (exitWithParent && process.ppid !== parent) return done('the process that started this one has ended');
     // A client may come and go between two looks.
-    const asked = counters.requests.reduce((sum, count) => sum + count, 0);
+    const asked = sidecar.node.counters.requests.reduce((sum, count) => sum + count, 0);
     if (sidecar.clientCount > 0 || asked !== requests) usedMs = performance.now();
     requests = asked;
     if (exitWhenIdleAfter !== null && performance.now() - usedMs >= exitWhenIdleAfter) done('no client was there for --exit-when-idle-after');
@@ -48,8 +55,7 @@ export async function stopWell(sidecar: Sidecar, logger: Logger): Promise<void> 
       log,
       records,
       reason: before.lastError || 'they were not sent in time',
-      effect: 'they stay in the data directory',
-      remedy: 'start sidelog again with this directory and this forward',
+      ...(sidecar.isPooled ? LEFT_IN_POOL : LEFT_ON_DISK),
     });
   }
   const behind = nodeLags(sidecar.node, READERS_SHOWN).filter(({ lag }) => lag > 0);

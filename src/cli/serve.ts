@@ -115,7 +115,8 @@ export async function begin(values: OptionValues): Promise<Begun> {
 
 async function start(settings: Settings, logger: Logger): Promise<Sidecar> {
   try {
-    return await startSidecar(settings, logger);
+    if (settings.bucketPool === null) return await startSidecar(settings, logger);
+    return await (await import('../pooled.ts')).startPooledSidecar(settings, logger);
   } catch (error) {
     if (error instanceof SettingError) throw new CliError(error.message, Exit.usage);
     if (error instanceof StartError || error instanceof IdentityError || error instanceof DirectoryInUseError || error instanceof CannotLockError || error instanceof JournalVersionError) throw new CliError(error.message, Exit.failed);
@@ -132,7 +133,8 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
     const stop = (why: LogFields): void => {
       stoppingSinceMs = performance.now();
       logger.log('info', 'stopping', why);
-      const drained = settings.drain === null ? Promise.resolve() : drain(sidecar, settings.drain);
+      const drainMs = settings.drain ?? (sidecar.isPooled ? settings.shutdownGrace : null);
+      const drained = drainMs === null ? Promise.resolve() : drain(sidecar, drainMs);
       drained.then(() => stopWell(sidecar, logger)).then(() => resolve(sidecar.bucket?.isComplete === false ? Exit.failed : Exit.ok), reject);
     };
     const onSignal = (signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM'): void => {

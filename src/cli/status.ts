@@ -3,6 +3,7 @@ import type { Status } from '../http/status.ts';
 import type { PeerView } from '../peers/peers.ts';
 import { formatSize, parseDuration } from '../text/units.ts';
 import { bucketRows } from './bucket/describe.ts';
+import { poolRows } from './bucket/pool.ts';
 import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
@@ -59,6 +60,7 @@ function describe(status: Status): string {
     ['logs', `${status.logs}, ${formatSize(status.bytes)}`],
     ['disk', `${formatSize(status.freeBytes)} free, ${formatSize(status.reserveBytes)} kept in reserve${status.storageFull ? `: FULL, records are refused: ${status.storageReason}` : ''}`],
     ...bucketRows(status.bucket),
+    ...poolRows(status.pool),
     ['connections', String(status.connections)],
     ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],

@@ -5,6 +5,7 @@ import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { addBucket } from './bucket/metrics.ts';
+import { addPool } from './bucket/pool-metrics.ts';
 import { addVerdict, verdictOf } from './cluster-metrics.ts';
 import { addKeys } from './logs/key-metrics.ts';
 import { MetricsText } from './metrics.ts';
@@ -42,6 +43,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   facts.spool.addMetrics(text);
   addRoom(text, facts);
   addBucket(text, facts.bucket);
+  addPool(text, facts.pool);
   addPeers(text, facts);
   addMembers(text, facts);
   if (verdict !== null) addVerdict(text, verdict);

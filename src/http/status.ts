@@ -1,4 +1,5 @@
 // The state of the running node, read when asked: for `sidelog status` and /metrics.
+import type { PoolStatus } from '../pool/status.ts';
 import type { BucketStatus } from '../bucket/status.ts';
 import type { Settings } from '../start/config.ts';
 import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
@@ -72,6 +73,8 @@ export interface Status {
   readonly schedules: readonly ScheduleView[];
   /** Null without `--bucket`. */
   readonly bucket: BucketStatus | null;
+  /** Null without `--bucket-pool`. */
+  readonly pool: PoolStatus | null;
 }
 
 export interface SidecarFacts {
@@ -81,6 +84,8 @@ export interface SidecarFacts {
   readonly work: Work & ScheduleWork;
   readonly spool: SpoolWatch;
   readonly bucket: BucketStatus | null;
+  /** Null without `--bucket-pool`. */
+  readonly pool: PoolStatus | null;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;
@@ -151,6 +156,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     senderCounts: senders.counts,
     schedules: localSchedules(facts.work),
     bucket: facts.bucket,
+    pool: facts.pool,
   };
 }
 

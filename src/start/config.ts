@@ -73,6 +73,7 @@ export interface Settings {
   /** Always empty: see `forward`. */
   forwardOption: never[];
   bucket: string | null;
+  bucketPool: string | null;
   bucketAck: 'bucket' | 'disk';
   bucketInterval: number | null;
   indexBackend: 'auto' | 'mmap' | 'mirror';
@@ -147,6 +148,10 @@ export const SETTINGS: readonly Setting[] = [
     help: 'a further setting of a forward, such as otel.headersFile=/run/secrets/otel (repeatable)',
   },
   { key: 'bucket', kind: 'path', fallback: null, hint: 's3://BUCKET/PREFIX', help: 'keep all data there too, and fill an empty data directory from it' },
+  {
+    key: 'bucketPool', kind: 'path', fallback: null, hint: 's3://BUCKET/PREFIX',
+    help: "one prefix for many short-lived instances, which deliver each other's forwards",
+  },
   { key: 'bucketAck', kind: 'choice', fallback: 'bucket', choices: ['bucket', 'disk'], help: 'acknowledge a record once the bucket has it, or once the disk has' },
   { key: 'bucketInterval', kind: 'duration', fallback: null, min: 1, max: 3_600_000, hint: 'TIME', help: 'least time between two uploads (default: 100ms; 1s with --bucket-ack disk)' },
   { key: 'indexBackend', kind: 'choice', fallback: 'auto', choices: ['auto', 'mmap', 'mirror'], help: 'how index files are held in memory' },
@@ -458,6 +463,12 @@ function checkTogether(settings: Settings): void {
   }
   if (settings.insecurePeers && (settings.clusterCa !== null || settings.clusterSecretFile !== null)) {
     throw new SettingError('--insecure-peers asks for no proof: leave it out, or leave out --cluster-secret-file and --cluster-ca');
+  }
+  if (settings.bucketPool !== null && (settings.bucket !== null || settings.bucketAck === 'disk')) {
+    throw new SettingError('--bucket-pool chooses a prefix and acks from it: leave out --bucket and --bucket-ack');
+  }
+  if (settings.bucketPool !== null && settings.forward.length === 0) {
+    throw new SettingError('--bucket-pool is for forwards: give one with --forward, or use --bucket for one instance');
   }
   if (settings.bucket === null && settings.bucketAck === 'disk') throw new SettingError('--bucket-ack needs --bucket');
   if (settings.maxFrame < settings.maxBatch + 8192) {

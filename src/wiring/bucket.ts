@@ -12,7 +12,7 @@ import { SettingError, type Settings } from '../start/config.ts';
 import { StartError } from '../start/start-checks.ts';
 import type { Logger } from '../text/logger.ts';
 
-const INTERVAL_MS: Record<AckKind, number> = { bucket: 100, disk: 1_000 };
+export const INTERVAL_MS: Record<AckKind, number> = { bucket: 100, disk: 1_000 };
 const MONTH_MS = 30 * 24 * 3600 * 1000;
 /** A node that was fenced ends after this time. Its restart takes the bucket back if the successor has failed. */
 const OUT_OF_SERVICE_MS = 60_000;

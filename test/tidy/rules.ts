@@ -3,7 +3,8 @@
 
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
-  'main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'sqs/', 'http/', 'page/', 'start/',
+  'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'sqs/',
+  'http/', 'page/', 'start/',
   'upstream/', 'tls/', 'client/', 'pool/', 'bucket/', 'forward/', 'schedule/', 'groups/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
@@ -27,18 +28,20 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'forward/': ['forward/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'bucket/': ['bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
   's3/': ['s3/', 'bucket/store.ts', 'upstream/', 'start/input-file.ts', 'client/types.ts', 'text/'],
-  'pool/': ['pool/', 'bucket/', 'forward/', 'node/', 'replica/', 'wire/', 'text/'],
+  'pool/': ['pool/', 'bucket/', 'forward/', 'serve/', 'node/', 'replica/', 'wire/', 'text/'],
   'upstream/': ['upstream/', 'forward/', 'client/', 'tls/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'bucket/status.ts', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'bucket/status.ts', 'pool/status.ts', 'forward/', 'schedule/', 'groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'sqs/': ['sqs/', 'http/', 'wire/', 'text/'],
   'page/': ['page/'],
   'text/': ['text/'],
 };
 
 /** The composition root and the commands may import anything below them. */
-export const ROOTS: readonly string[] = ['main.ts', 'cli/', 'embedded.ts', 'sidecar.ts', 'wiring/', 'access/', 'start/'];
+export const ROOTS: readonly string[] = [
+  'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 'start/',
+];
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [

@@ -1,6 +1,7 @@
 // `sidelog bucket …`. What the commands do is loaded when one of them runs.
 import type { Command } from '../command.ts';
 import { JSON_OPTION } from '../output.ts';
+import { drainCommand } from './drain-command.ts';
 
 const COMMON = { operands: 's3://BUCKET/PREFIX', arity: [1, 1], options: JSON_OPTION } as const;
 const SETTINGS = 'Endpoint, region and credentials come from the AWS_ variables and files.';
@@ -20,6 +21,7 @@ export const bucketCommands: readonly Command[] = [
     details: `It only reads. Exits 1 when an object is missing, or a pack is damaged.\n${SETTINGS}`,
     run: async (input) => (await import('./actions.ts')).show(input),
   },
+  drainCommand,
 ];
 
 export function isBucketUrl(operand: string): boolean {
