@@ -14,22 +14,27 @@ import { endAll, until } from '../support/sidecar.ts';
 import { YEAR } from './support.ts';
 
 const test = suite('schedule/proof');
-test.after(endAll);
+const clients = [];
+
+test.after(async () => {
+  await Promise.allSettled(clients.map((client) => client.close({ timeoutMs: 0 })));
+  await endAll();
+});
 
 const RECORDS = Number(process.env.RECORDS ?? 100_000);
 const SPAN_MS = Number(process.env.SPAN_MS ?? 120_000);
+const LEAD_MS = 15_000;
 const PER_REQUEST = 10;
 const LANES = 64;
 const PATIENCE_MS = 120_000;
 const NEXT_YEAR = 'the one for next year';
 const MARK = 'reminder ';
 
-/** Each request is sent up to a quarter of the span before its time, so some cancels race with the release. */
+/** Each request is sent up to LEAD_MS before its time, so some cancels race with the release. */
 function planRequests(prng) {
-  const leadMs = SPAN_MS / 4;
   const requests = Array.from({ length: RECORDS / PER_REQUEST }, (_, number) => {
-    const dueMs = leadMs + prng.next(SPAN_MS);
-    return { number, dueMs, sendMs: dueMs - prng.next(leadMs), toCancel: prng.next(PER_REQUEST) };
+    const dueMs = LEAD_MS + prng.next(SPAN_MS);
+    return { number, dueMs, sendMs: dueMs - prng.next(LEAD_MS), toCancel: prng.next(PER_REQUEST) };
   });
   return requests.sort((a, b) => a.sendMs - b.sendMs);
 }
@@ -57,7 +62,7 @@ async function scheduleAll(clients, requests) {
       await sleep(Math.max(0, startMs + sendMs - Date.now()));
       const first = number * PER_REQUEST;
       const values = Array.from({ length: PER_REQUEST }, (_, n) => ({ value: `${MARK}${first + n}` }));
-      const options = { at: startMs + dueMs, idempotencyKey: `${number}` };
+      const options = { afterMs: dueMs - sendMs, idempotencyKey: `${number}` };
       const { firstId, due } = await client.schedule('jobs', values, options);
       for (let n = 0; n < PER_REQUEST; n++) records[first + n] = { due, fate: 'kept' };
       records[first + toCancel].fate = await cancel(client, firstId + toCancel);
@@ -122,14 +127,10 @@ test('each record that is not canceled enters once and none early, and no finish
   const prng = new Prng(testSeed('schedule/proof'));
   const cluster = await TestCluster.start(3);
   const addresses = cluster.nodes.map(({ address }) => address);
-  const clients = await Promise.all(
-    addresses.map((_, i) => {
-      return connect({
-        address: [...addresses.slice(i), ...addresses.slice(0, i)],
-        requestTimeoutMs: PATIENCE_MS,
-      });
-    }),
-  );
+  for (const i of addresses.keys()) {
+    const address = [...addresses.slice(i), ...addresses.slice(0, i)];
+    clients.push(await connect({ address, requestTimeoutMs: PATIENCE_MS }));
+  }
   const [client] = clients;
   await client.logs.create('jobs', { replication: 3 });
   await cluster.voters('jobs', 3);
@@ -142,7 +143,9 @@ test('each record that is not canceled enters once and none early, and no finish
       arrivals.push({ number: Number(`${value}`.slice(MARK.length)), atMs: Date.now() });
     }
   })();
-  const endMs = Date.now() + 1.25 * SPAN_MS;
+  // It is awaited at the end, and must not hide an earlier failure.
+  reading.catch(() => {});
+  const endMs = Date.now() + LEAD_MS + SPAN_MS;
   const killing = killAgainAndAgain(cluster, prng.fork(), () => Date.now() > endMs);
   const [records, kills] = await Promise.all([scheduleAll(clients, planRequests(prng)), killing]);
   await until(async () => (await client.schedules.describe('jobs')).pending === 1, PATIENCE_MS);
@@ -152,10 +155,10 @@ test('each record that is not canceled enters once and none early, and no finish
   const [canceled, unknown] = ['canceled', 'unknown'].map(
     (one) => records.filter(({ fate }) => fate === one).length,
   );
+  const late = arrivals.map(({ number, atMs }) => atMs - records[number].due).sort((a, b) => a - b);
+  const lateMs = { median: late[late.length >> 1], most: late.at(-1) };
+  console.log(`\n# ${JSON.stringify({ entered: arrivals.length, canceled, unknown, kills, lateMs })}`);
   assert.ok(canceled > RECORDS / 20, `only ${canceled} cancels came in time`);
-  console.log(
-    `\n# ${JSON.stringify({ records: RECORDS, entered: arrivals.length, canceled, unknown, kills })}`,
-  );
 
   for (const node of cluster.nodes) {
     await until(() => sleep(1_000).then(() => scheduleFilesOf(node)?.includes(MARK) === false), PATIENCE_MS);
@@ -163,7 +166,7 @@ test('each record that is not canceled enters once and none early, and no finish
   }
   assert.is(`${(await client.schedules.get('jobs', firstId)).value}`, NEXT_YEAR);
   await subscription.close();
-  await Promise.all([reading, ...clients.map((one) => one.close())]);
+  await reading;
 });
 
 test.run();

@@ -2,7 +2,7 @@
 
 /** With this much to gain it is done at once; else at most once in a while. */
 const GAIN_BYTES_MIN = 4 * 1024 * 1024;
-export const SMALL_GAIN_EVERY_MS = 60_000;
+export const SMALL_GAIN_EVERY_MS = 30_000;
 
 export interface Usage {
   /** Of the segments from the first needed entry on. */
