@@ -66,8 +66,8 @@ export function scheduleHandlers(schedules: ScheduleService): Handlers {
       ({ maxRecords }) => (maxRecords === 0 ? 'describe' : 'consume'),
       list,
     ),
-    ...privateHandler(Op.ASK_SCHEDULE_LOG, askRequest, (replica, ask) =>
-      schedules.leaderOf(replica).answer(ask),
+    ...privateHandler(Op.ASK_SCHEDULE_LOG, askRequest, async (replica, ask) =>
+      (await schedules.leaderOf(replica)).answer(ask),
     ),
     ...privateHandler(Op.ENTER_SCHEDULED, enterRequest, async (replica, request) => {
       const answer = await enter(replica, request, schedules.service.deadline());

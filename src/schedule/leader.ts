@@ -8,12 +8,13 @@ import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
-import { targetOf } from '../wire/schedule-log.ts';
 import * as wire from '../wire/schedules.ts';
 import { Delivery } from './delivery.ts';
 import { Journal } from './journal.ts';
 import type { AskRequest, EnterRequest, EnterResponse } from './messages.ts';
 import * as requests from './requests.ts';
+import type { Rest } from './rest.ts';
+import { DUE_SOON_MS, statsOf, targetUidOf } from './rest.ts';
 import { Tidier } from './tidier.ts';
 
 /** The node ticks about this often. A record that is due sooner gets an alarm. */
@@ -21,7 +22,6 @@ const TICK_MS = 50;
 const LOAD_AGAIN_MS = 1_000;
 /** A log may be closed while it has few records, and none of them is due soon. */
 const CLOSED_RECORDS_MAX = 1_000;
-export const DUE_SOON_MS = 60_000;
 /** A table with more room than this, of which it uses little, is made anew. */
 const CAPACITY_KEPT = 65_536;
 
@@ -36,19 +36,13 @@ export interface LeaderPorts {
   rests(rest: Rest | null): void;
 }
 
-/** What is known of a schedule log that has nothing to do. */
-export interface Rest {
-  readonly pending: number;
-  /** Infinity = none. */
-  readonly nextDue: number;
-  readonly targetUid: string;
-}
-
 /** All that rests on one reading of the log. */
 interface Parts {
   readonly journal: Journal;
   readonly delivery: Delivery;
   readonly tidier: Tidier;
+  /** Of the log when it was read. */
+  readonly logStart: number;
   readonly loaded: Promise<void>;
   isLoaded: boolean;
 }
@@ -88,7 +82,7 @@ export class ScheduleLeader implements LeaderTask {
 
   tick(nowMs: number): void {
     this.#renewIfEnded();
-    const { journal, delivery, tidier, isLoaded } = this.#parts;
+    const { journal, delivery, tidier, logStart, isLoaded } = this.#parts;
     if (!isLoaded) return;
     const targetUid = targetUidOf(this.#ports.service, this.#replica.name);
     if (targetUid !== this.#targetUid && delivery.doubtTarget()) this.#targetUid = targetUid;
@@ -96,7 +90,9 @@ export class ScheduleLeader implements LeaderTask {
     if (delivery.isInStep) tidier.tick(nowMs);
     const { size, capacity } = journal.book.table;
     const isIdle = delivery.isIdle && tidier.isIdle && this.#openRequests === 0;
-    if (isIdle && capacity > CAPACITY_KEPT && size * 16 < capacity) journal.isStopped = true;
+    const isOversized = capacity > CAPACITY_KEPT && size * 16 < capacity;
+    // Reading the same entries again would give the same table.
+    if (isIdle && isOversized && this.#replica.logStart > logStart) journal.isStopped = true;
     const isDueSoon = journal.book.nextDue - (journal.context.dueClock.nowMs() ?? 0) < 2 * DUE_SOON_MS;
     this.#setPinned(!isIdle || isDueSoon || size > CLOSED_RECORDS_MAX);
   }
@@ -193,7 +189,15 @@ export class ScheduleLeader implements LeaderTask {
       journal.isStopped = true;
       this.#loadAtMs = service.clockMs + LOAD_AGAIN_MS;
     });
-    const parts: Parts = { journal, delivery, tidier: new Tidier(journal), loaded, isLoaded: false };
+    const { logStart } = this.#replica;
+    const parts: Parts = {
+      journal,
+      delivery,
+      tidier: new Tidier(journal),
+      logStart,
+      loaded,
+      isLoaded: false,
+    };
     return parts;
   }
 
@@ -214,19 +218,4 @@ export class ScheduleLeader implements LeaderTask {
     const { table, nextDue } = this.#parts.journal.book;
     this.#ports.rests(isPinned ? null : { pending: table.size, nextDue, targetUid: this.#targetUid });
   }
-}
-
-/** Of the log that has the target's name, as far as this node knows; '' = there is none. */
-export function targetUidOf(service: NodeService, scheduleLog: string): string {
-  return service.parts.directory.find(targetOf(scheduleLog))?.log.uid ?? '';
-}
-
-export function statsOf(
-  service: NodeService,
-  { pending, nextDue }: Omit<Rest, 'targetUid'>,
-): wire.ScheduleStats {
-  if (nextDue === Infinity) return { pending, nextDue: NONE, lateMs: 0, blocked: '' };
-  const nowMs = service.parts.context.dueClock.nowMs();
-  if (nowMs === null) return { pending, nextDue, lateMs: 0, blocked: "the server's clock was never set" };
-  return { pending, nextDue, lateMs: Math.max(0, Math.floor(nowMs - nextDue)), blocked: '' };
 }

@@ -13,10 +13,11 @@ import { Op } from '../wire/ops.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { ScheduleStats } from '../wire/schedules.ts';
 import { scheduleHandlers } from './handlers.ts';
-import type { LeaderPorts, Rest } from './leader.ts';
-import { DUE_SOON_MS, ScheduleLeader, statsOf, targetUidOf } from './leader.ts';
+import type { LeaderPorts, ScheduleLeader } from './leader.ts';
 import { ScheduleLogs } from './life.ts';
 import { enterRequest, enterResponse } from './messages.ts';
+import type { Rest } from './rest.ts';
+import { DUE_SOON_MS, statsOf, targetUidOf } from './rest.ts';
 import { checkWrites } from './target.ts';
 
 export interface LogScheduleStats extends ScheduleStats {
@@ -30,6 +31,8 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
   /** Set where there are timers. Without it a record is released at the first tick after its time. */
   alarm: LeaderPorts['alarm'] = null;
   readonly #node: Node;
+  /** Loaded when this node first leads a schedule log. */
+  #Leader: typeof ScheduleLeader | null = null;
   /** Of schedule logs that may be closed for want of use, and where no other node has led them since. */
   readonly #rests = new WeakMap<LogSlot, Rest>();
 
@@ -43,6 +46,10 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
 
   start(replica: LogReplica, slot: LogSlot): ScheduleLeader | null {
     if (!isScheduleLog(slot.name)) return null;
+    if (this.#Leader === null) {
+      void this.#loadLeader();
+      return null;
+    }
     const ports: LeaderPorts = {
       service: this.service,
       alarm: this.alarm,
@@ -50,7 +57,7 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
       deleteOrphan: (orphan) => this.logs.deleteOrphan(orphan),
       rests: (rest) => (rest === null ? this.#rests.delete(slot) : this.#rests.set(slot, rest)),
     };
-    return new ScheduleLeader(ports, replica);
+    return new this.#Leader(ports, replica);
   }
 
   watch(replica: LogReplica, slot: LogSlot): void {
@@ -65,8 +72,9 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
     return rest.nextDue - (this.#node.context.dueClock.nowMs() ?? 0) < DUE_SOON_MS;
   }
 
-  /** The task of a schedule log. @throws ProtocolError unless this node leads it */
-  leaderOf(replica: LogReplica): ScheduleLeader {
+  /** The task of a schedule log. Rejects with ProtocolError unless this node leads it. */
+  async leaderOf(replica: LogReplica): Promise<ScheduleLeader> {
+    if (this.#Leader === null) await this.#loadLeader();
     checkWrites(replica);
     const slot = this.#node.replicas.get(replica.descriptor.uid);
     const leader = slot?.replica === replica ? this.#node.leaderWork.taskOf(this, slot) : null;
@@ -93,6 +101,11 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
       if (stats !== null) all.set(targetOf(slot.name), { log: targetOf(slot.name), ...stats });
     }
     return [...all.values()].sort((a, b) => (a.log < b.log ? -1 : 1));
+  }
+
+  async #loadLeader(): Promise<void> {
+    this.#Leader = (await import('./leader.ts')).ScheduleLeader;
+    this.#node.leaderWork.sweepSoon();
   }
 
   #statsOf(slot: LogSlot): ScheduleStats | null {

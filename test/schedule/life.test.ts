@@ -69,6 +69,17 @@ test('a schedule log with nothing to do is closed, and opened in time', async ()
   assert.equal(await shop.entered(), ['a']);
 });
 
+test('a table that is mostly empty is not made anew again and again while its log stays the same', async () => {
+  const shop = await Shop.start();
+  for (let i = 0; i < 4; i++) await shop.add('x'.repeat(900_000), YEAR);
+  for (let i = 0; i < 2; i++) await shop.add(Array(33_000).fill(''), 1000);
+  await shop.advance(20_000, 1000);
+  const { replica } = shop.hidden[0].here;
+  const { appendedBytes } = replica;
+  await shop.advance(30_000, 500);
+  assert.equal([(await shop.stats()).pending, replica.appendedBytes], [4, appendedBytes]);
+});
+
 test('clients neither see it, nor get it out of the trash', async () => {
   const shop = await Shop.start();
   await shop.add('a', MINUTE);
