@@ -17,6 +17,7 @@ const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'ca
 const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
 const BUCKET = ['bucket/', 's3/', 'wiring/bucket.ts'];
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/', 'sqs/'];
+const SCHEDULES = ['schedule/leader.ts', 'schedule/core/'];
 const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
 
 function checkAbsent(loaded: readonly string[], prefixes: readonly string[]): void {
@@ -66,7 +67,14 @@ test('an app that imports the client loads no server and no command', () => {
 test('a plain server that is probed loads no cluster, TLS, upstream, client or route', async () => {
   const loaded = await loadedByServer('/livez', '/readyz');
   assert.ok(loaded.includes('sidecar.ts') && loaded.includes('node:http'));
-  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...OTHER_COMMANDS]);
+  checkAbsent(loaded, [
+    ...CLUSTER,
+    ...FORWARDS,
+    ...BUCKET,
+    ...SCHEDULES,
+    ...FEATURE_ROUTES,
+    ...OTHER_COMMANDS,
+  ]);
   checkAbsent(loaded, ['node:tls', 'http/routes.ts', 'http/node-metrics.ts']);
 });
 
