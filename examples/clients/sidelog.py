@@ -39,7 +39,7 @@ from datetime import datetime, timedelta, timezone
 from struct import pack, unpack_from
 from typing import (
     Any, Callable, Dict, Generic, Iterable, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Set, Tuple,
-    TypeVar, Union,
+    Type, TypeVar, Union,
 )
 
 HELLO, AUTH, PING, GOAWAY, CANCEL, CREATE_LOG = 0x01, 0x02, 0x03, 0x04, 0x05, 0x11
@@ -182,6 +182,24 @@ class Unavailable(Error, ConnectionError):
 
 class _NobodyListens(Unavailable, ConnectionRefusedError):
     """Every address refuses connections."""
+
+
+class _TimedOut(Unavailable, socket.timeout):
+    """For programs that catch what the socket raises."""
+
+
+class _TlsFailed(Unavailable, ssl.SSLError):
+    """For programs that catch what the socket raises."""
+
+
+class _Untrusted(_TlsFailed, ssl.SSLCertVerificationError):
+    """The server's certificate is not accepted."""
+
+
+def _kind_of(failure: Exception) -> Type[Unavailable]:
+    if isinstance(failure, ssl.SSLError):
+        return _Untrusted if isinstance(failure, ssl.SSLCertVerificationError) else _TlsFailed
+    return _TimedOut if isinstance(failure, socket.timeout) else Unavailable
 
 
 class DamagedBatch(Error, ValueError):
@@ -514,7 +532,7 @@ class _Connection:
         except struct.error as error:
             why = _violation(error)
         except OSError as error:
-            why = Unavailable(Code.CONNECTION_LOST, f"no answer from the server: {error}", True)
+            why = _kind_of(error)(Code.CONNECTION_LOST, f"no answer from the server: {error}", True)
         finally:
             self.end(why)
             with contextlib.suppress(OSError):
@@ -642,7 +660,7 @@ def _await_answer(connection: _Connection, request: _Request[_T], limit: float) 
             deadline = min(deadline, time.monotonic() + _SILENCE)
             break
     if not slot.filled.wait(max(0, deadline - time.monotonic())):
-        connection.end(Unavailable(Code.TIMED_OUT, "no answer from the server in time", True))
+        connection.end(_TimedOut(Code.TIMED_OUT, "no answer from the server in time", True))
         slot.filled.wait()
     if isinstance(slot.outcome, Error):
         raise slot.outcome
@@ -1015,7 +1033,8 @@ def _connect_error(addresses: List[str], failures: List[Exception]) -> Error:
     if isinstance(telling, Error) and not may_pass:
         telling.outcome_unknown = False
         return telling
-    kind = _NobodyListens if all(isinstance(each, ConnectionRefusedError) for each in failures) else Unavailable
+    all_refuse = all(isinstance(each, ConnectionRefusedError) for each in failures)
+    kind = _NobodyListens if all_refuse else _kind_of(telling)
     error = kind(Code.CONNECT_FAILED, f"no connection to {','.join(addresses)}: {telling}", may_pass)
     error.__cause__ = telling
     return error
@@ -1072,15 +1091,15 @@ def connect(addresses: Union[str, Sequence[str], None] = None, *, tls: Optional[
 class Producer:
     """Appends to a log in order. Its batches have numbers, so that one which is sent again is stored once.
 
-    It shuts out whoever has used its name for this log before. After an error with `outcome_unknown` it is of no
-    more use.
+    It shuts out whoever has used its name for this log before. After an error with `outcome_unknown` it takes
+    only that batch, until it is stored.
     """
 
     def __init__(self, client: Client, log: str, name: str = ""):
         self.client, self.log, self.name = client, log, name or f"python-{uuid.uuid4()}"
         self.id, self.epoch, self.seq, self.same_log = 0, 0, 0, NO_EXT
         self._lock, self._pid = threading.RLock(), os.getpid()
-        self._is_in_doubt = False
+        self._in_doubt: Optional[List[bytes]] = None
         self._begin()
 
     def append(self, records: Iterable[Record]) -> None:
@@ -1102,15 +1121,18 @@ class Producer:
         if self._pid != os.getpid():
             raise Error(Code.PRODUCER_FAILED, "the producer belongs to the process before fork(): make a new one")
         with self._lock:
-            if self._is_in_doubt:
+            is_first_try = self._in_doubt is None
+            if not is_first_try and self._in_doubt != list(records):
                 raise Error(Code.PRODUCER_FAILED, "an earlier batch of this producer has an unknown outcome")
-            self._is_in_doubt = True  # also if a KeyboardInterrupt comes between
+            self._in_doubt = list(records)  # also if a KeyboardInterrupt comes between
             try:
-                offset = self._produce(records)
+                offset = self._produce(records, may_begin_anew=is_first_try)
             except Error as error:
-                self._is_in_doubt = error.outcome_unknown
+                error.outcome_unknown |= not is_first_try
+                if not error.outcome_unknown:
+                    self._in_doubt = None
                 raise
-            self.seq, self._is_in_doubt = self.seq + 1, False
+            self.seq, self._in_doubt = self.seq + 1, None
             return offset
 
     def _begin(self) -> None:
@@ -1122,7 +1144,7 @@ class Producer:
             raise
         self.same_log = _same_log(ext) or self.same_log
 
-    def _produce(self, records: List[bytes], may_begin_anew: bool = True) -> int:
+    def _produce(self, records: List[bytes], may_begin_anew: bool) -> int:
         head = text(self.log) + pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0) + self.same_log
         request = _Request(PRODUCE, head + encode_batch(records, self.id, self.epoch, self.seq), _numbers("4Q4B"))
         try:
@@ -1144,7 +1166,7 @@ class _ProducerPool:
 
     def send(self, client: Client, log: str, record: bytes) -> int:
         if not self._permits.acquire(timeout=client.patience):
-            raise Unavailable(Code.TIMED_OUT, "earlier appends to this log are still waiting for the server", True)
+            raise _TimedOut(Code.TIMED_OUT, "earlier appends to this log are still waiting for the server", True)
         try:
             with contextlib.suppress(queue.Empty):
                 idle = self._idle.get_nowait()

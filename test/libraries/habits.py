@@ -4,9 +4,11 @@ import gc
 import os
 import pickle
 import socket
+import ssl
 import struct
 import threading
 import unittest
+import unittest.mock
 
 import sidelog
 
@@ -45,6 +47,30 @@ class Habits(unittest.TestCase):
         error = pickle.loads(pickle.dumps(caught.exception))
         self.assertEqual((error.name, error.outcome_unknown), ("CONNECT_FAILED", False))
         self.assertIn("no connection to 127.0.0.1", str(error))
+
+    def test_a_silent_server_is_a_timeout_and_a_failed_handshake_an_ssl_error(self):
+        with socket.create_server(("127.0.0.1", 0)) as mute, self.assertRaises(socket.timeout):
+            address = f"127.0.0.1:{mute.getsockname()[1]}"
+            sidelog.Producer(sidelog.Client(f"{address},{address}", None, 0.1), self.log)
+        with self.assertRaises(ssl.SSLError) as caught:
+            sidelog.Producer(sidelog.Client(os.environ["SIDELOG_TO"], ssl.create_default_context(), 0.1), self.log)
+        self.assertIsInstance(pickle.loads(pickle.dumps(caught.exception)), sidelog.Unavailable)
+
+    def test_after_an_unknown_outcome_a_producer_takes_that_batch_again_and_no_other(self):
+        producer, call = sidelog.Producer(self.client, self.log), self.client._call
+
+        def lose_answer(request):
+            call(request)
+            raise KeyboardInterrupt
+
+        with unittest.mock.patch.object(self.client, "_call", lose_answer), self.assertRaises(KeyboardInterrupt):
+            producer.append([sidelog.Record(b"a")])
+        with self.assertRaises(sidelog.Error) as caught:
+            producer.append([sidelog.Record(b"b")])
+        self.assertEqual(caught.exception.name, "PRODUCER_FAILED")
+        producer.append([sidelog.Record(b"a")])
+        producer.append([sidelog.Record(b"b")])
+        self.assertEqual(self.values(), [b"a", b"b"])
 
     def test_children_of_fork_share_nothing_with_their_parent(self):
         self.client.append(self.log, "before")
