@@ -2,6 +2,7 @@
 import { summaryOf } from '../../wire/described-schedules.ts';
 import { ErrorCode, errorName } from '../../wire/errors.ts';
 import { contentOf } from '../../wire/groups.ts';
+import { U64_MAX } from '../../wire/limits.ts';
 import type { ScheduledRecord } from '../../wire/schedules.ts';
 import { SCHEDULED_AT_ONCE_MAX, SCHEDULED_LISTED_DEFAULT, ScheduledOutcome } from '../../wire/schedules.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
@@ -23,7 +24,7 @@ export const LIST_QUERY = {
   ),
   cursor: text('That of the page before.', /^[0-9]{1,15}-[0-9]{1,16}$/, 'the cursor of a page', (cursor) => {
     const [due, id] = cursor.split('-').map(Number) as [number, number];
-    return Number.isSafeInteger(id) ? { due, id } : undefined;
+    return { due, id: Math.min(id, U64_MAX) };
   }),
   logUid: LOG_UID,
 };
