@@ -86,7 +86,11 @@ export class Api {
   }
 
   /** The same for a request of Amazon SQS's protocol. `refusal` is of its transport, Host or Origin. */
-  async handleSqs(request: IncomingMessage, response: ServerResponse, refusal: HttpError | null): Promise<void> {
+  async handleSqs(
+    request: IncomingMessage,
+    response: ServerResponse,
+    refusal: HttpError | null,
+  ): Promise<void> {
     this.#sqs ??= await this.#shared.ports.loadSqs?.();
     const front = this.#sqs;
     if (front === undefined) return refuse(request, response, new HttpError(404, 'SQS is not served here'));

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JOBS_VERSION } from '../../src/node/active-version.ts';
+import { Sqs } from '../sqs/support.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, serve, until } from '../support/sidecar.ts';
 import { current, hasModules, testEachRelease, untilHealthy, withClient } from './release.ts';
@@ -146,12 +147,19 @@ async function inCluster(release) {
       );
     }
   });
+  const refusal = await new Sqs(first.address).refused(
+    'CreateQueue',
+    { QueueName: 'q' },
+    'UnsupportedOperation',
+  );
+  assert.match(refusal, 'sidelog cluster upgrade');
   for (const node of [second, third]) await renew(node);
   await until(
     async () => (await upgrade(first.address, '--yes')).stdout.includes('"upgraded":true'),
     WAIT_MS,
   );
   await until(async () => (await activeVersionAt(third.address)) === current.activeVersion, WAIT_MS);
+  await new Sqs(third.address).call('CreateQueue', { QueueName: 'q' });
   await withClient(current, third.address, (client) => mend(client, token, 4));
   await second.end('SIGKILL');
   await withClient(current, first.address, (client) => checkMended(client, 4));

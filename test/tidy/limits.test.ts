@@ -136,6 +136,12 @@ const CONSTANTS = [
   ['Line of input', WIRE, 'BATCH_SIZE_MAX'],
   ['Nesting of JSON', 'text/json.ts', 'JSON_DEPTH_MAX'],
   ['Bytes that one `fetch`', 'client/fetch.ts', 'UNPACKED_SIZE_MAX'],
+  ['Labels of a group', 'wire/group-settings.ts', 'LABELS_SIZE_MAX'],
+  ['Rate of a group', 'wire/group-settings.ts', 'RATE_LIMIT_MAX'],
+  ['Dead letters of a group that are', 'wire/jobs.ts', 'OUT_OF_TURN_MAX'],
+  ['Jobs on one page', 'wire/jobs.ts', 'JOBS_LISTED_MAX'],
+  ['Workers shown of a group', 'wire/jobs.ts', 'WORKERS_SHOWN_MAX'],
+  ['SQS message', 'sqs/input.ts', 'MESSAGE_SIZE_MAX'],
   ['Records that one `fetch`', 'client/fetch.ts', 'UNPACKED_RECORDS_MAX'],
   ['Decompressed size', WIRE, 'BATCH_SIZE_MAX'],
 ];
