@@ -12,6 +12,8 @@ import { forEachAtOnce, type Requests } from '../requests.ts';
 import type { StoredObject } from '../store.ts';
 
 const DELETES_AT_ONCE = 8;
+/** A start whose test object vanishes takes the store for unfit. */
+const CHECKS_KEEP_MS = 24 * 3600 * 1000;
 
 export class Sweeper {
   readonly #requests: Requests;
@@ -48,12 +50,18 @@ export class Sweeper {
       await this.#delete(
         (await listOwn(requests, RUNS)).filter((run) => isBelow(run) && !named.has(run.key)),
       );
-      if (this.#sweptNumber === 0) await this.#delete((await requests.list(CHECKS)).filter(isOld));
+      if (this.#sweptNumber === 0) await this.#deleteChecks(dateMs);
       this.#sweptNumber = number;
       for (const known of this.#runsOfBases.keys()) if (known < number) this.#runsOfBases.delete(known);
     }
     // Its own base is missing if a successor has swept.
     return number === own.number || bases.length === 0;
+  }
+
+  /** Those that a start has left behind. */
+  async #deleteChecks(dateMs: number): Promise<void> {
+    const checks = await this.#requests.list(CHECKS);
+    await this.#delete(checks.filter(({ modifiedMs }) => modifiedMs + CHECKS_KEEP_MS <= dateMs));
   }
 
   async #runsOf(number: number): Promise<readonly string[]> {
