@@ -59,7 +59,19 @@ forwards: {}
 settings:
   shutdownGrace: 10s
 
+# One node without a volume, as a Deployment: its data is kept in a bucket (docs/operating/bucket.md). Needs `replicas: 1`.
+bucket:
+  # s3://BUCKET/PREFIX
+  url: ""
+  # `disk` acknowledges before the bucket has a record, and loses about a second with its pod.
+  ack: bucket
+  # A secret of yours with the AWS_ variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL.
+  existingSecret: ""
+  # Or an account of yours that has a role, as with EKS.
+  serviceAccountName: ""
+
 storage:
+  # With a bucket: the limit of the pod's own disk, which must hold all logs.
   size: 10Gi
   # Default: that of the cluster.
   className: ""

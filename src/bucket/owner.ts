@@ -3,7 +3,7 @@
 import { DiskError } from '../index/disk.ts';
 import { HOW_TO_LEAVE } from '../node/bucket-note.ts';
 import { isMember } from '../node/cluster/belonging.ts';
-import { findIdentity, readIdentity, storeVersion, versionOf } from '../node/identity.ts';
+import { findIdentity, readIdentity, versionOf } from '../node/identity.ts';
 import { findKeptLog } from '../node/kept-logs.ts';
 import type { Node } from '../node/node.ts';
 import type { Offsite } from '../replica/offsite.ts';
@@ -202,7 +202,6 @@ export class BucketOwner {
   ): Promise<Chain | null> {
     const takeover = this.#takeover(local, patience);
     await checkStore(takeover.requests);
-    if (local.clusterId !== null) await storeVersion(local.disk, BUCKET_VERSION);
     return resume(takeover, logs);
   }
 

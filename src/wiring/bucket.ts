@@ -1,6 +1,8 @@
 // Gives a sidecar its bucket: the real store, clock and timers, and what a process does about a successor and
 // at its stop. Loaded only with `--bucket`.
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { BadObjectError, BucketError } from '../bucket/errors.ts';
 import { BucketOwner } from '../bucket/owner.ts';
 import { type AckKind, BUCKET_LIMITS, type BucketPorts, type StorePorts } from '../bucket/ports.ts';
@@ -9,7 +11,8 @@ import type { Disk } from '../index/disk.ts';
 import { openStore } from '../s3/open.ts';
 import { S3SettingError } from '../s3/profile.ts';
 import { SettingError, type Settings } from '../start/config.ts';
-import { StartError } from '../start/start-checks.ts';
+import { listenError, StartError } from '../start/start-checks.ts';
+import { listenOn } from '../tls/any-address.ts';
 import type { Logger } from '../text/logger.ts';
 
 export const INTERVAL_MS: Record<AckKind, number> = { bucket: 100, disk: 1_000 };
@@ -71,6 +74,7 @@ export class SidecarBucket {
     disk: Disk,
     logger: Logger,
   ): Promise<SidecarBucket> {
+    await tryListening(settings);
     const ack = settings.bucketAck;
     const intervalMs = settings.bucketInterval ?? INTERVAL_MS[ack];
     const ports = bucketPorts(store, disk, (level, event, fields) => logger.log(level, event, fields));
@@ -133,9 +137,21 @@ export class SidecarBucket {
       this.#logger.log('error', 'records not shipped', {
         log,
         ...(fromOffset === null ? {} : { fromOffset }),
-        effect: 'they were acked, and are only in the data directory',
+        effect: 'what was acked from there on may be only in the data directory',
         remedy,
       });
     }
   }
+}
+
+/** The port is often the owner's, and a start that fails for it must not have fenced that. */
+async function tryListening(settings: Settings): Promise<void> {
+  const server = createServer((socket) => socket.destroy());
+  const { host, port } = settings.listen;
+  try {
+    await listenOn(host, async (one) => void (await once(server.listen(port, one), 'listening')));
+  } catch (error) {
+    throw listenError(settings, error as NodeJS.ErrnoException);
+  }
+  await once(server.close(), 'close');
 }

@@ -24,7 +24,8 @@ export class Prefix {
 
   /** A start that is expected to end by itself. */
   refusedStart(dataDir: string, ...args: string[]): Promise<RunResult> {
-    return this.run('serve', '--listen', '127.0.0.1:0', '--data-dir', dataDir, '--bucket', this.url, ...args);
+    const listen = args.includes('--listen') ? [] : ['--listen', '127.0.0.1:0'];
+    return this.run('serve', ...listen, '--data-dir', dataDir, '--bucket', this.url, ...args);
   }
 
   run(...args: string[]): Promise<RunResult> {

@@ -1,7 +1,11 @@
 // `--bucket` as a user meets it: real processes on a store that speaks S3. Rules about time and races are in
 // stories.test.ts and in the simulator.
+import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { S3Mock } from '../support/s3-mock.ts';
@@ -115,7 +119,7 @@ test('a directory is uploaded to an empty prefix, and then refuses to run withou
   assert.match((await bucket.refusedStart(plain.dataDir)).stderr, 'it is empty, although');
 });
 
-test('the directory of another node is refused, and the owner goes on', async () => {
+test('the directory of another node and the owner’s port are refused, and the owner goes on', async () => {
   const stranger = await serve();
   await post(stranger, 'default', 'foreign');
   await stranger.end();
@@ -123,6 +127,8 @@ test('the directory of another node is refused, and the owner goes on', async ()
   const refused = await bucket.refusedStart(stranger.dataDir);
   assert.is(refused.code, 1);
   assert.match(refused.stderr, 'it belongs to cluster');
+  const samePort = await bucket.refusedStart(newDirectory(), '--listen', owner.address);
+  assert.match(samePort.stderr, 'something else listens there');
   assert.is((await post(owner, 'default', 'still mine')).status, 200);
   assert.not.ok(existsSync(join(stranger.dataDir, 'bucket.json')));
 });
@@ -171,6 +177,29 @@ test('restore only reads, and a missing run ends a start by its name until the l
   const mended = await serve({ dataDir: rest });
   assert.is((await post(mended, 'default', 'goes on')).status, 200);
   assert.equal(await valuesOf(mended, 'default'), ['in a pack', 'not fenced', 'goes on']);
+});
+
+test('an HTTP forward does not wait for a pack after each request', async () => {
+  const RECORDS = 60;
+  const received: string[] = [];
+  const endpoint = createServer(async (request, response) => {
+    received.push(await text(request));
+    response.end();
+  });
+  await once(endpoint.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`;
+  const server = await bucket.serve(['--forward', `out=${url}`, '--bucket-interval', '500ms']);
+  const values = Array.from({ length: RECORDS }, (_, i) => String(i));
+  await withClient(server, (client) =>
+    client.produce(
+      'out',
+      values.map((value) => ({ value })),
+    ),
+  );
+  await until(() => received.length >= RECORDS, 60_000);
+  assert.equal(received, values);
+  assert.ok(mock.keysUnder('shop/packs/').length < RECORDS / 2);
+  endpoint.close().closeAllConnections();
 });
 
 test('wrong settings are refused in words', async () => {

@@ -36,6 +36,7 @@ interface Kinds {
       template: { metadata: { labels: Texts }; spec: PodSpec };
     };
   };
+  Deployment: { spec: { replicas: number; strategy: { type: string }; template: { spec: PodSpec } } };
   Job: { spec: { template: { metadata: { labels: Texts } } } };
   Role: { rules: { verbs: string[]; resourceNames: string[] }[] };
   Service: { spec: { clusterIP?: string; publishNotReadyAddresses?: boolean; type?: string; selector: Texts } };

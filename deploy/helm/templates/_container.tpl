@@ -6,13 +6,18 @@
     - serve
     - --config=/etc/sidelog/config/settings.json
     - --policy=/etc/sidelog/config/policy.csv
-    - --cluster-secret-file=/etc/sidelog/cluster/secret
     - --node-name=$(POD)
     # IPv4 and IPv6 alike, also on a kernel without IPv6.
     - --listen=[::]:8400
+    {{- with include "sidelog.bucket" . }}
+    - {{ print "--bucket=" . | quote }}
+    - --bucket-ack={{ $.Values.bucket.ack | default "bucket" }}
+    {{- else }}
+    - --cluster-secret-file=/etc/sidelog/cluster/secret
     - --advertise=$(POD).{{ include "sidelog.nodes" . }}:8400
     - --join={{ include "sidelog.nodes" . }}:8400
     - --bootstrap-expect={{ .Values.replicas }}
+    {{- end }}
     {{- if not .Values.app.containers }}
     # Meshes and port-forwarding bring strangers in over loopback.
     - --no-local-identity
@@ -25,6 +30,10 @@
     # Not flags, so that the commands of `kubectl exec` have them too.
     - { name: SIDELOG_DATA_DIR, value: /data/sidelog }
     - { name: SIDELOG_TLS_DIR, value: /etc/sidelog/tls }
+  {{- if and (include "sidelog.bucket" .) .Values.bucket.existingSecret }}
+  envFrom:
+    - secretRef: { name: {{ quote .Values.bucket.existingSecret }} }
+  {{- end }}
   ports:
     - { name: sidelog, containerPort: 8400 }
     - { name: sidelog-gossip, containerPort: 8400, protocol: UDP }

@@ -42,3 +42,11 @@ metadata:
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{/* The URL of the bucket; empty for a StatefulSet with volumes. */}}
+{{- define "sidelog.bucket" -}}
+{{- with dig "url" "" (.Values.bucket | default dict) }}
+{{- if ne (int $.Values.replicas) 1 }}{{ fail "bucket.url: a bucket is for a single node; set replicas to 1" }}{{ end }}
+{{- . }}
+{{- end }}
+{{- end }}

@@ -33,7 +33,11 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   selector:
+    {{- if include "sidelog.bucket" $ }}
+    {{- include "sidelog.selector" $ | nindent 4 }}
+    {{- else }}
     statefulset.kubernetes.io/pod-name: {{ include "sidelog.name" $ }}-{{ $n }}
+    {{- end }}
   ports:
     - { name: sidelog, port: 8400 }
 {{- end }}

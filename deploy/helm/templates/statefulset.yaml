@@ -1,8 +1,14 @@
 {{- $name := include "sidelog.name" . -}}
+{{- $bucket := include "sidelog.bucket" . -}}
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ empty $bucket | ternary "StatefulSet" "Deployment" }}
 {{ include "sidelog.metadata" (list . "") }}
 spec:
+  {{- if $bucket }}
+  replicas: 1
+  # The old pod ships its last records and ends before the new one takes the bucket over.
+  strategy: { type: Recreate }
+  {{- else }}
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
   # No pod is ready without the others, so an ordered start would wait for ever.
@@ -22,6 +28,7 @@ spec:
     {{- end }}
   # Time to catch up, before an upgrade stops the next one.
   minReadySeconds: 10
+  {{- end }}
   selector:
     matchLabels:
       {{- include "sidelog.selector" . | nindent 6 }}
@@ -40,6 +47,9 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- if and $bucket .Values.bucket.serviceAccountName }}
+      serviceAccountName: {{ quote .Values.bucket.serviceAccountName }}
+      {{- end }}
       automountServiceAccountToken: false
       # They would be variables such as SIDELOG_PORT, which look like settings.
       enableServiceLinks: false
@@ -74,6 +84,10 @@ spec:
         {{- include "sidelog.container" . | nindent 8 }}
       {{- end }}
       volumes:
+        {{- if $bucket }}
+        - name: sidelog-data
+          emptyDir: { sizeLimit: {{ .Values.storage.size | quote }} }
+        {{- end }}
         - name: sidelog-config
           configMap: { name: {{ $name }} }
         - name: sidelog-cluster
@@ -89,6 +103,7 @@ spec:
         {{- with .Values.app.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+  {{- if not $bucket }}
   volumeClaimTemplates:
     - metadata: { name: sidelog-data }
       spec:
@@ -97,3 +112,4 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
+  {{- end }}

@@ -1,7 +1,10 @@
 // The two ways in which a data directory becomes a bucket's owner: it goes on as its last writer, or is filled
 // from it. All that can fail for want of a good bucket comes before the fence, so a start that fails does not
 // stop the owner.
+import { type Disk, isShortage, unlinkIfThere } from '../../index/disk.ts';
 import { JOBS_VERSION } from '../../node/active-version.ts';
+import { storeVersion } from '../../node/identity.ts';
+import { BALLAST_PATH } from '../../node/space.ts';
 import type { Changes } from '../format/contents.ts';
 import type { LocalLog } from '../local/inventory.ts';
 import { type AckKind, type BucketPorts, newId } from '../ports.ts';
@@ -46,7 +49,11 @@ export async function resume(takeover: Takeover, logs: () => readonly LocalLog[]
       if (!isLast) return false;
       const own = (note.current?.authors ?? []).slice(-AUTHORS_KEPT);
       const authors = [...new Set([...(ledger.node === null ? [] : [ledger.node.author]), ...own, writer])];
-      await note.update({ authors, mayStartAlone: ack === 'disk' && note.current?.mayStartAlone === true });
+      const mayStartAlone = ack === 'disk' && note.current?.mayStartAlone === true;
+      await withBallast(local.disk, async () => {
+        await storeVersion(local.disk, BUCKET_VERSION);
+        await note.update({ authors, mayStartAlone });
+      });
       return true;
     };
     if (await fence(requests, chain, { writer, clusterId, uploads: logs().length > 0, mayFence }))
@@ -96,4 +103,15 @@ async function renewUids({ ports, requests, ack }: Takeover, { ledger }: Chain, 
   writer.beginMoment();
   await writer.write({ parts: [], buffers: [] }, changes);
   await fill.change(changes);
+}
+
+/** A node that cannot start on a full disk cannot be trimmed either. */
+async function withBallast(disk: Disk, write: () => Promise<void>): Promise<void> {
+  try {
+    await write();
+  } catch (error) {
+    if (!isShortage(error)) throw error;
+    await unlinkIfThere(disk, BALLAST_PATH);
+    await write();
+  }
 }

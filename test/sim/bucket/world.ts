@@ -187,8 +187,9 @@ export class BucketWorld {
     const { process, life } = host;
     const choice = prng.next(12);
     if (choice === 0) this.#awayUntilMs = this.#stage.nowMs + prng.pick([200, 1_500, 4_000]);
-    if (process === null) return this.#relaunch(machine);
-    if (!process.awake) {
+    if (process === null) {
+      this.#relaunch(machine);
+    } else if (!process.awake) {
       if (choice < 8) process.wake();
     } else if (choice < 3 || (life?.owner?.fenced && choice < 9)) {
       host.kill({ mode: prng.pick(['process', 'power'] as const) });

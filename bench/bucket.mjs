@@ -1,0 +1,180 @@
+// A node with a bucket, against MinIO behind a proxy that adds 100 ms to each write: how long an append takes,
+// how many go through, what `disk` costs, what an idle node sends, how fast a start downloads, how much the
+// bucket holds, and the memory while it is away. It reads /proc, so it needs Linux, and the stores of .ci/long.
+//
+//   node bench/bucket.mjs [--quick] [--case latency,rate,disk,idle,restore,away]
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { buildSync } from 'esbuild';
+import { startNode } from './nodes.mjs';
+import { here, PRODUCE, product, residentMiB } from './processes.mjs';
+import { begin, inTurns, report, rounded } from './rounds.mjs';
+
+const { connect } = createRequire(import.meta.url)(product);
+const CASES = { latency, rate, disk, idle, restore, away };
+const WRITE_MS = 100;
+const MIB = 1024 * 1024;
+const DOWNLOADS_AT_ONCE = 6;
+
+const { values, wanted, processes, rounds, runMs } = begin('bucket', Object.keys(CASES));
+const { startRealStore, openStore } = await loadTypeScript();
+const minio = await startRealStore('minio');
+const proxy = await startProxy(minio.env.AWS_ENDPOINT_URL);
+// The servers inherit them.
+Object.assign(process.env, minio.env, { AWS_ENDPOINT_URL: proxy.url });
+let prefixes = 0;
+for (const name of wanted) await CASES[name]();
+await minio.close();
+process.exit(0);
+
+async function loadTypeScript() {
+  const outfile = join(here, '..', 'build', 'bench-bucket.mjs');
+  const contents = `export { startRealStore } from '../test/support/real-stores.ts';
+    export { openStore } from '../src/s3/open.ts';`;
+  buildSync({
+    stdin: { contents, resolveDir: here },
+    outfile,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+  });
+  return import(outfile);
+}
+
+/** It keeps the Host header, which is signed. */
+async function startProxy(target) {
+  const state = { writeMs: WRITE_MS, isAway: false, requests: 0 };
+  const server = createServer(async (incoming, response) => {
+    state.requests++;
+    if (state.isAway) return response.destroy();
+    if (incoming.method === 'PUT') await delay(state.writeMs);
+    const { method, headers, url } = incoming;
+    const outgoing = request(target + url, { method, headers }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    });
+    incoming.pipe(outgoing.on('error', () => response.destroy()));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return Object.assign(state, { url: `http://127.0.0.1:${server.address().port}` });
+}
+
+/** With `ack` null it has no bucket. */
+async function start(ack, { url = minio.url(`bench-${++prefixes}`), flags = [] } = {}) {
+  const own = ack === null ? [] : ['--bucket', url, '--bucket-ack', ack];
+  return { ...(await startNode(processes, { flags: [...own, '--shutdown-grace', '60s', ...flags] })), url };
+}
+
+async function produce({ port }, shape, more = {}) {
+  const options = { ...shape, port, log: 'default', hello: true, warmMs: 500, runMs: 3 * runMs, ...more };
+  return { records: (await processes.client('load.mjs', options)).rps * shape.count };
+}
+
+async function timed(work) {
+  const beganMs = performance.now();
+  await work();
+  return performance.now() - beganMs;
+}
+
+async function latency() {
+  const node = await start('bucket');
+  const client = await connect(node.address);
+  const store = openStore(minio.url('plain'), process.env);
+  let keys = 0;
+  const sides = [
+    { label: 'a lone append', call: () => client.produce('default', { value: 'x'.repeat(100) }) },
+    { label: 'one PUT', call: () => store.create(`${++keys}`, Buffer.alloc(500)) },
+  ];
+  const results = await inTurns(sides, { rounds: 4 * rounds }, async ({ call }) => ({
+    ms: await timed(call),
+  }));
+  report('latency', results, 'ms', 'ms');
+  await client.close();
+  await node.end();
+}
+
+async function rate() {
+  const node = await start('bucket');
+  const sides = [
+    { label: '8 x 1,024 single records in flight', shape: PRODUCE.P3 },
+    { label: '256 batches of 100 in flight', shape: { ...PRODUCE.B1, window: 256 } },
+  ];
+  const results = await inTurns(sides, { rounds: 1, warmRounds: 0 }, ({ shape }) => produce(node, shape));
+  report('appends that wait for the bucket', results, 'records', 'records/s');
+  await node.end();
+}
+
+async function disk() {
+  const sides = [
+    { label: '--bucket-ack disk', ack: 'disk' },
+    { label: 'no bucket', ack: null },
+  ];
+  const results = await inTurns(sides, { rounds: Math.min(rounds, 3), warmRounds: 0 }, async ({ ack }) => {
+    const node = await start(ack);
+    const result = await produce(node, PRODUCE.P2);
+    await node.end();
+    return result;
+  });
+  report(
+    'appends that wait for the disk (MinIO and the proxy share the cores)',
+    results,
+    'records',
+    'records/s',
+  );
+}
+
+async function idle() {
+  const node = await start('bucket');
+  await produce(node, PRODUCE.P1, { total: 3, warmMs: 0, runMs: 0 });
+  const { requests } = proxy;
+  await delay(5 * runMs);
+  console.log(`an idle node: ${proxy.requests - requests} requests in ${(5 * runMs) / 1000} s`);
+  await node.end();
+}
+
+/** Without the proxy's delay, which only makes the filling slow. */
+async function restore() {
+  const mebibytes = values.quick ? 64 : 1024;
+  proxy.writeMs = 0;
+  const first = await start('disk');
+  await produce(first, PRODUCE.P4, { total: (mebibytes * MIB) / PRODUCE.P4.valueSize, warmMs: 0, runMs: 0 });
+  await first.end();
+  proxy.writeMs = WRITE_MS;
+  process.env.AWS_ENDPOINT_URL = minio.env.AWS_ENDPOINT_URL;
+  const store = openStore(first.url, minio.env);
+  const runs = await store.list('runs/');
+  const inRuns = runs.reduce((sum, { size }) => sum + size, 0) / MIB;
+  const download = async () => {
+    for (let run = runs.pop(); run !== undefined; run = runs.pop()) await store.get(run.key);
+  };
+  const plainMs = await timed(() => Promise.all(Array.from({ length: DOWNLOADS_AT_ONCE }, download)));
+  let node;
+  const startMs = await timed(async () => {
+    node = await start('bucket', { url: first.url });
+  });
+  const sides = [
+    { label: 'a start on an empty disk', samples: [{ rate: (1000 * mebibytes) / startMs }] },
+    { label: 'a plain download into memory', samples: [{ rate: (1000 * inRuns) / plainMs }] },
+  ];
+  report(`${mebibytes} MiB`, sides, 'rate', 'MiB/s');
+  console.log(
+    `  its runs, which stay when the packs are deleted: ${rounded(inRuns / mebibytes)} times the values`,
+  );
+  await node.end();
+  process.env.AWS_ENDPOINT_URL = proxy.url;
+}
+
+async function away() {
+  const node = await start('disk');
+  proxy.isAway = true;
+  const [steps, mebibytes] = [[], values.quick ? 16 : 128];
+  for (let step = 1; step <= 4; step++) {
+    await produce(node, PRODUCE.P4, { total: (mebibytes * MIB) / PRODUCE.P4.valueSize, warmMs: 0, runMs: 0 });
+    steps.push(`${rounded(residentMiB(node))} MiB at ${step * mebibytes}`);
+  }
+  console.log(`memory while the bucket is away, by MiB unshipped: ${steps.join(', ')}`);
+  proxy.isAway = false;
+  await node.end();
+}
