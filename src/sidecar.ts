@@ -146,7 +146,7 @@ export async function startSidecar(given: Settings, logger: Logger, seat?: PoolS
   const trust = { tls, secret: await readClusterSecret(settings.clusterSecretFile, logger) };
   checkAddresses(settings, takesPeers(settings, trust), logger);
   const forwards = settings.forward.length === 0 ? [] : (await import('./start/forwards/build.ts')).forwardsOf(settings);
-  const bucket = await prepareBucket(settings, logger, trust);
+  const bucket = await prepareBucket(settings, logger);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -174,10 +174,11 @@ interface BucketStart {
   open(disk: OwnedDisk): Promise<void>;
 }
 
-async function prepareBucket(settings: Settings, logger: Logger, trust: PeerTrust): Promise<BucketStart> {
+async function prepareBucket(settings: Settings, logger: Logger): Promise<BucketStart> {
   if (settings.bucket === null) return { opened: null, open: refuseWithoutBucket };
-  if (takesPeers(settings, trust)) {
-    throw new SettingError('--bucket is for a single node, and this one takes peers: leave out the settings of a cluster, and give TLS as --tls-cert, --tls-key and --client-ca');
+  const { insecurePeers, clusterSecretFile, clusterCa, join, bootstrapExpect } = settings;
+  if (insecurePeers || clusterSecretFile !== null || clusterCa !== null || join.length > 0 || (bootstrapExpect ?? 1) > 1) {
+    throw new SettingError('--bucket is for a single node: leave out --join, --cluster-secret-file, --cluster-ca and --insecure-peers');
   }
   const { SidecarBucket, storeAt } = await import('./wiring/bucket.ts');
   const store = storeAt(settings.bucket);
@@ -569,7 +570,9 @@ class RunningSidecar implements Sidecar {
   }
 }
 
-function takesPeers({ insecurePeers }: Settings, trust: PeerTrust): boolean {
+function takesPeers({ insecurePeers, bucket }: Settings, trust: PeerTrust): boolean {
+  // Its --tls-dir is only for clients.
+  if (bucket !== null) return false;
   return insecurePeers || trust.secret.length > 0 || needsCertificate(trust);
 }
 

@@ -5,6 +5,7 @@ export const SLOW = [
   'conformance/test/cli',
   'conformance/test/run',
   'test/access/undelete',
+  'test/bucket/chart',
   'test/bucket/serve',
   'test/cli/backup',
   'test/cli/buffer',
@@ -116,6 +117,8 @@ export const SLOW = [
 export const LONG = [
   'conformance/selftest',
   'conformance/test/ending',
+  'test/bucket/conformance',
+  'test/bucket/proof',
   'test/catalog/random-worlds',
   'test/deploy/install',
   'test/forward-http/proof',

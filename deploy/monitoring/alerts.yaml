@@ -340,3 +340,31 @@ groups:
           description: >-
             Retention or a trim deleted them, or they were unreadable. Other work and writes continue. Raise
             the log's retention, or add workers.
+
+      - alert: SidelogBucketBehind
+        expr: sidelog_bucket_lag_seconds > 60
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has not reached its bucket for a minute"
+          description: >-
+            With --bucket-ack bucket writes are refused. With disk they continue, and are lost with this disk.
+            `sidelog status` shows the last error, and `sidelog bucket check` tests the store.
+
+      - alert: SidelogBucketFenced
+        expr: count_over_time((sidelog_bucket_fenced == 1)[15m:1m]) > 2
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} loses its bucket to another node again and again"
+          description: >-
+            Once is a rollout. Two instances with one prefix take it from each other, and writes fail
+            meanwhile. Run one, give each a prefix of its own, or use --bucket-pool.
+
+      - alert: SidelogBucketUntidy
+        expr: sidelog_bucket_packs_since_base > 10000
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} writes no base to its bucket"
+          description: >-
+            Writes continue, but the bucket grows and the next start takes longer. Look for "base not written"
+            in the node's log.

@@ -1,7 +1,7 @@
 // The loop of one forward on the log's leader, for one term: it writes what is dying, lets the sender work,
 // and sleeps while there is nothing to do.
 //
-// Invariant: every step begins with a committed position. So a leader that was replaced stops after the
+// Invariant: every step begins with a committed position (but see run-ahead.ts). So a leader that was replaced stops after the
 // requests that it has under way.
 import type { ActiveVersion } from '../node/active-version.ts';
 import { FORWARDS, type ForwardRow } from '../replica/modules/forwards.ts';
@@ -24,6 +24,7 @@ import { queuedCount } from './redrive/state.ts';
 import { RefusalRun } from './refusals.ts';
 import { Backoff, FailureLog, ForwardError } from './retries.ts';
 import type { Failure } from './retries.ts';
+import { RunAhead } from './run-ahead.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
 import { SidelogSender } from './sidelog-sender.ts';
 import type { Forward } from './upstream.ts';
@@ -59,6 +60,7 @@ export class Runner {
   readonly #sender: Sender;
   /** Null for an HTTP endpoint, which cannot be asked. */
   readonly #check: UpstreamCheck | null = null;
+  readonly #runAhead: RunAhead | null = null;
   readonly #upstreamBackoff: Backoff;
   /** For reads, commits and dead letters. */
   readonly #localBackoff: Backoff;
@@ -99,6 +101,7 @@ export class Runner {
     };
     if (upstream.kind === 'http') {
       this.#sender = new HttpSender(this.#parts, upstream);
+      if (replica.context.offsite?.holdsAcks === true) this.#runAhead = new RunAhead(replica);
     } else {
       this.#check = new UpstreamCheck(deadlines, clockMs);
       this.#sender = new SidelogSender(this.#parts, upstream, this.#check);
@@ -210,7 +213,7 @@ export class Runner {
   async #step(): Promise<boolean> {
     const position = this.#position;
     position.create();
-    const row = await position.committed();
+    const row = this.#runAhead?.allows(position.row) ? position.row : await position.committed();
     if (this.#isStopped || (this.#isFinishing && (!this.#sender.isBusy || row.dying !== null))) return false;
     if (!this.#hasBegun) await this.#begin(row);
     // An administrator's change may have been staged while this call was resumed.

@@ -1,4 +1,5 @@
 // What is wrong, what is worth knowing, and the verdict in the header.
+import { problemOfBucket } from './bucket.ts';
 import { badge, type Child, element, heading, show } from './dom.ts';
 import { counted, duration, visible } from './format.ts';
 import { linkTo } from './route.ts';
@@ -36,6 +37,7 @@ export function showProblems({ status, logs, nodes, isWell, forwards, groups, sc
   }
   for (const group of groups) addGroup(problems, notes, group);
   for (const schedule of schedules) add(problems, schedule.log, problemOfSchedule(schedule));
+  add(problems, status.node, problemOfBucket(status.bucket));
   for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
   const clockNote =
     'its clock is not trusted yet, as for 10 minutes after a stop or a clock change: ' +

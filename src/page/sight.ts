@@ -102,6 +102,17 @@ export interface ScheduleView {
   readonly blocked: string | null;
 }
 
+export interface BucketView {
+  readonly url: string;
+  readonly ack: 'bucket' | 'disk';
+  readonly state: 'ok' | 'away' | 'fenced';
+  readonly lagSeconds: number;
+  readonly requests: Readonly<Record<string, number>>;
+  readonly errors: number;
+  readonly sentBytes: number;
+  readonly problem: string;
+}
+
 export interface Sight {
   readonly status: {
     readonly node: string;
@@ -110,6 +121,7 @@ export interface Sight {
     readonly notReady: string | null;
     readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
+    readonly bucket?: BucketView | null | undefined;
     readonly clockSuspect: boolean;
     readonly timeMs?: number | undefined;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];

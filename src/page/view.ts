@@ -1,4 +1,5 @@
 // The overview, and the screen of one log. Records are drawn by records.ts, a group or a forward by jobs/.
+import { showBucket } from './bucket.ts';
 import { scaleOf, type Tile, tile, topOf, trend } from './chart.ts';
 import {
   badge,
@@ -64,6 +65,7 @@ export function showSight(): void {
   showSenders(sight, log);
   showGroups(sight, log);
   showSchedules(sight, log);
+  showBucket(sight, log);
   showPositions(sight, log);
   void refreshSettings(log);
 }

@@ -43,7 +43,8 @@ function describe(service: NodeService, client: Client, id: number, payload: Rea
   const { log: name, logUid, confirm } = request;
   service.withLog(client, Op.DESCRIBE_STREAM, id, name, logUid, 'describe', (log) => {
     const { condition, group } = log;
-    const isAsked = confirm === 1 && service.parts.directory.cluster !== null;
+    const mayBeReplaced = service.parts.directory.cluster !== null || log.context.offsite?.holdsAcks === true;
+    const isAsked = confirm === 1 && mayBeReplaced;
     const mustAsk = isAsked || (log.mayLackAcked && !group.isCutOff);
     // A log whose state is damaged confirms nothing, and its records can still be read.
     if (!mustAsk || condition.stateReads !== 0) return answerDescribe(client, id, log);

@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { TestCluster } from '../support/cluster.ts';
+import { S3Mock } from '../support/s3-mock.ts';
 import {
   endAll, freePort, hasProgram, run, serve, skipUnless, temporaryFolder, until,
 } from '../support/sidecar.ts';
@@ -85,6 +86,11 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_group_blocked: '1x60' }, 'GroupBlocked'],
   [{ sidelog_group_dead: '0x55 1x5' }, 'GroupDeadLetters'],
   [{ sidelog_group_lost: '0x55 1x5' }, 'GroupLostRecords'],
+  // A short outage of the store, and a rollout.
+  [{ sidelog_bucket_lag: '0x59 30', sidelog_bucket_fenced: '0x55 1 0x4' }],
+  [{ sidelog_bucket_lag: '0x55 0+60x5' }, 'BucketBehind'],
+  [{ sidelog_bucket_fenced: '0x50 1 0 1 0 1 0 1 0 1 0' }, 'BucketFenced'],
+  [{ sidelog_bucket_packs: '0+600x60' }, 'BucketUntidy'],
 ];
 
 let scrape = '';
@@ -109,10 +115,11 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
   scrape = scrape.replace(/^sidelog_errors_total\{code="(?!LOG_NOT_FOUND).*\n/gm, '');
 });
 
-/** Of a node with an idle forward, a group and a sender. Only a log's leader has them. */
+/** Of a node with a bucket, an idle forward, a group and a sender. Only a log's leader has them. */
 async function samplesOfWork(certs: string): Promise<string> {
   const args = ['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`];
-  const { address } = await serve({ args });
+  const store = await S3Mock.start();
+  const { address } = await serve({ args: [...args, '--bucket', store.url('shop')], env: store.env });
   const client = await connect(address);
   await client.origins.append('default', [], { origin: 'box', expected: null, next: 1 });
   await client.schedule('default', { value: 'a' }, { afterMs: 3_600_000 });
@@ -124,7 +131,7 @@ async function samplesOfWork(certs: string): Promise<string> {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(forward_|spool_|sender|scheduled_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(bucket_|forward_|spool_|sender|scheduled_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

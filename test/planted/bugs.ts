@@ -1,6 +1,7 @@
 // The planted bugs that the simulator looks for (test/sim/mutants.ts says what each is), as changes of the sources. One that
 // no longer fits fails the build of the simulator, which names it: adapt `find`, so that the bug is still the same.
 import { backupBugs } from './backup-bugs.ts';
+import { bucketBugs } from './bucket-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
@@ -13,6 +14,7 @@ export const bugs: readonly Patch[] = [
   ...groupBugs,
   ...scheduleBugs,
   ...keyBugs,
+  ...bucketBugs,
   ...forwardBugs,
   ...backupBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',

@@ -24,6 +24,7 @@ which worlds
   --schedules        apps schedule and cancel records, under faults
   --keys             apps repeat appends with idempotency keys, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
+  --bucket           three machines start, pause and die on one bucket, which fails
 what is told
   --trace            the readable trace (long)
   --shrink           look for a shorter world with fewer faults that fails the same way

@@ -1,5 +1,6 @@
 // The planted bugs. mutants-run.ts looks for them; docs/internals/planted-bugs.md has the table of where each was found.
 
+import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
@@ -108,6 +109,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'letter-with-lost-answer-sent-again', 'a dead letter whose answer was lost goes to the hub again'),
   among('forwards', 'partly-accepted-sent-again', 'retry-dead sends partly accepted letters that were not named'),
   among('forwards', 'wait-ignores-letters', 'a wait ends while dead letters are still queued'),
+  ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
 ];
 
 function among(kind: WorldKind, name: string, what: string): Mutant {

@@ -1,4 +1,5 @@
 // The world of a seed: one with faults and plain clients, or one of the kind that was asked for.
+import { BucketWorld } from './bucket/world.ts';
 import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
 import { KeyWorld } from './delivery/key-world.ts';
@@ -14,6 +15,7 @@ const KINDS = {
   schedules: ScheduleWorld,
   forwards: ForwardWorld,
   keys: KeyWorld,
+  bucket: BucketWorld,
 };
 
 export interface WorldWishes extends OptionWishes {
