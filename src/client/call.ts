@@ -11,7 +11,7 @@ import type { FrameReader } from '../wire/frame.ts';
 import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
 import { Op, opName, traitsOf } from '../wire/ops.ts';
-import { forCaller, LocalCode, LocalError, tooLarge } from './errors.ts';
+import { forCaller, LocalCode, LocalError, tooLarge, withOutcome } from './errors.ts';
 import { lacksFeature } from './features.ts';
 import type { Feature } from './features.ts';
 import type { Link, LinkListener } from './link.ts';
@@ -19,7 +19,7 @@ import type { ClientMachine } from './machine.ts';
 import { parseUid, TIMER_MS_MAX } from './options.ts';
 import type { AnswerSink } from './pending.ts';
 import { Retry } from './retry.ts';
-import type { Receipt } from './types.ts';
+import type { Receipt, ServerFeatures } from './types.ts';
 
 /** What the parts of a client share. */
 export interface ClientContext {
@@ -87,6 +87,8 @@ export interface Exchange<Q, A> {
   readonly extraMs?: number;
   readonly feature?: Feature | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Optional fields, which only a server with the feature `jobs` gets. */
+  readonly withJobs?: Partial<Q> | undefined;
 }
 
 /** One request with an answer of one frame. The answer's ids must be copied in `read`: they are views. */
@@ -95,7 +97,8 @@ export async function exchange<Q, A>(context: ClientContext, how: Exchange<Q, A>
   return call(context.link, {
     op: how.op,
     log: logOf(request),
-    write: (w, grease) => how.request.write(w, request, grease),
+    write: (w, grease, { jobs }) =>
+      how.request.write(w, jobs && how.withJobs ? { ...request, ...how.withJobs } : request, grease),
     read: (r) => how.answer.read(r),
     retry: how.retry,
     timeoutMs: context.requestTimeoutMs + (how.extraMs ?? 0),
@@ -142,7 +145,7 @@ export interface CallSpec<T> {
   /** The log that the request is about, for messages. */
   readonly log?: string | undefined;
   /** Writes the payload; `grease` is a TLV type to add, mostly 0. */
-  write(w: Writer, grease: number): void;
+  write(w: Writer, grease: number, features: ServerFeatures): void;
   /** The last bytes of the payload. They must not change until the answer is here. */
   readonly tail?: Buffer | undefined;
   /** Reads one frame of the answer. The call resolves with the result of the last. */
@@ -178,8 +181,10 @@ class Call<T> implements AnswerSink, LinkListener {
   #isDone = false;
   #onDone: ((error: ProtocolError | null) => void) | null = null;
   #lastError: ProtocolError | null = null;
-  /** It was sent once without an answer, so the outcome is unknown, whatever comes after. */
+  /** It was sent once without an answer. */
   #wasLost = false;
+  /** A sending may have had its effect, so the outcome of a failure is unknown, whatever comes after. */
+  #isInDoubt = false;
 
   constructor(link: Link, spec: CallSpec<T>, resolve: (value: T) => void, reject: (error: ProtocolError) => void) {
     this.#link = link;
@@ -224,6 +229,7 @@ class Call<T> implements AnswerSink, LinkListener {
     if (this.#isDone) return;
     this.#machine = null;
     this.#wasLost = true;
+    this.#isInDoubt = true;
     this.#lastError = error;
     if (this.#spec.retry === 'always' && !this.#link.isClosed) this.#attempt();
     else this.#fail(error);
@@ -249,7 +255,7 @@ class Call<T> implements AnswerSink, LinkListener {
       return this.#fail(tooLarge(tail.length, server.maxBatch));
     }
     try {
-      this.#id = machine.request(op, this, 0, (w) => this.#spec.write(w, machine.grease()), tail);
+      this.#id = machine.request(op, this, 0, (w) => this.#spec.write(w, machine.grease(), server.features), tail);
       this.#machine = machine;
     } catch (error) {
       this.#fail(error as ProtocolError);
@@ -258,6 +264,7 @@ class Call<T> implements AnswerSink, LinkListener {
 
   #refused(error: ProtocolError): void {
     this.#lastError = error;
+    this.#isInDoubt ||= error.outcomeUnknown;
     const mayRetry = error.retriable && (this.#spec.retry === 'always' || !error.outcomeUnknown);
     if (!mayRetry || this.#spec.retry === 'never') return this.#fail(error);
     this.#retryTimer = setTimeout(() => this.#attempt(), this.#retry.nextMs(error, this.#link));
@@ -278,13 +285,15 @@ class Call<T> implements AnswerSink, LinkListener {
     if (machine === null && lastError !== null && lastError.status > 0 && !this.#wasLost) return this.#fail(lastError);
     const why = lastError ?? (machine === null ? this.#link.whyDown() : undefined);
     const message = `${opName(spec.op)} was not done in ${spec.timeoutMs} ms${why === undefined ? '' : `: ${why.message}`}`;
-    const mayHaveArrived = machine !== null || this.#wasLost || lastError?.outcomeUnknown === true;
+    const mayHaveArrived = machine !== null || this.#isInDoubt;
     const isUnknown = mayHaveArrived && traitsOf(spec.op).effect !== 'none';
     this.#fail(new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why));
   }
 
-  #fail(error: ProtocolError): void {
+  #fail(last: ProtocolError): void {
     if (this.#isDone) return;
+    const mayHaveEffect = this.#isInDoubt && traitsOf(this.#spec.op).effect !== 'none';
+    const error = mayHaveEffect && last instanceof ProtocolError ? withOutcome(last, 'unknown') : last;
     this.#finish(error);
     this.#reject(error);
   }

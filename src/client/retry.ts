@@ -46,9 +46,11 @@ const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 1_000;
 /** So slow that a pause is a fraction of what was waited before: the end of an election is noticed soon. */
 const PAUSE_GROWTH = 1.25;
-/** How long a node may say that it lacks the leader, or records: longer than an election takes. */
+/** How long a node may say that it lacks the leader or records, or that it stops: longer than an election takes. */
 const PATIENCE_MS = 1_000;
-const LACKS_THE_OTHERS: ReadonlySet<number> = new Set([Status.NOT_LEADER, Status.NO_LEADER, Status.BEHIND, Status.OFFSET_OUT_OF_RANGE]);
+const OTHERS_MAY_SERVE: ReadonlySet<number> = new Set([
+  Status.NOT_LEADER, Status.NO_LEADER, Status.BEHIND, Status.OFFSET_OUT_OF_RANGE, Status.SHUTTING_DOWN,
+]);
 
 /** What one user of a link remembers of its refusals. */
 export class Retry {
@@ -67,7 +69,7 @@ export class Retry {
     const nowMs = performance.now();
     if (this.#machine !== machine) this.#sinceMs = nowMs;
     this.#machine = machine;
-    if (machine !== null && nowMs - this.#sinceMs >= PATIENCE_MS && LACKS_THE_OTHERS.has(error.status)) link.leave(machine, error);
+    if (machine !== null && nowMs - this.#sinceMs >= PATIENCE_MS && OTHERS_MAY_SERVE.has(error.status)) link.leave(machine, error);
     return this.#pauses.nextMs(error.retryAfterMs);
   }
 
