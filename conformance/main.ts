@@ -2,6 +2,7 @@
 import { UsageError } from './cli/args.ts';
 import { checkVectorsCommand, vectorsCommand } from './cli/vectors.ts';
 import { coverageCommand, explainCommand, listCommand } from './cli/catalog.ts';
+import { clientCommand } from './cli/client.ts';
 import { initCommand } from './cli/init.ts';
 import { mockCommand } from './cli/mock.ts';
 import { runCommand } from './cli/run.ts';
@@ -17,6 +18,9 @@ const USAGE = `sidelog conformance suite ${SUITE_VERSION}
       --profile core,tls  --case 'produce/**'  --skip PAT  --level must|should|may
       --transport plain|tls  --timeout-scale 2  --seed N  --rerun 1  --jobs 2  --crash-rounds 3
       --report json=F,junit=F,html=F  --known-failing @F  --known-flaky @F  --provisional warn|fail
+  client [OPTIONS] -- CMD              judges a client library through its adapter; client --list shows the cases
+      --case 'work/*'  --skip PAT  --level must|should  --timeout-scale 2  --jobs 4  --far IP
+      --report json=F,junit=F  --quiet
   list [--json|--md]                   all cases
   explain CASE                         what a case does, and the sentences it holds a server to
   coverage [--json]                    requirement by requirement, the cases that cover it
@@ -32,7 +36,7 @@ exit: 0 conformant, 1 failures, 2 wrong usage, 3 unreachable or harness error, 4
 type Command = (argv: readonly string[]) => Promise<number>;
 const COMMANDS: Readonly<Record<string, Command>> = {
   run: runCommand, list: listCommand, explain: explainCommand, coverage: coverageCommand, init: initCommand, vectors: vectorsCommand,
-  'check-vectors': checkVectorsCommand, mock: mockCommand, selftest: selftestCommand,
+  'check-vectors': checkVectorsCommand, mock: mockCommand, selftest: selftestCommand, client: clientCommand,
 };
 
 async function main(argv: readonly string[]): Promise<number> {
@@ -58,7 +62,7 @@ function fail(error: unknown): void {
 
 process.on('uncaughtException', fail);
 // These begin what must not outlive them.
-if (['run', 'selftest', 'check-vectors'].includes(process.argv[2]!)) endInOrder(EXIT.harness);
+if (['run', 'client', 'selftest', 'check-vectors'].includes(process.argv[2]!)) endInOrder(EXIT.harness);
 else process.stdout.on('error', () => process.exit(EXIT.harness)); // a closed pipe, as of `| head`
 main(process.argv.slice(2)).then(
   (code) => {

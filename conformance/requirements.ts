@@ -9,11 +9,11 @@ export interface Requirement {
   readonly section: string;
   readonly text: string;
   readonly sha256: string;
-  /** Set when no case of a server can show it: `client`. */
-  readonly later: string | null;
+  /** Against whom it is tested. */
+  readonly binds: 'server' | 'client';
 }
 
-const LINE = /^- \[(SL-[A-Z]+-\d+)(?: later:([a-z]+))?\] (.+)$/;
+const LINE = /^- \[(SL-[A-Z]+-\d+)( client)?\] (.+)$/;
 const LEVELS = /\b(MUST NOT|MUST|SHOULD NOT|SHOULD|MAY)\b/g;
 
 /** @throws Error when an id comes twice, or a line has no level or several. */
@@ -29,13 +29,14 @@ export function parseRequirements(markdown: string): Requirement[] {
       if (line.startsWith('- [SL-')) throw new Error(`this line begins like a requirement and is none: ${line}`);
       continue;
     }
-    const [, id, later, text] = match as unknown as [string, string, string | undefined, string];
+    const [, id, suffix, text] = match as unknown as [string, string, string | undefined, string];
     if (ids.has(id)) throw new Error(`the requirement ${id} is there twice`);
     ids.add(id);
     const levels = [...text.matchAll(LEVELS)].map((hit) => hit[0]);
     if (levels.length !== 1) throw new Error(`${id} has ${levels.length} words of level, not one: ${text}`);
     const sha256 = createHash('sha256').update(text).digest('hex');
-    found.push({ id, level: levels[0] as Requirement['level'], section, text, sha256, later: later ?? null });
+    const binds = suffix === undefined ? 'server' : 'client';
+    found.push({ id, level: levels[0] as Requirement['level'], section, text, sha256, binds });
   }
   return found;
 }

@@ -9,6 +9,7 @@ const PAGES = [
   'docs/protocol-jobs.md',
   'docs/protocol-idempotency.md',
   'docs/protocol-schedules.md',
+  'docs/protocol-clients.md',
 ];
 
 export function readSpecification(root = '.') {

@@ -1,4 +1,5 @@
 // `list`, `explain` and `coverage`: what the suite has, without a server.
+import { clientCases } from '../clients/cases/all.ts';
 import { cases, coverage, levelOf, requirement, requirements, waivers } from '../engine/suite.ts';
 import { isMust } from '../requirements.ts';
 import { matches } from '../engine/case.ts';
@@ -24,37 +25,50 @@ export async function explainCommand(argv: readonly string[]): Promise<number> {
   const pattern = args.words[0];
   if (pattern === undefined) throw new UsageError('explain wants a case, as in: explain produce/bad-body-crc');
   const found = cases().filter((it) => matches(pattern, it.id) || it.was === pattern || it.reqs.includes(pattern));
-  if (found.length === 0) throw new UsageError(`no case is called ${pattern}; see: list`);
+  const ofClients = clientCases.filter((it) => matches(pattern, it.id) || it.reqs.includes(pattern));
+  if (found.length + ofClients.length === 0) throw new UsageError(`no case is called ${pattern}; see: list`);
   for (const it of found) {
     print(`${it.id}\n  ${it.title}\n  profile ${it.profile}, level ${levelOf(it)}, since ${it.since ?? '1.0.0'}`);
     if (it.needs.length > 0) print(`  needs ${it.needs.join(', ')}`);
     if (it.modes) print('  runs three times: frames whole, byte by byte, and coalesced with the next frame');
-    for (const id of it.reqs) {
-      const sentence = requirement(id);
-      print(`  [${id}] §${sentence?.section ?? '?'}\n    ${sentence?.text ?? '(no such requirement)'}`);
-    }
+    printSentences(it.reqs);
     print(`  must fail against the mutants: ${it.kills.join(', ') || 'none'}\n`);
   }
+  for (const it of ofClients) {
+    print(`${it.id}\n  ${it.title}\n  for clients, profile ${it.profile}, level ${levelOf(it)}`);
+    printSentences(it.reqs);
+    print('');
+  }
   return 0;
+}
+
+function printSentences(ids: readonly string[]): void {
+  for (const id of ids) {
+    const sentence = requirement(id);
+    print(`  [${id}] §${sentence?.section ?? '?'}\n    ${sentence?.text ?? '(no such requirement)'}`);
+  }
 }
 
 export async function coverageCommand(argv: readonly string[]): Promise<number> {
   const args = parseArgs(argv, [], ['json']);
   const map = coverage();
-  const musts = requirements.filter((entry) => isMust(entry) && entry.later === null);
+  const musts = requirements.filter(isMust);
   const covered = musts.filter(({ id }) => map.get(id)!.length > 0);
   const totals = {
     requirements: requirements.length, musts: musts.length, covered: covered.length,
-    waived: Object.keys(waivers).length, later: requirements.filter(({ later }) => later !== null).length, cases: cases().length,
+    waived: Object.keys(waivers).length, cases: cases().length, clientCases: clientCases.length,
+    later: 0, // here and in each requirement for programs that read it: none waits for a kind of test
   };
   if (args.flag('json')) {
-    print(JSON.stringify({ totals, requirements: requirements.map((entry) => ({ ...entry, cases: map.get(entry.id), waiver: waivers[entry.id] })) }, null, 1));
+    const rows = requirements.map((one) => ({ ...one, later: null, cases: map.get(one.id), waiver: waivers[one.id] }));
+    print(JSON.stringify({ totals, requirements: rows }, null, 1));
     return 0;
   }
-  for (const { id, level, later } of requirements) {
-    const by = map.get(id)!.join(' ') || (waivers[id] ? `waived: ${waivers[id]}` : later ? `later: ${later}` : '(none)');
+  for (const { id, level } of requirements) {
+    const by = map.get(id)!.join(' ') || (waivers[id] ? `waived: ${waivers[id]}` : '(none)');
     print(`${id.padEnd(14)} ${level.padEnd(10)} ${by}`);
   }
-  print(`\n${totals.requirements} requirements; ${totals.covered} of ${totals.musts} MUSTs covered, ${totals.waived} waived; ${totals.later} for later; ${totals.cases} cases`);
+  const counts = `${totals.cases} cases, and ${totals.clientCases} for clients`;
+  print(`\n${totals.requirements} requirements; ${totals.covered} of ${totals.musts} MUSTs covered, ${totals.waived} waived; ${counts}`);
   return 0;
 }

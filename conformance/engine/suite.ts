@@ -1,6 +1,7 @@
 // The suite as a whole: all cases, all requirements, and which covers which. The requirements are
 // put in by the build; run from source (tests), they are read from docs/protocol.md.
 import { allCases } from '../cases/all.ts';
+import { clientCases } from '../clients/cases/all.ts';
 import waiverList from '../waivers.json';
 import { parseRequirements } from '../requirements.ts';
 import { readSpecification } from '../specification.mjs';
@@ -29,7 +30,7 @@ export function cases(): readonly Case[] {
 }
 
 /** The strongest level among the case's requirements. */
-export function levelOf(it: Case): Level {
+export function levelOf(it: Pick<Case, 'reqs'>): Level {
   const levels = it.reqs.map((id) => BY_ID.get(id)?.level ?? 'MUST');
   if (levels.some((level) => level.startsWith('MUST'))) return 'must';
   return levels.some((level) => level.startsWith('SHOULD')) ? 'should' : 'may';
@@ -38,6 +39,6 @@ export function levelOf(it: Case): Level {
 /** Requirement id → ids of the cases that cover it. */
 export function coverage(): Map<string, string[]> {
   const map = new Map<string, string[]>(requirements.map(({ id }) => [id, []]));
-  for (const it of allCases) for (const id of it.reqs) map.get(id)?.push(it.id);
+  for (const it of [...allCases, ...clientCases]) for (const id of it.reqs) map.get(id)?.push(it.id);
   return map;
 }

@@ -2,11 +2,12 @@
 // say, and reports as events what the client sent, with what the client did wrong.
 import * as net from 'node:net';
 import { DecodeError, decodeRequest } from '../wire/codec.ts';
-import { FLAG_MORE, FLAG_RESPONSE, FrameSplitter } from '../wire/frame.ts';
+import { FLAG_RESPONSE, FrameSplitter } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
 import { featureBitOf, opName } from '../wire/layouts.ts';
 import type { OpName } from '../wire/layouts.ts';
 import { answerFields, errorFrame, goawayFrame, okFrame, printable } from './answers.ts';
+import { GOOD_PREFACE, isGoodPreface, RequestJudge } from './judge.ts';
 import { MockRead } from './read.ts';
 import { Rulebook } from './script.ts';
 import type { Rule, Script } from './script.ts';
@@ -23,9 +24,6 @@ const HELLO = {
   minor: 0, max_frame: 4 << 20, idle_ms: 0xffff_ffff, features: 0n, node: 'mock', max_batch: 1 << 20, max_inflight: 1024, auth_required: 0,
   server: 'sidelog-mock', auth_mechs: [],
 };
-const GOOD_PREFACE = Buffer.from('fa534c4743010000', 'hex');
-/** Frames about an open request, or about the connection: they open no id. */
-const ABOUT: readonly OpName[] = ['CREDIT', 'CANCEL', 'GOAWAY'];
 
 export class MockServer {
   readonly store = new MockStore();
@@ -71,10 +69,9 @@ class MockConnection {
   private readonly number: number;
   private readonly splitter = new FrameSplitter();
   private readonly reads = new Map<number, MockRead>();
-  private readonly openIds = new Set<number>();
+  private readonly judge = new RequestJudge();
   private first: Buffer = Buffer.alloc(0);
   private isPrefaced = false;
-  private saidHello = false;
 
   constructor(mock: MockServer, socket: net.Socket, number: number) {
     this.mock = mock;
@@ -110,7 +107,7 @@ class MockConnection {
 
   private preface(bytes: Buffer): void {
     this.isPrefaced = true;
-    if (!bytes.subarray(0, 5).equals(GOOD_PREFACE.subarray(0, 5)) || bytes[6]! > 1 || bytes[5]! < 1) this.violation(`the preface ${bytes.toString('hex')}`);
+    if (!isGoodPreface(bytes)) this.violation(`the preface ${bytes.toString('hex')}`);
     const rule = this.rule('preface');
     if (rule === null) this.socket.write(GOOD_PREFACE);
     else this.obey(rule, null, null, () => [GOOD_PREFACE]);
@@ -119,7 +116,7 @@ class MockConnection {
   private frame(frame: Frame): void {
     const name = opName(frame.op);
     if ((frame.flags & FLAG_RESPONSE) !== 0) return; // the mock asks nothing, so it answers nothing
-    this.judge(frame, name);
+    for (const fault of this.judge.faultsOf(frame)) this.violation(fault);
     // The mock speaks 1.0, so no feature bit is active.
     const isUnknown = name === undefined || name === 'DELIVER' || featureBitOf(name) !== 0n;
     if (isUnknown) return this.send([errorFrame(frame.op, frame.id, 'UNKNOWN_OP', {})]);
@@ -137,19 +134,6 @@ class MockConnection {
     this.tell('rule', { op: name, id: frame.id, rule });
     const change = rule.answer === undefined ? {} : answerFields(name, rule.answer);
     this.obey(rule, frame, name, () => this.good(frame, name, fields, change));
-  }
-
-  /** What a client must not do, whatever it is answered. */
-  private judge(frame: Frame, name: OpName | undefined): void {
-    const what = `${name ?? `op ${frame.op.toString(16)}`} ${frame.id}`;
-    if ((frame.flags & 0x3c) !== 0) this.violation(`${what}: flags ${frame.flags.toString(16)}`);
-    if (frame.status !== 0) this.violation(`${what}: a request with status ${frame.status}`);
-    if (frame.id === 0 && name !== 'GOAWAY') this.violation(`${what}: only GOAWAY has the id 0`);
-    if ((name === 'HELLO') === this.saidHello) this.violation(`${what}: HELLO comes first, and once`);
-    this.saidHello = true;
-    if (name !== undefined && ABOUT.includes(name)) return;
-    if (this.openIds.has(frame.id)) this.violation(`${what}: this id is still open`);
-    this.openIds.add(frame.id);
   }
 
   /** The frames of a good answer; reads send theirs themselves. */
@@ -203,7 +187,7 @@ class MockConnection {
   private send(frames: readonly Buffer[]): void {
     for (const bytes of frames) {
       if (!this.socket.writable) return;
-      if (bytes.length >= 12 && (bytes[5]! & FLAG_MORE) === 0) this.openIds.delete(bytes.readUInt32BE(8));
+      this.judge.answered(bytes);
       this.socket.write(bytes);
     }
   }

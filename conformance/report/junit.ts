@@ -6,7 +6,7 @@ export function escapeXml(text: string): string {
   return text.replace(/[<>&"']/g, (char) => `&#${char.charCodeAt(0)};`).replace(/[^\t\n\r\x20-\ud7ff\ue000-\ufffd]/g, '?');
 }
 
-export function junitReport(report: Report): string {
+export function junitReport(report: Pick<Report, 'suite' | 'seconds' | 'cases'>): string {
   const areas = new Map<string, CaseResult[]>();
   for (const result of report.cases) {
     const area = result.id.split('/')[0]!;
@@ -29,7 +29,7 @@ function isSkipped({ status }: CaseResult): boolean {
 }
 
 function testcase(result: CaseResult): string {
-  const [area, slug] = result.id.split('/') as [string, string];
+  const [area, slug] = result.id.split(/\/(.*)/) as [string, string];
   const open = `    <testcase classname="${escapeXml(area)}" name="${escapeXml(slug)}" time="${(result.ms / 1000).toFixed(3)}"`;
   if (isSkipped(result)) return `${open}><skipped message="${escapeXml(result.reason || result.status)}"/></testcase>\n`;
   if (!isFailure(result) && result.status !== 'error') return `${open}/>\n`;

@@ -12,7 +12,7 @@ const HELD = ['pass', 'info', 'xpass'];
 export function standings(results: readonly CaseResult[]): Map<string, Standing> {
   const statuses = new Map<string, string[]>();
   for (const { reqs, status } of results) for (const id of reqs) statuses.set(id, [...(statuses.get(id) ?? []), status]);
-  return new Map(requirements.filter((entry) => isMust(entry) && entry.later === null).map(({ id }) => {
+  return new Map(requirements.filter((entry) => isMust(entry) && entry.binds === 'server').map(({ id }) => {
     const own = statuses.get(id) ?? [];
     return [id, own.some((status) => BROKEN.includes(status)) ? 'broken' : own.some((status) => HELD.includes(status)) ? 'held' : 'not tried'];
   }));

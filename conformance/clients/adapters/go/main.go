@@ -1,0 +1,188 @@
+// The adapter of the Go library for the conformance suite: see docs/conformance-clients.md.
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"os"
+	"sync"
+	"time"
+
+	"sidelog"
+)
+
+type command struct {
+	N, Count, Parallel           int
+	From, Offset                 uint64
+	Do, Token, CA, Log, Value    string
+	Name, Position, Group, Error string
+	Addresses, Values            []string
+	Key                          *string
+	Headers                      [][2]string
+	IdempotencyKey               string `json:"idempotency_key"`
+	AfterMs                      int    `json:"after_ms"`
+}
+
+type fields = map[string]any
+
+var (
+	ctx                 = context.Background()
+	working, stop       = context.WithCancel(ctx)
+	client              *sidelog.Client
+	producers, outcomes sync.Map
+	printing            sync.Mutex
+	errEnough           = errors.New("enough records")
+)
+
+func say(message fields) {
+	printing.Lock()
+	defer printing.Unlock()
+	json.NewEncoder(os.Stdout).Encode(message)
+}
+
+func text(data []byte) any {
+	if data == nil {
+		return nil
+	}
+	return string(data)
+}
+
+func connect(c command) error {
+	client = &sidelog.Client{Addresses: c.Addresses, Token: c.Token}
+	if c.CA == "" {
+		return nil
+	}
+	pem, err := os.ReadFile(c.CA)
+	client.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+	client.TLS.RootCAs.AppendCertsFromPEM(pem)
+	return err
+}
+
+func appendRecord(c command, answer fields) error {
+	record := sidelog.Record{Value: []byte(c.Value)}
+	if c.Key != nil {
+		record.Key = []byte(*c.Key)
+	}
+	for _, pair := range c.Headers {
+		record.Headers = append(record.Headers, sidelog.Header{Name: pair[0], Value: []byte(pair[1])})
+	}
+	var options []sidelog.AppendOption
+	if c.IdempotencyKey != "" {
+		options = append(options, sidelog.IdempotencyKey(c.IdempotencyKey))
+	}
+	receipt, err := client.Append(ctx, c.Log, record, options...)
+	if err == nil {
+		answer["offset"] = receipt.Offset
+	}
+	return err
+}
+
+func produce(c command) (err error) {
+	producer, ok := producers.Load(c.Name)
+	if !ok {
+		if producer, err = client.NewProducer(c.Log, c.Name); err != nil {
+			return err
+		}
+		producers.Store(c.Name, producer)
+	}
+	for _, value := range c.Values {
+		if err := producer.(*sidelog.Producer).Append(sidelog.Record{Value: []byte(value)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func read(c command, answer fields) error {
+	records, damage, next := []fields{}, []sidelog.Code{}, c.From
+	defer func() { answer["records"], answer["damage"] = records, damage }()
+	options := []sidelog.ReadOption{sidelog.OnDamage(func(err error) error {
+		damage = append(damage, sidelog.CodeOf(err))
+		return nil
+	})}
+	if c.Count > 0 {
+		options = append(options, sidelog.Follow())
+	}
+	each := func(r sidelog.Record) error {
+		headers := [][2]string{}
+		for _, header := range r.Headers {
+			headers = append(headers, [2]string{header.Name, string(header.Value)})
+		}
+		records = append(records, fields{"offset": r.Offset, "value": text(r.Value), "key": text(r.Key), "headers": headers})
+		if next = r.Offset + 1; len(records) == c.Count {
+			return errEnough
+		}
+		return nil
+	}
+	if c.Position == "" {
+		return client.Read(ctx, c.Log, c.From, each, options...)
+	}
+	position, err := client.OpenPosition(c.Log, c.Position)
+	if err != nil {
+		return err
+	}
+	if err := position.Read(ctx, each, options...); err != nil {
+		return err
+	}
+	return position.Store(next)
+}
+
+func handle(held context.Context, job *sidelog.Job) error {
+	outcome := make(chan string, 1)
+	outcomes.Store(job.Offset, outcome)
+	say(fields{"event": "job", "offset": job.Offset, "value": text(job.Value), "attempt": job.Attempt})
+	defer context.AfterFunc(held, func() { say(fields{"event": "lost", "offset": job.Offset}) })()
+	if message := <-outcome; message != "" {
+		return errors.New(message)
+	}
+	return nil
+}
+
+func run(c command, answer fields) error {
+	switch c.Do {
+	case "connect":
+		return connect(c)
+	case "append":
+		return appendRecord(c, answer)
+	case "schedule":
+		after := sidelog.After(time.Duration(c.AfterMs) * time.Millisecond)
+		_, err := client.Append(ctx, c.Log, sidelog.Record{Value: []byte(c.Value)}, after)
+		return err
+	case "produce":
+		return produce(c)
+	case "read":
+		return read(c, answer)
+	case "work":
+		return client.Work(working, c.Log, c.Group, handle, sidelog.WorkOptions{Parallel: c.Parallel})
+	case "finish":
+		outcome, _ := outcomes.Load(c.Offset)
+		outcome.(chan string) <- c.Error
+	case "stop":
+		stop()
+	default:
+		answer["skip"] = "no command " + c.Do
+	}
+	return nil
+}
+
+func main() {
+	for input := json.NewDecoder(os.Stdin); ; {
+		var c command
+		if input.Decode(&c) != nil {
+			return
+		}
+		go func() {
+			answer := fields{"n": c.N}
+			if err := run(c, answer); err != nil && !errors.Is(err, errEnough) {
+				answer["error"] = fields{
+					"code": sidelog.CodeOf(err), "message": err.Error(), "retriable": sidelog.IsRetriable(err),
+					"outcome_unknown": errors.Is(err, sidelog.ErrOutcomeUnknown),
+				}
+			}
+			say(answer)
+		}()
+	}
+}

@@ -1,0 +1,19 @@
+// Every case for clients.
+import type { ClientCase } from '../case.ts';
+import { appendCases } from './append.ts';
+import { errorCases } from './errors.ts';
+import { frameCases } from './frames.ts';
+import { handshakeCases } from './handshake.ts';
+import { producerCases } from './producer.ts';
+import { readCases } from './read.ts';
+import { workCases } from './work.ts';
+
+export const clientCases: readonly ClientCase[] = [
+  ...handshakeCases,
+  ...frameCases,
+  ...errorCases,
+  ...appendCases,
+  ...producerCases,
+  ...readCases,
+  ...workCases,
+];

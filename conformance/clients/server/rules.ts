@@ -1,0 +1,70 @@
+// What holds for every request of a client, in whichever case it comes.
+import type { Batch } from '../../wire/batch.ts';
+import { BatchError, parseBatches } from '../../wire/batch.ts';
+import { decodeError, decodeResponse } from '../../wire/codec.ts';
+import { OUTCOME_UNKNOWN, RETRIABLE, TLV_NUMBER } from '../../wire/errors.ts';
+import { FRAME_HEADER_SIZE } from '../../wire/frame.ts';
+import type { ResponseOf } from '../../wire/layouts.ts';
+import { featureBitOf, GREASE_TLVS, layoutOf } from '../../wire/layouts.ts';
+import type { Request } from './request.ts';
+
+const AT_BODY_CRC = 40;
+/** From this type on, the TLVs of requests belong to features that the scripted server does not grant. */
+const LATER_TLVS_FROM = 16;
+
+export const isGrease = (type: number): boolean => (GREASE_TLVS as readonly number[]).includes(type);
+
+/** The rule that a request breaks, if any. It is not among the server's requests yet. */
+export function breachOf(request: Request): string | null {
+  const { op, connection, fields } = request;
+  if ((featureBitOf(op) & ~connection.features) !== 0n)
+    return `SL-HELLO-22: ${op}, whose feature is not active`;
+  const isActive = (type: number): boolean => type in layoutOf(op).tlvs && type < LATER_TLVS_FROM;
+  const unknown = request.tlvTypes.find((type) => !isActive(type) && !isGrease(type));
+  if (unknown !== undefined && op !== 'GOAWAY') return `SL-HELLO-22: ${op} has the TLV ${unknown}`;
+  if (fields['batch'] === undefined) return null;
+  try {
+    const batches = parseBatches(fields['batch'] as Buffer);
+    if (batches.length !== 1) return `${op} has ${batches.length} batches`;
+    return op === 'PRODUCE' && batches[0]!.producer.id !== 0n ? producersBreach(request, batches[0]!) : null;
+  } catch (error) {
+    if (!(error instanceof BatchError)) throw error;
+    return `${op}: ${error.message}`;
+  }
+}
+
+function producersBreach(request: Request, batch: Batch): string | null {
+  const { server } = request.connection;
+  const { id, epoch, seq } = batch.producer;
+  if (request.tlv(TLV_NUMBER.log_uid) === undefined) return "SL-LOG-11: a producer's batch without log_uid";
+  const grant = server
+    .requestsOf(['INIT_PRODUCER'])
+    .map(grantOf)
+    .find((one) => one?.producer_id === id && one.epoch === epoch);
+  if (grant === undefined) return `SL-IDEM-26: producer ${id} was not given the epoch ${epoch}`;
+  const earlier = server
+    .requestsOf(['PRODUCE'])
+    .map((one) => ({ request: one, ...parseBatches(one.fields['batch'] as Buffer)[0]! }))
+    .filter(({ producer }) => producer.id === id && producer.epoch === epoch);
+  if (seq !== grant.next_seq && !earlier.some(({ producer }) => producer.seq === seq - 1n)) {
+    return `SL-IDEM-26: seq ${seq} is not next_seq ${grant.next_seq}, and follows no batch`;
+  }
+  const before = earlier.findLast(({ producer }) => producer.seq === seq);
+  const isSame = before?.bytes.subarray(AT_BODY_CRC).equals(batch.bytes.subarray(AT_BODY_CRC));
+  if (before !== undefined && !isSame && !wasRefusedPermanently(before.request)) {
+    return `SL-IDEM-25: seq ${seq} comes again with other bytes`;
+  }
+  const open = new Set([seq, ...earlier.filter((one) => one.request.isOpen).map((one) => one.producer.seq)]);
+  return open.size > grant.window ? `SL-IDEM-24: ${open.size} batches in a window of ${grant.window}` : null;
+}
+
+function grantOf({ answer }: Request): ResponseOf<'INIT_PRODUCER'> | undefined {
+  if (answer?.readUInt16BE(6) !== 0) return undefined;
+  return decodeResponse('INIT_PRODUCER', answer.subarray(FRAME_HEADER_SIZE));
+}
+
+/** Then its seq is free for another batch. */
+function wasRefusedPermanently({ answer }: Request): boolean {
+  if (answer === null || answer.readUInt16BE(6) === 0) return false;
+  return (decodeError(answer.subarray(FRAME_HEADER_SIZE)).class & (RETRIABLE | OUTCOME_UNKNOWN)) === 0;
+}

@@ -1,0 +1,75 @@
+// What a sound server does with a request.
+import { errorFrame, okFrame } from '../../mock/answers.ts';
+import { MockRead } from '../../mock/read.ts';
+import type { Answer } from '../../mock/store.ts';
+import { parseBatches } from '../../wire/batch.ts';
+import { tlv, u64 } from '../../wire/codec.ts';
+import { TLV_NUMBER } from '../../wire/errors.ts';
+import type { RequestOf } from '../../wire/layouts.ts';
+import { LAYOUTS, NONE } from '../../wire/layouts.ts';
+import type { Fields, Request } from './request.ts';
+
+export function carryOut(request: Request, send: (frame: Buffer) => void): void {
+  const { connection, op, id, fields } = request;
+  const { store, group } = connection.server;
+  const reply = (answer: Answer): void =>
+    send(
+      'error' in answer
+        ? errorFrame(LAYOUTS[op].op, id, answer.error, { tlv: answer.tlv })
+        : okFrame(op, id, answer.fields),
+    );
+  const mismatch = mismatchOf(request);
+  if (mismatch !== null) reply(mismatch);
+  else if (op === 'GOAWAY') connection.drop();
+  else if (op === 'CREDIT') connection.reads.get(id)?.credit(fields['add_bytes'] as number);
+  else if (op === 'CANCEL') {
+    connection.reads.get(id)?.end('CANCELED');
+    group.cancel(request);
+  } else if (op === 'CLAIM') group.claim(request, reply);
+  else if (op === 'FETCH' || op === 'SUBSCRIBE') {
+    const read = new MockRead(store.log(String(fields['log'])), op, id, fields, {}, (frame, isLast) => {
+      if (isLast) connection.reads.delete(id);
+      send(frame);
+    });
+    connection.reads.set(id, read);
+    read.step();
+  } else reply(answerTo(request));
+}
+
+function answerTo(request: Request): Answer {
+  const { op, fields } = request;
+  const { store, group, keyed } = request.connection.server;
+  if (op === 'HELLO') return { fields: greet(request) };
+  if (op === 'SETTLE') return { fields: group.settle(fields as RequestOf<'SETTLE'>) };
+  if (op === 'EXTEND') return { fields: group.extend(fields as RequestOf<'EXTEND'>) };
+  if (op === 'APPEND_ONCE') return keyed.append(request);
+  if (op === 'SCHEDULE') return keyed.schedule(request);
+  return store.answer(op, fields);
+}
+
+function greet({ connection, fields }: Request): Fields {
+  const { hello } = connection.server;
+  const offer = fields as RequestOf<'HELLO'>;
+  const minor = Math.min(hello.minor, offer.minor);
+  connection.features = minor === 0 ? 0n : hello.features & offer.features;
+  connection.maxFrame = offer.max_frame;
+  return { ...hello, minor, features: connection.features, node: nodeName(connection.node) };
+}
+
+export function nodeName(address: string): string {
+  return `node-${address.split(':').at(-1)}`;
+}
+
+/** The refusal of a request that means another log, or another end of it. */
+function mismatchOf(request: Request): Answer | null {
+  const { log: name, expected_offset: expected = NONE, batch } = request.fields;
+  if (typeof name !== 'string') return null;
+  const log = request.connection.server.store.log(name);
+  if (request.tlv(TLV_NUMBER.log_uid)?.equals(log.uid) === false) {
+    return { error: 'LOG_CHANGED', tlv: tlv(TLV_NUMBER.log_uid, log.uid) };
+  }
+  if (request.op !== 'PRODUCE' || expected === NONE || expected === log.end) return null;
+  // A producer's batch may be a duplicate, which is judged first.
+  if (parseBatches(batch as Buffer)[0]!.producer.id !== 0n) return null;
+  return { error: 'OFFSET_MISMATCH', tlv: tlv(TLV_NUMBER.next_offset, u64(log.end)) };
+}

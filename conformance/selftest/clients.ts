@@ -1,0 +1,85 @@
+// Our libraries pass every case for clients, and each fault that is planted in them fails the cases that it names.
+// conformance/clients/run.mjs starts this. It ends with `N passed, N failed, N skipped`.
+import { parseArgs, UsageError } from '../cli/args.ts';
+import { clientCases } from '../clients/cases/all.ts';
+import type { ClientRun } from '../clients/runner.ts';
+import { CLIENT_PROFILES, clientVerdict, inParallel, runClientCase, whyNot } from '../clients/runner.ts';
+import { endInOrder } from '../engine/ending.ts';
+import type { CaseResult } from '../engine/result.ts';
+import { LIBRARIES } from './client-builds.ts';
+
+/** Cases mostly wait, and one with a fault often for the whole patience. */
+const JOBS = { sound: 8, faulty: 24 };
+/** Skips that say something true of a library, or of this machine. Any other would hide a hole. */
+const FREE_SKIPS = ['subscribe', 'far', 'pid'];
+
+type Settings = Omit<ClientRun, 'program'>;
+const counts = { passed: 0, failed: 0, skipped: 0 };
+
+function count(label: string, result: CaseResult, isRight: boolean): void {
+  const { id, status, capability = '', reason, expected, actual, notes = [] } = result;
+  if (status === 'skip' && FREE_SKIPS.includes(capability)) {
+    counts.skipped++;
+    console.log(`skipped ${label}, ${id}: ${reason}`);
+  } else if (isRight) counts.passed++;
+  else {
+    counts.failed++;
+    const details = expected === undefined ? '' : `; expected ${expected}, got ${actual}`;
+    console.log([`FAIL ${label}, ${id}: ${status} ${reason}${details}`, ...notes].join('\n    '));
+  }
+}
+
+async function judge(language: string, settings: Settings): Promise<void> {
+  const program = await LIBRARIES[language]!.build([]);
+  const results = await inParallel(clientCases, JOBS.sound, (it) =>
+    runClientCase(it, { ...settings, program }),
+  );
+  for (const result of results) count(language, result, result.status === 'pass');
+  const isWhole = CLIENT_PROFILES.every((profile) => whyNot(profile, results) === null);
+  console.log(`${language}: ${isWhole ? clientVerdict(results) : 'not conformant'}`);
+}
+
+async function catchFaults(
+  languages: readonly string[],
+  settings: Settings,
+  isVerbose: boolean,
+): Promise<void> {
+  const trials = [];
+  for (const language of languages) {
+    const { faults, build } = LIBRARIES[language]!;
+    const program = await build(faults);
+    // With no fault on it passes, so it is not the copy that is broken.
+    trials.push({ language, program, name: '', id: 'append/plain' });
+    trials.push(...faults.flatMap(({ name, cases }) => cases.map((id) => ({ language, program, name, id }))));
+  }
+  await inParallel(trials, JOBS.faulty, async ({ language, program, name, id }) => {
+    const it = clientCases.find((one) => one.id === `client/${id}`)!;
+    const env = { ...program.env, SIDELOG_FAULT: name };
+    const result = await runClientCase(it, { ...settings, program: { ...program, env } });
+    const label = `${language} with ${name || 'no fault'}`;
+    count(label, result, result.status === (name === '' ? 'pass' : 'fail'));
+    if (isVerbose) console.log(`${label}, ${id}: ${result.reason} (${result.actual})`);
+  });
+}
+
+endInOrder(1);
+try {
+  const args = parseArgs(process.argv.slice(2), ['far', 'timeout-scale'], ['verbose'], 3);
+  const unknown = args.words.find((word) => !Object.hasOwn(LIBRARIES, word));
+  if (unknown !== undefined)
+    throw new UsageError(`${unknown}: known are ${Object.keys(LIBRARIES).join(', ')}`);
+  const languages = args.words.length > 0 ? args.words : Object.keys(LIBRARIES);
+  const settings = {
+    scale: args.number('timeout-scale', 1),
+    level: 'should',
+    far: args.text('far'),
+  } as const;
+  for (const language of languages) await judge(language, settings);
+  await catchFaults(languages, settings, args.flag('verbose'));
+  console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
+  process.exit(counts.failed > 0 ? 1 : 0);
+} catch (error) {
+  // A compiler that is missing or complains, a fault that has lost its place, or a wrong command line.
+  console.error((error as Error).message);
+  process.exit(2);
+}
