@@ -15,8 +15,9 @@ const UNKNOWN_BITS = 0xf0;
 const RETRY_AFTER_MS = 400;
 /** Timers may fire a little early. */
 const TIMER_SLACK_MS = 20;
-const REFUSING_MS = 1_000;
-/** Within that time. A pause that begins with a millisecond and grows by a tenth stays below it. */
+/** Scaled, since on a slow machine a client that never pauses has few tries too. */
+const REFUSING_MS = 2_000;
+/** Within that time. A pause that begins with a millisecond and grows by a fifth stays below it. */
 const TRIES_MAX = 60;
 
 /** Returns the command's number and its request. */
@@ -97,8 +98,9 @@ export const errorCases = [
     );
   }),
   define('backoff', 'ERR-10', 'Without advice the client pauses between its tries.', async (t) => {
-    const isEarly = (all: Request[]): boolean => performance.now() < all[0]!.receivedMs + REFUSING_MS;
+    const refusingMs = REFUSING_MS * t.settings.scale;
+    const isEarly = (all: Request[]): boolean => performance.now() < all[0]!.receivedMs + refusingMs;
     const { length } = await tries(t, 0, (all) => all.length <= TRIES_MAX && isEarly(all));
-    t.check(length <= TRIES_MAX, `the tries in ${REFUSING_MS} ms`, `at most ${TRIES_MAX}`, length);
+    t.check(length <= TRIES_MAX, `the tries in ${refusingMs} ms`, `at most ${TRIES_MAX}`, length);
   }),
 ];
