@@ -79,6 +79,7 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_sender_silent: '3000+60x60' }, 'SenderSilent'],
   [{ sidelog_scheduled_late: '0x57 0+60x3' }],
   [{ sidelog_scheduled_late: '0+60x60' }, 'ScheduledLate'],
+  [{ sidelog_idempotency_keys_evicted: '0x55 1x5' }, 'IdempotencyKeysEvicted'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
   // A deploy of the workers, and then their end.
   [{ sidelog_group_unattended: '0x57 0+60x3' }],
@@ -122,6 +123,7 @@ async function samplesOfWork(certs: string): Promise<string> {
   const { address } = await serve({ args: [...args, '--bucket', store.url('shop')], env: store.env });
   const client = await connect(address);
   await client.origins.append('default', [], { origin: 'box', expected: null, next: 1 });
+  await client.produce('default', { value: 'a' }, { idempotencyKey: 'k' });
   await client.schedule('default', { value: 'a' }, { afterMs: 3_600_000 });
   await client.close();
   const create = ['group', 'create', 'out', 'mail', '--to', address];
@@ -131,7 +133,7 @@ async function samplesOfWork(certs: string): Promise<string> {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(bucket_|forward_|spool_|sender|scheduled_|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(bucket_|forward_|spool_|sender|scheduled_|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

@@ -75,10 +75,9 @@ export class GroupAdmin {
       changes,
     };
     const plain = asCreateGroup(request);
-    const wantsBacklog = this.#context.link.server?.features.jobs || undefined;
     const { created, backlog } = await (plain === null
       ? exchange(this.#context, DEFINE, request)
-      : exchange(this.#context, CREATE, { ...plain, wantsBacklog }));
+      : exchange(this.#context, { ...CREATE, withJobs: { wantsBacklog: true } }, plain));
     return { created: created !== 0, ...(backlog === undefined ? {} : { backlog }) };
   }
 

@@ -67,8 +67,9 @@ export class GroupRequests {
       feature: 'groups',
       extraMs: maxWaitMs,
       signal,
+      withJobs: { workerName },
     } as const;
-    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, workerName };
+    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs };
     try {
       return await exchange(this.#context, how, request);
     } catch (error) {
@@ -90,8 +91,9 @@ export class GroupRequests {
   /** `leaseMs`: another length, from now on. */
   async extend(all: readonly Buffer[], leaseMs?: number): Promise<TokenOutcome[]> {
     const feature = leaseMs === undefined ? 'groups' : 'jobs';
-    const how = { op: Op.EXTEND, request: wire.extendRequest, feature } as const;
-    const request = { ...this.#names(), leaseMs, workerName: this.#workerName };
+    const withJobs = { workerName: this.#workerName };
+    const how = { op: Op.EXTEND, request: wire.extendRequest, feature, withJobs } as const;
+    const request = { ...this.#names(), leaseMs };
     const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
       this.#outcomes(how, { ...request, tokens }, tokens.length),
     );
@@ -99,7 +101,7 @@ export class GroupRequests {
   }
 
   #outcomes<Q>(
-    how: { op: Op; request: Layout<Q>; feature: Feature },
+    how: { op: Op; request: Layout<Q>; feature: Feature; withJobs?: NoInfer<Partial<Q>> },
     request: NoInfer<Q>,
     count: number,
   ): Promise<TokenOutcome[]> {
