@@ -14,7 +14,8 @@ if (Number(process.versions.node.split('.')[0]) < 26) {
 const output = resolve(process.argv[2] ?? 'dist/sidelog');
 const folder = mkdtempSync(join(tmpdir(), 'sidelog-sea-'));
 const config = join(folder, 'sea.json');
-writeFileSync(config, JSON.stringify({ main: resolve(import.meta.dirname, '../dist/sidelog.cjs'), output, disableExperimentalSEAWarning: true }));
+const main = resolve(import.meta.dirname, '../dist/sidelog.cjs');
+writeFileSync(config, JSON.stringify({ main, output, useCodeCache: true, disableExperimentalSEAWarning: true }));
 const { status } = spawnSync(process.execPath, ['--build-sea', config], { stdio: ['ignore', 'ignore', 'inherit'] });
 rmSync(folder, { recursive: true });
 if (status === 0) console.log(output);

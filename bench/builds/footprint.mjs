@@ -10,7 +10,9 @@ import { cpuMicroseconds, here, residentMiB } from '../processes.mjs';
 
 const BARE_NODE = { label: 'bare Node', path: join(here, 'builds', 'bare-node.cjs') };
 const SETTLE_MS = 300;
-const IDLE_MS = 2000;
+const IDLE_MS = 3000;
+/** V8 collects the garbage of the start once or twice, when a process has been quiet for some seconds. */
+const COLLECTED_MS = 20_000;
 
 export const FOOTPRINT_CASES = {
   start: {
@@ -61,8 +63,12 @@ function idleCase(title, hasClient) {
     };
     return { label, measure: () => measureIdle(node), end };
   };
-  const sides = (builds, { processes }) => Promise.all(builds.map((build) => begin(processes, build)));
-  return { title, sides, roundsMax: 3 };
+  const sides = async (builds, { processes, share }) => {
+    const started = await Promise.all(builds.map((build) => begin(processes, build)));
+    await delay(COLLECTED_MS * share);
+    return started;
+  };
+  return { title, sides, warmRounds: 0, roundsMax: 3 };
 }
 
 async function measureIdle(node) {

@@ -84,6 +84,12 @@ export class HttpDeadlines {
     return this.#watched.size;
   }
 
+  /** Some request or answer is in transit. The deadlines of other connections are far, and may be a second late. */
+  get isBusy(): boolean {
+    for (const { phase } of this.#watched.values()) if (phase !== 'idle' && phase !== 'work') return true;
+    return false;
+  }
+
   /** Gives a connection `ms` more than HTTP_STEP_MS for the answer that it waits for, or is taking. */
   allow(socket: Socket, ms: number): void {
     const watched = this.#watched.get(socket);

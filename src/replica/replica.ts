@@ -161,12 +161,15 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     return this.#bytes.committed;
   }
 
+  /** Some change is accepted and not applied yet, or some request waits for that. */
+  get isWriting(): boolean {
+    return this.pending.length > 0 || this.writes.stagedCount > 0 || this.modules.isBusy || this.overlay.tailLength > 0;
+  }
+
   /** Whether the log may be closed: no request waits, nothing is under way, and no peer needs it. */
   get idle(): boolean {
-    const isAsked = this.pending.length > 0 || this.writes.stagedCount > 0 || this.readers.count > 0 || this.#pins > 0;
     const { core } = this.group;
-    if (this.modules.isBusy) return false;
-    return (core.isAlone || core.followsAsleep) && !isAsked && this.overlay.tailLength === 0;
+    return (core.isAlone || core.followsAsleep) && !this.isWriting && this.readers.count === 0 && this.#pins === 0;
   }
 
   /** Takes the settings that ALTER_LOG changed. */

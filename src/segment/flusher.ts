@@ -94,6 +94,10 @@ export class Flusher {
     if (this.state === LogState.OPEN || this.state === LogState.FULL) void this.#run();
   }
 
+  get hasUnsynced(): boolean {
+    return this.#writer.unsynced;
+  }
+
   /** Asks the loop for a sync of written batches (durability `interval`, and on close). */
   requestSync(): void {
     this.#syncWanted ||= this.#writer.unsynced;

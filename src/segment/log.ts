@@ -277,6 +277,11 @@ export class SegmentedLog {
     return this.#flusher.sync();
   }
 
+  /** Batches wait for the tick that syncs them. */
+  get awaitsInterval(): boolean {
+    return this.#options.durability.mode === 'interval' && (this.unwrittenBytes > 0 || this.#flusher.hasUnsynced);
+  }
+
   /** Call it now and then with any monotonic time: for durability `interval`, and to retry after a full disk. */
   tick(nowMs: number): void {
     this.#flusher.retry(nowMs);

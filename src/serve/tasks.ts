@@ -143,6 +143,13 @@ export class DeadlineQueue {
     return size;
   }
 
+  /** The first time at which a tick expires an item; Infinity = it is empty. */
+  get dueMs(): number {
+    let first = Infinity;
+    for (const key of this.#buckets.keys()) first = Math.min(first, key);
+    return (first + 1) * BUCKET_MS;
+  }
+
   /** An item whose deadline has passed already is due at the next tick. */
   add(item: Waiting): void {
     this.remove(item);

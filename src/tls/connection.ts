@@ -98,6 +98,10 @@ export class Connection implements SessionHost {
     if (rest.length > 0) talker.receive(rest, this.#ports.monotonicMs());
   }
 
+  get dueMs(): number {
+    return this.#session?.dueMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Checks deadlines. Called a few times a second, after the poll phase. */
   tick(nowMs: number): void {
     this.#session?.tick(nowMs, !this.#nodePaused);

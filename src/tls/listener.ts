@@ -172,6 +172,14 @@ export class Listener {
     this.#ports.http.closeAllConnections();
   }
 
+  /** The next deadline of a connection, in monotonic time; `nowMs` = one is being opened or closed. */
+  dueMs(nowMs: number): number {
+    if (this.#undecided.size > 0) return nowMs;
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const connection of this.#connections) dueMs = Math.min(dueMs, connection.dueMs);
+    return dueMs;
+  }
+
   tick(nowMs: number): void {
     this.#undecided.tick(nowMs);
     for (const connection of this.#connections) connection.tick(nowMs);
@@ -309,6 +317,10 @@ export class Listener {
  */
 export class Undecided {
   readonly #sinceMs = new Map<Socket, number>();
+
+  get size(): number {
+    return this.#sinceMs.size;
+  }
 
   /** Starts the deadline of an accepted socket. */
   add(socket: Socket, nowMs: number): void {

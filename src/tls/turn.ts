@@ -3,6 +3,8 @@
 // pool while the sockets are served.
 
 export class Turn {
+  /** Called when a turn gets its first work. */
+  onBegin: () => void = () => {};
   #tasks: Array<() => void> = [];
   #flushes: Array<{ flush(): void }> = [];
   #scheduled = false;
@@ -28,6 +30,7 @@ export class Turn {
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
+    this.onBegin();
     this.#atEnd(this.#run);
   }
 

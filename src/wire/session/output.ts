@@ -71,6 +71,7 @@ export abstract class SessionOutput implements ConnectedSession {
   abstract receive(chunk: Buffer, nowMs: number): void;
   abstract peerEnded(nowMs: number): void;
   abstract peerClosed(): void;
+  abstract readonly dueMs: number;
   abstract tick(nowMs: number, hostReads?: boolean): void;
   abstract turnEnd(): void;
   abstract written(bytes: number): void;
