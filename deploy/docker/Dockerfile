@@ -17,13 +17,12 @@ RUN node build.mjs
 FROM node:26-slim
 COPY --from=build /sidelog/dist/sidelog.cjs /usr/local/bin/sidelog
 # A new volume takes the owner of the folder that it covers.
-RUN mkdir -m 700 /data && chown node:node /data
-# Node's compile cache spares each start the scan of the program. It is found by the user's number, and is read-only.
-RUN install -d -o node /var/cache/sidelog && su node -c 'NODE_COMPILE_CACHE=/var/cache/sidelog sidelog --version' \
-  && chown -R root:root /var/cache/sidelog && chmod -R a=rX /var/cache/sidelog
+RUN mkdir -m 700 /data && chown node:node /data && install -d -o node /var/cache/sidelog
 # By number, so that Kubernetes knows that it is not root.
 USER 1000:1000
 ENV SIDELOG_DATA_DIR=/data NODE_COMPILE_CACHE=/var/cache/sidelog
+# This fills Node's compile cache, which spares each start and each health check the scan of the program.
+RUN sidelog --version
 VOLUME /data
 EXPOSE 8400/tcp 8400/udp
 HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog", "ready"]
