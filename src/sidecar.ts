@@ -44,6 +44,7 @@ import type { NodeIdentity } from './node/identity.ts';
 import { factsOf, Node } from './node/node.ts';
 import { channelOf, dialer, needsCertificate } from './wiring/peering.ts';
 import type { PeerTrust } from './wiring/peering.ts';
+import { TICK_MS, Ticker } from './wiring/ticker.ts';
 import { checkPlatform } from './start/platform.ts';
 import type { Channel } from './peers/link.ts';
 import type { PeerNode, Peers } from './peers/peers.ts';
@@ -71,7 +72,6 @@ import { Watched } from './start/watched.ts';
 
 declare const __SIDELOG_VERSION__: string;
 
-const TICK_MS = 50;
 /** A node of a cluster logs a pause of this length, because it may explain an election. */
 const STALL_MS = 300;
 /** Part of the grace in which clients can take their answers; the rest is for the disk. */
@@ -214,10 +214,7 @@ async function bringUp(
   const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
   if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
   const config = nodeConfig({ ...settings, listen }, identity, threadPool, room.openLogs);
-  const gossip = !takesPeers(settings, trust) ? null : await (await import('./start/gossiping.ts')).Gossiping.begin({
-    settings: { ...settings, listen }, identity, secret: trust.secret, disk, logger,
-    peers: () => running!.peers!, meet: (member) => running?.node.cluster?.meet(member),
-  });
+  const gossip = await beginGossip({ ...settings, listen }, logger, identity, trust, disk, () => running);
   const peers = gossip && await createPeers(settings, logger, isCounted ? identity : withoutLastStart(identity), trust, turn, gossip, () => running);
   const node = await Node.start(
     {
@@ -342,7 +339,7 @@ class RunningSidecar implements Sidecar {
   #peerConnections: readonly Connection[] = [];
   /** Where it listens. */
   #address = '';
-  #ticking: NodeJS.Timeout | undefined;
+  #ticker: Ticker | null = null;
   #stopping = false;
   #wasRetired = false;
 
@@ -414,15 +411,14 @@ class RunningSidecar implements Sidecar {
       throw listenError(settings, error as NodeJS.ErrnoException);
     }
     lock.describe(settings.nodeName, this.#address);
-    let lastMs = monotonicMs();
-    this.#ticking = setInterval(() => {
-      const nowMs = monotonicMs();
-      node.counters.loopDelay.observe(Math.max(0, nowMs - lastMs - TICK_MS), 1);
-      if (nowMs - lastMs > STALL_MS && this.peers !== null) node.context.logEvent('info', 'process stood still', { ms: Math.round(nowMs - lastMs) });
-      lastMs = nowMs;
-      // After the poll phase: after a stall, the bytes that wait in the sockets are read before deadlines are checked.
-      setImmediate(() => this.#tick());
-    }, TICK_MS);
+    this.#ticker = new Ticker({
+      turn: this.#parts.turn,
+      monotonicMs,
+      after,
+      afterInput: setImmediate,
+      tick: (lateMs) => this.#tick(lateMs),
+      dueMs: (nowMs) => this.#dueMs(nowMs),
+    });
   }
 
   get ready(): ReadyInfo {
@@ -482,6 +478,7 @@ class RunningSidecar implements Sidecar {
 
   async stop(): Promise<boolean> {
     this.#stopping = true;
+    this.#ticker?.wake();
     const { settings, node, lock, watch, bucket } = this.#parts;
     bucket?.owner.hurry();
     if (settings.leaveOnTerm) await node.cluster?.leave();
@@ -496,7 +493,7 @@ class RunningSidecar implements Sidecar {
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
     const stopNode = (): Promise<void> => node.stop(closeMs);
     const stopped = await (bucket === null ? within(closeMs, stopNode()) : within(closeMs + CLOSE_MS_MIN, bucket.stop(closeMs, stopNode)));
-    clearInterval(this.#ticking);
+    this.#ticker?.stop();
     this.#parts.gossip?.close();
     this.peers?.close();
     this.#parts.probes.close();
@@ -515,8 +512,18 @@ class RunningSidecar implements Sidecar {
     await Promise.all([tls?.reload(), access.reload()]);
   }
 
-  #tick(): void {
+  /** See TickerPorts. Certificates, tokens and policy are looked at once a second. */
+  #dueMs(nowMs: number): number {
+    if (this.#stopping || this.node.isBusy || this.#httpDeadlines.isBusy) return nowMs;
+    return Math.min(this.#parts.service.parts.deadlines.dueMs, this.listener.dueMs(nowMs));
+  }
+
+  #tick(lateMs: number): void {
     const nowMs = monotonicMs();
+    this.node.counters.loopDelay.observe(lateMs, 1);
+    if (TICK_MS + lateMs > STALL_MS && this.peers !== null) {
+      this.node.context.logEvent('info', 'process stood still', { ms: Math.round(TICK_MS + lateMs) });
+    }
     this.listener.tick(nowMs);
     this.#httpDeadlines.tick(nowMs);
     this.#parts.trust.tls?.tick(nowMs);
@@ -576,6 +583,19 @@ function takesPeers({ insecurePeers, bucket }: Settings, trust: PeerTrust): bool
   return insecurePeers || trust.secret.length > 0 || needsCertificate(trust);
 }
 
+/** Null for a node that takes no peers. */
+async function beginGossip(
+  settings: Settings, logger: Logger, identity: NodeIdentity, trust: PeerTrust, disk: OwnedDisk,
+  running: () => RunningSidecar | null,
+): Promise<Gossiping | null> {
+  if (!takesPeers(settings, trust)) return null;
+  const { Gossiping } = await import('./start/gossiping.ts');
+  return Gossiping.begin({
+    settings, identity, secret: trust.secret, disk, logger,
+    peers: () => running()!.peers!, meet: (member) => running()?.node.cluster?.meet(member),
+  });
+}
+
 /** The way to other nodes. */
 async function createPeers(
   settings: Settings, logger: Logger, identity: NodeIdentity, trust: PeerTrust, turn: Turn, { gossip }: Gossiping, running: () => RunningSidecar | null,
@@ -618,6 +638,11 @@ function withoutLastStart(identity: NodeIdentity): NodeIdentity {
 
 function monotonicMs(): number {
   return performance.now();
+}
+
+function after(ms: number, task: () => void): () => void {
+  const timer = setTimeout(task, ms);
+  return () => clearTimeout(timer);
 }
 
 function createHttp(ports: HttpPorts): HttpServer {

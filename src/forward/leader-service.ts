@@ -15,6 +15,8 @@ import type { Forward } from './upstream.ts';
 
 /** The forwards of one log, for one term. */
 class LogTask implements LeaderTask {
+  /** Runners sleep on alarms, and a tick follows each trim. */
+  readonly isIdle = true;
   readonly runners: readonly Runner[];
   readonly #ended: () => void;
 

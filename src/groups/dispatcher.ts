@@ -93,6 +93,12 @@ export class Dispatcher {
     return this.#claims.size > 0 || this.group.size > 0 || this.#throttle.isCounting;
   }
 
+  /** No lease, delay or rate runs. A claim that waits is served by the append, and has a deadline of its own. */
+  get isIdle(): boolean {
+    const isServed = this.#claims.size === 0 || this.group.next >= this.#leader.replica.committedEnd;
+    return this.group.size === 0 && !this.#throttle.isCounting && this.#reading === null && isServed;
+  }
+
   get waitingClaims(): number {
     return this.#claims.size;
   }

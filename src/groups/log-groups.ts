@@ -79,6 +79,10 @@ export class LogGroups implements LeaderTask {
     if (this.#isPinned) this.dispatchSoon();
   };
 
+  get isIdle(): boolean {
+    return [...this.#groups.values()].every(({ dispatcher }) => dispatcher.isIdle);
+  }
+
   tick(nowMs: number): void {
     let isBusy = false;
     for (const { dispatcher } of this.#groups.values()) {

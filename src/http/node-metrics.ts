@@ -48,7 +48,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   addMembers(text, facts);
   if (verdict !== null) addVerdict(text, verdict);
   addProcess(text, facts);
-  text.histogram('sidelog_event_loop_delay_seconds', 'How much later than planned the event loop ran, looked at 20 times a second.', facts.node.counters.loopDelay, LATENCY_BOUNDS_MS);
+  text.histogram('sidelog_event_loop_delay_seconds', 'How much later than planned the event loop ran, looked at 20 times a second, or once while idle.', facts.node.counters.loopDelay, LATENCY_BOUNDS_MS);
   return text.toString();
 }
 

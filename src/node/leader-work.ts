@@ -6,6 +6,8 @@ import type { LogReplica } from '../replica/replica.ts';
 import type { LogOpener, LogSlot } from './opener.ts';
 
 export interface LeaderTask {
+  /** True while a tick once a second is enough. Without it the node never rests. */
+  readonly isIdle?: boolean;
   /** Called about every 50 ms. Writes may be paused meanwhile: see `replica.condition.writes`. */
   tick(nowMs: number): void;
   /** Leadership has ended, the log was closed or the node stops. Called once. */
@@ -68,6 +70,14 @@ export class LeaderWork {
   /** Some log has a new leader, or needs a service: the next tick looks at all of them. */
   sweepSoon(): void {
     this.#sweptMs = -Infinity;
+  }
+
+  get isBusy(): boolean {
+    if (this.#sweptMs === -Infinity) return true;
+    for (const tasks of this.#running.values()) {
+      for (const { task } of tasks.values()) if (task.isIdle !== true) return true;
+    }
+    return false;
   }
 
   tick(nowMs: number): void {

@@ -1,5 +1,5 @@
 // One node: its logs, and everything that happens to them because time goes by. The composition root makes it from
-// ports, calls `tick` about every 50 ms, and `stop` at the end. The simulator does the same with simulated ports.
+// ports, calls `tick` about every 50 ms while it is busy, and `stop` at the end. So does the simulator.
 //
 // Invariant: it has no timer and no clock of its own. Work between ticks is started by requests or by the end of disk
 // operations.
@@ -312,7 +312,13 @@ export class Node {
     return bytes;
   }
 
-  /** Checks deadlines, retention and disk space. Called about every 50 ms, after waiting input was read. */
+  /** While this is false, a tick once a second is enough. It becomes true only in a turn that reads the clock. */
+  get isBusy(): boolean {
+    if (this.cluster !== null || this.#stopped || this.context.space.stale || this.leaderWork.isBusy) return true;
+    return this.replicas.slots().some(needsTicks);
+  }
+
+  /** Checks deadlines, retention and disk space. Called about every 50 ms while busy, after input was read. */
   tick(): void {
     const { clock, dueClock, space, ages } = this.context;
     clock.observe();
@@ -438,6 +444,11 @@ function raftContext(ports: NodePorts, config: NodeConfig): NodeContext['raft'] 
 function incarnations(start: number): () => number {
   let openings = 0;
   return () => start * OPENINGS_MAX + ++openings;
+}
+
+function needsTicks({ replica, upkeep, changing, waitingTasks }: LogSlot): boolean {
+  if (changing !== null || waitingTasks > 0) return true;
+  return replica !== null && (replica.isWriting || replica.log.awaitsInterval || upkeep?.idle === false);
 }
 
 function tickSlot(slot: LogSlot, nowMs: number): void {

@@ -48,6 +48,8 @@ interface Parts {
 }
 
 export class ScheduleLeader implements LeaderTask {
+  /** As of the last tick. */
+  isIdle = false;
   readonly #ports: LeaderPorts;
   readonly #replica: LogReplica;
   #parts: Parts;
@@ -81,6 +83,7 @@ export class ScheduleLeader implements LeaderTask {
   }
 
   tick(nowMs: number): void {
+    this.isIdle = false;
     this.#renewIfEnded();
     const { journal, delivery, tidier, logStart, isLoaded } = this.#parts;
     if (!isLoaded) return;
@@ -94,6 +97,7 @@ export class ScheduleLeader implements LeaderTask {
     // Reading the same entries again would give the same table.
     if (isIdle && isOversized && this.#replica.logStart > logStart) journal.isStopped = true;
     const isDueSoon = journal.book.nextDue - (journal.context.dueClock.nowMs() ?? 0) < 2 * DUE_SOON_MS;
+    this.isIdle = isIdle && !isDueSoon;
     this.#setPinned(!isIdle || isDueSoon || size > CLOSED_RECORDS_MAX);
   }
 

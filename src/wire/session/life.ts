@@ -81,6 +81,10 @@ export abstract class SessionLife extends SessionOutput {
     this.#notifyClosed();
   }
 
+  get dueMs(): number {
+    return this.state === State.READY && this.endedMs === NOT_ENDED ? this.idle.dueMs : this.nowMs;
+  }
+
   tick(nowMs: number, hostReads = true): void {
     this.nowMs = nowMs;
     if (this.state === State.CLOSED) return;
@@ -241,6 +245,12 @@ export class IdleWatch {
   /** Starts to judge. `limitMs` may be IDLE_NEVER. */
   start(limitMs: number): void {
     this.#limitMs = limitMs;
+  }
+
+  /** Of the next verdict, unless bytes come. */
+  get dueMs(): number {
+    if (this.#limitMs === IDLE_NEVER) return Infinity;
+    return this.#sinceMs + (this.#pinged ? this.#limitMs : this.#limitMs / 2);
   }
 
   /** Bytes were received. */

@@ -188,6 +188,8 @@ export interface ConnectedSession extends Session {
   peerEnded(nowMs: number): void;
   /** The socket is gone; nothing can be written. */
   peerClosed(): void;
+  /** When a tick has something to do next. */
+  readonly dueMs: number;
   /** Deadlines. Call it about every 50 ms to 1 s, after the poll phase; `hostReads` is false while the host itself does not read. */
   tick(nowMs: number, hostReads?: boolean): void;
   /** End of the turn in which `outputReady` was called. */
