@@ -1,8 +1,10 @@
 // ReceiveMessage: a claim. The receipt handle is its token, and the receive count its attempt.
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Call } from '../http/call.ts';
 import { CHUNK_SIZE } from '../http/chunk.ts';
 import { giveBack } from '../http/groups/claim-routes.ts';
 import { notNow } from '../http/http-error.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ClaimedRecord } from '../wire/groups.ts';
 import { tokenText } from '../wire/groups.ts';
 import { ENTRIES_MAX } from './batch.ts';
@@ -16,6 +18,7 @@ import { getQueue, VISIBILITY_SECONDS_MAX, WAIT_SECONDS_MAX } from './queue.ts';
 
 /** With a visibility timeout of 0, messages are held only until the next step ends their leases. */
 const BRIEF_LEASE_MS = 1_000;
+const ASK_AGAIN_MS = 250;
 
 /** Which attributes a request asks for. */
 interface Selection {
@@ -23,17 +26,49 @@ interface Selection {
   readonly patterns: readonly string[];
 }
 
+interface Asked extends Selection {
+  readonly maxRecords: number;
+  /** Undefined = the queue's. */
+  readonly visibilitySeconds: number | undefined;
+}
+
+/** A long poll sits out a change of leader and then answers as if empty, because some workers end at a 503. */
 export async function receiveMessage(call: Call, input: Input): Promise<object> {
+  const log = logOf(input);
+  const asked: Asked = {
+    maxRecords: input.whole('MaxNumberOfMessages', 1, ENTRIES_MAX) ?? 1,
+    visibilitySeconds: input.whole('VisibilityTimeout', 0, VISIBILITY_SECONDS_MAX),
+    system: new Set([...input.texts('AttributeNames'), ...input.texts('MessageSystemAttributeNames')]),
+    patterns: input.texts('MessageAttributeNames'),
+  };
+  let waitSeconds = input.whole('WaitTimeSeconds', 0, WAIT_SECONDS_MAX);
+  const beganMs = performance.now();
+  const leftMs = (): number =>
+    Math.max(0, Math.ceil(beganMs + (waitSeconds ?? 0) * 1000 - performance.now()));
+  for (;;) {
+    try {
+      const queue = await getQueue(call, log);
+      waitSeconds ??= queue.number('ReceiveMessageWaitTimeSeconds');
+      return await receive(call, queue, asked, leftMs());
+    } catch (error) {
+      if (!waitSeconds || !isPassing(error)) throw error;
+    }
+    if (leftMs() === 0 || call.logs.draining || call.response.destroyed) return {};
+    call.willWait(ASK_AGAIN_MS);
+    await pause(ASK_AGAIN_MS);
+  }
+}
+
+/** A full disk stays full until somebody is told. */
+function isPassing(error: unknown): boolean {
+  return error instanceof ProtocolError && error.retriable && error.status !== ErrorCode.STORAGE_FULL;
+}
+
+async function receive(call: Call, queue: Queue, asked: Asked, waitMs: number): Promise<object> {
   const { logs, request, response } = call;
-  const maxRecords = input.whole('MaxNumberOfMessages', 1, ENTRIES_MAX) ?? 1;
-  const waitSeconds = input.whole('WaitTimeSeconds', 0, WAIT_SECONDS_MAX);
-  const visibility = input.whole('VisibilityTimeout', 0, VISIBILITY_SECONDS_MAX);
-  const system = new Set([...input.texts('AttributeNames'), ...input.texts('MessageSystemAttributeNames')]);
-  const selection = { system, patterns: input.texts('MessageAttributeNames') };
-  const queue = await getQueue(call, logOf(input));
-  const waitMs = (waitSeconds ?? queue.number('ReceiveMessageWaitTimeSeconds')) * 1000;
-  const staysVisible = (visibility ?? queue.visibilitySeconds) === 0;
-  const leaseMs = staysVisible ? BRIEF_LEASE_MS : (visibility ?? 0) * 1000;
+  const { maxRecords, visibilitySeconds } = asked;
+  const staysVisible = (visibilitySeconds ?? queue.visibilitySeconds) === 0;
+  const leaseMs = staysVisible ? BRIEF_LEASE_MS : (visibilitySeconds ?? 0) * 1000;
   // A client that left while the queue was looked up would be waited for in vain.
   if (response.destroyed) return {};
   if (waitMs > 0) call.willWait(waitMs);
@@ -54,7 +89,7 @@ export async function receiveMessage(call: Call, input: Input): Promise<object> 
     await giveBack(call, queue.ref, GROUP, records);
     throw error;
   }
-  return { Messages: records.map((record) => jsonOfMessage(call, queue, record, selection)) };
+  return { Messages: records.map((record) => jsonOfMessage(call, queue, record, asked)) };
 }
 
 function jsonOfMessage(call: Call, queue: Queue, claimed: ClaimedRecord, selection: Selection): object {

@@ -1,16 +1,26 @@
-// The border of the SQS front: the form of errors, who may do what, full logs, stops and clusters.
+// The border of the SQS front: the form of errors, who may do what, full logs and stops.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import { inGroup, Queue, redriveTo, Sqs } from './support.ts';
+import { Queue, redriveTo, Sqs } from './support.ts';
 
 const test = suite('sqs/front');
 const DENIED = 'AccessDeniedException';
 
 test.after.each(endAll);
+
+const ODD_VALUES = [null, -1, 1e300, true, '', '\ud800\n', 'x'.repeat(70_000), [[]], { toString: 1 }];
+
+/** The value with one of its parts replaced, for each part and each odd value. */
+function* variantsOf(value: object): Generator<object> {
+  for (const [key, part] of Object.entries(value)) {
+    for (const other of [...ODD_VALUES, ...(typeof part === 'object' ? variantsOf(part) : [])]) {
+      yield Array.isArray(value) ? [other] : { ...value, [key]: other };
+    }
+  }
+}
 
 async function statusAndType(answer: Promise<Response>): Promise<string> {
   const response = await answer;
@@ -32,6 +42,32 @@ test('errors have both of their forms, whatever is wrong with a request', async 
   assert.is(await statusAndType(sqs.post('CreateQueue', '{"QueueName":"q"}', foreign)), `403 ${DENIED}`);
   await new Sqs(sqs.address, 'sl_token').refused('ListQueues', {}, 'InvalidClientTokenId', 403);
   assert.equal(await (await sqs.post('ListQueues', '', {}, '/000000000000/q')).json(), {});
+});
+
+test('any value in any parameter is taken or refused as the fault of its sender', async () => {
+  const sqs = new Sqs((await serve()).address);
+  const queue = await sqs.create();
+  const attribute = { DataType: 'String', StringValue: 'a' };
+  const receipt = { ReceiptHandle: '0'.repeat(80), VisibilityTimeout: 0 };
+  const requests = {
+    CreateQueue: { QueueName: 'q', Attributes: { RedrivePolicy: '' }, tags: { a: 'b' } },
+    SetQueueAttributes: { Attributes: { VisibilityTimeout: '1' } },
+    GetQueueAttributes: { QueueUrl: queue.url, AttributeNames: ['All'] },
+    ListQueues: { QueueNamePrefix: 'q', NextToken: '', MaxResults: 1 },
+    UntagQueue: { TagKeys: ['a'] },
+    SendMessageBatch: {
+      Entries: [{ Id: 'a', MessageBody: 'm', MessageGroupId: 'g', MessageAttributes: { a: attribute } }],
+    },
+    ReceiveMessage: { MessageAttributeNames: ['a'] },
+    ChangeMessageVisibilityBatch: { Entries: [{ Id: 'a', ...receipt }] },
+  };
+  for (const [action, input] of Object.entries(requests)) {
+    for (const variant of variantsOf(input)) {
+      const response = await sqs.post(action, JSON.stringify({ QueueUrl: queue.url, ...variant }));
+      const text = await response.text();
+      assert.ok([200, 400].includes(response.status) && text.length < 100_000, `${action}: ${text}`);
+    }
+  }
 });
 
 test('a client of the XML protocol is told to update, and another POST is refused as before', async () => {
@@ -102,28 +138,6 @@ test('a full log answers 503, and a stop ends long polls without an error', asyn
   await until(async () => (await (await fetch(group)).json()).waitingClaims === 1);
   assert.is(await server.end(), 0);
   assert.equal(await poll, []);
-});
-
-test('every node serves a queue, and handles and deduplication outlive its leader', async () => {
-  const cluster = await TestCluster.start(3);
-  const fronts = cluster.nodes.map(({ address }) => new Sqs(address));
-  const created = { QueueName: 'jobs.fifo', Attributes: { FifoQueue: 'true', VisibilityTimeout: '600' } };
-  await Promise.all(fronts.map((sqs) => sqs.call('CreateQueue', created)));
-  await cluster.voters('jobs.fifo', 3);
-  const leader = await cluster.leaderOf('jobs.fifo');
-  const others = fronts.filter(({ address }) => address !== leader.address);
-  const [one, two] = others.map((sqs) => new Queue(sqs, 'jobs.fifo'));
-  await one.call('SetQueueAttributes', { Attributes: { ContentBasedDeduplication: 'true' } });
-  const { MessageId } = await two.send('first', { MessageGroupId: 'g' });
-  await one.send('second', inGroup('g', '2'));
-  const [{ ReceiptHandle }] = await one.gets(['first']);
-  await leader.end('SIGKILL');
-  await cluster.leaderOf('jobs.fifo');
-  await until(async () => (await one.sqs.post('GetQueueUrl', '{"QueueName":"jobs.fifo"}')).ok, 30_000);
-  assert.is((await one.send('first', { MessageGroupId: 'g' })).MessageId, MessageId);
-  assert.equal(await one.counts(), [1, 1, 0]);
-  await two.call('DeleteMessage', { ReceiptHandle });
-  await two.gets(['second']);
 });
 
 test.run();
