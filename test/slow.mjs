@@ -107,6 +107,7 @@ export const SLOW = [
   'test/sim/outage',
   'test/sim/pool/bugs',
   'test/sim/sim',
+  'test/sqs/nodes',
   'test/tls/chains',
   'test/workers/cli',
   'test/workers/examples',
