@@ -119,6 +119,6 @@ function utf8Of(text: JsonValue, what: string): Buffer {
   return bytes;
 }
 
-function textOf(bytes: Buffer): string | { base64: string } {
+export function textOf(bytes: Buffer): string | { base64: string } {
   return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') };
 }

@@ -14,20 +14,20 @@ import { answerJson, JSON_TYPE } from '../answer.ts';
 import { checkName } from '../call.ts';
 import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
-import type { ScannedRecord } from '../chunk.ts';
 import { refuseConditions } from '../conditions.ts';
 import { LOG_UID, oneOf, queryOf, text, whole } from '../fields.ts';
 import { HttpError, quoted } from '../http-error.ts';
 import { itemsOf, jsonOf } from '../json-body.ts';
 import { afterByteOrderMark, batchOf, linesOf } from '../new-batch.ts';
 import type { RecordSource } from '../new-batch.ts';
-import { formatJsonRecord, recordOf } from '../record-json.ts';
+import { recordOf } from '../record-json.ts';
 import { DUE_QUERY, dueOf, hasDueHeader, refuseDueTime, scheduleRecords } from '../schedules/add.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { noteOf, traceOf } from '../stream-headers.ts';
 import { rangeError } from '../stream-read.ts';
 import { refusalOf } from '../stream-write.ts';
 import { appendOnce, idempotencyOf, keyHeaders, untracedFingerprint } from './idempotency.ts';
+import { writeAscii, writeJsonRecord } from './record-writer.ts';
 
 const LIMIT_DEFAULT = 1000;
 const WAIT_MS_MAX = 60_000;
@@ -104,14 +104,15 @@ async function read(call: Call): Promise<void> {
     });
   if (waitMs > 0) call.identifyAgain();
   const body = new Writer();
-  addText(body, '{"records":[');
+  writeAscii(body, '{"records":[');
   const chunk = await call.scan(found, limit, (record) => {
-    addText(body, record.offset === found.startOffset ? jsonOfRecord(record) : `,${jsonOfRecord(record)}`);
+    if (record.offset !== found.startOffset) writeAscii(body, ',');
+    writeJsonRecord(body, record);
   });
   const { nextOffset, logStart, committedEnd, closed } = chunk;
   const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
   const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: state.logUid.toString('hex') };
-  addText(body, `],${JSON.stringify(end).slice(1)}\n`);
+  writeAscii(body, `],${JSON.stringify(end).slice(1)}\n`);
   call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
 }
 
@@ -130,24 +131,6 @@ function readError(error: unknown, start: ReadStart): unknown {
     return rangeError(error, start.value ?? 0, 'from=earliest');
   const message = `the log has no position ${start.positionName}: read from=earliest, then PUT the position`;
   return new HttpError(404, message, {}, { code: error.code });
-}
-
-function jsonOfRecord(record: ScannedRecord): string {
-  const { offset, appendTime, clientTime } = record;
-  const headers = record.headers();
-  return formatJsonRecord({
-    offset,
-    appendTime,
-    clientTime,
-    key: record.key(),
-    headers,
-    value: record.value(),
-  });
-}
-
-function addText(body: Writer, text: string): void {
-  const at = body.reserve(Buffer.byteLength(text));
-  body.buffer.write(text, at);
 }
 
 async function append(call: Call): Promise<void> {
@@ -221,7 +204,7 @@ function jsonRecordsOf(body: Buffer): RecordSource {
 /** The first line is a whole value, or there is none, and more follows it. */
 function hasLinesOfJson(bytes: Buffer): boolean {
   const start = bytes.findIndex((byte) => byte > SPACE);
-  const end = bytes.indexOf('\n', start);
+  const end = bytes.indexOf(NEWLINE, start);
   if (start < 0) return true;
   if (end < 0 || isBlank(bytes.subarray(end))) return false;
   try {
@@ -233,17 +216,22 @@ function hasLinesOfJson(bytes: Buffer): boolean {
 }
 
 const SPACE = 0x20;
+const NEWLINE = 0x0a;
 
 function isBlank(bytes: Buffer): boolean {
-  return bytes.every((byte) => byte === SPACE || byte === 0x09 || byte === 0x0a || byte === 0x0d);
+  return bytes.every((byte) => byte === SPACE || byte === 0x09 || byte === NEWLINE || byte === 0x0d);
+}
+
+function fitsU16(part: string | Uint8Array): boolean {
+  return Buffer.byteLength(part) <= U16_MAX;
 }
 
 /** Throws HttpError 400, which begins with `where`. */
 function checkedRecord(item: JsonValue, where: string): RecordBytes {
   try {
     const record = recordOf(item, '?format=lines', HEADERS_MAX);
-    const parts = [record.key ?? '', ...(record.headers ?? []).flat()];
-    if (parts.every((part) => Buffer.byteLength(part) <= U16_MAX)) return record;
+    const { key, headers = [] } = record;
+    if (fitsU16(key ?? '') && headers.every((header) => header.every(fitsU16))) return record;
     throw new RangeError(`a key and a header have at most ${U16_MAX} bytes each`);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
