@@ -26,29 +26,41 @@ export interface Route {
   readonly rest?: string | undefined;
 }
 
+interface Template {
+  /** Captures the segments, and then the rest. By number, since named groups are slow to read. */
+  readonly pattern: RegExp;
+  readonly segments: readonly string[];
+  readonly methods: Methods;
+}
+
 /** Finds a path among templates. */
 export class Router {
-  readonly #patterns: readonly (readonly [RegExp, Methods])[];
+  readonly #templates: readonly Template[];
 
   constructor(templates: Iterable<readonly [string, Methods]>) {
-    this.#patterns = [...templates].map(([template, methods]) => [patternOf(template), methods]);
+    this.#templates = [...templates].map(([path, methods]) => templateOf(path, methods));
   }
 
   find(path: string): Route | null {
-    for (const [pattern, methods] of this.#patterns) {
+    for (const { pattern, segments, methods } of this.#templates) {
       const match = pattern.exec(path);
       if (match === null) continue;
-      const { path: rest, ...names } = match.groups ?? {};
-      return { methods, names, rest };
+      const names: Record<string, string> = {};
+      for (const [i, name] of segments.entries()) names[name] = match[i + 1]!;
+      return { methods, names, rest: match[segments.length + 1] };
     }
     return null;
   }
 }
 
-function patternOf(template: string): RegExp {
-  const source = template
+function templateOf(path: string, methods: Methods): Template {
+  const segments: string[] = [];
+  const source = path
     .replaceAll('.', '\\.')
-    .replace(/\/\{path\}$/, '(?<path>/.*)')
-    .replace(/\{(\w+)\}/g, '(?<$1>[^/]*)');
-  return new RegExp(`^${source}$`);
+    .replace(/\/\{path\}$/, '(/.*)')
+    .replace(/\{(\w+)\}/g, (_, name: string) => {
+      segments.push(name);
+      return '([^/]*)';
+    });
+  return { pattern: new RegExp(`^${source}$`), segments, methods };
 }
