@@ -102,7 +102,8 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
   }
   const isDone = answer.outcome <= Outcome.DUPLICATE || (answer.outcome === Outcome.CLOSED && !hasRecords);
   if (!isDone) throw refusalOf(answer, note);
-  const answered = { ...endOf(answer), ...keyHeaders(answer) };
+  // A copy made by `...` would be slow to take the headers that follow.
+  const answered = Object.assign(endOf(answer), keyHeaders(answer));
   if (note.producer === null) return { status: 204, headers: answered };
   answered['Producer-Epoch'] = String(answer.epoch);
   answered['Producer-Seq'] = String(answer.seq);

@@ -17,8 +17,8 @@ export interface Idempotency {
 }
 
 export interface Appended extends AppendStreamResponse {
-  /** Null for a request without a key. */
-  readonly keyStatus: 'stored' | 'duplicate' | 'ignored' | null;
+  /** Missing for a request without a key. */
+  readonly keyStatus?: 'stored' | 'duplicate' | 'ignored';
   /** Why the key was ignored, and what helps. */
   readonly warning?: string;
 }
@@ -67,13 +67,21 @@ export function untracedFingerprint(
 }
 
 /** `logs.append` with a key, if there is one. For a duplicate `nextOffset` is that of the first answer. */
-export async function appendOnce(
+export function appendOnce(
   logs: Logs,
   ref: LogRef,
   append: Append,
   idempotency: Idempotency | null,
 ): Promise<Appended> {
-  if (idempotency === null) return { ...(await logs.append(ref, append)), keyStatus: null };
+  return idempotency === null ? logs.append(ref, append) : appendWithKey(logs, ref, append, idempotency);
+}
+
+async function appendWithKey(
+  logs: Logs,
+  ref: LogRef,
+  append: Append,
+  idempotency: Idempotency,
+): Promise<Appended> {
   const { batch, expectedOffset } = append;
   const hasNote = batch.length === 0 || isNoted(batch, 0);
   if (hasNote || !logs.keepsKeys) {
@@ -84,7 +92,7 @@ export async function appendOnce(
   const batches = [{ idempotencyKey, fingerprint, batch }];
   const { receipts, ...end } = await logs.appendOnce(ref, batches, expectedOffset);
   const answer = { ...end, epoch: NONE, seq: NONE };
-  if (receipts[0] === undefined) return { ...answer, keyStatus: null };
+  if (receipts[0] === undefined) return answer;
   const { duplicate, nextOffset } = receipts[0];
   if (duplicate === 0) return { ...answer, keyStatus: 'stored' };
   // The first request did not end the log, whatever has happened since.
@@ -92,5 +100,5 @@ export async function appendOnce(
 }
 
 export function keyHeaders({ keyStatus }: Appended): Headers {
-  return keyStatus === null ? {} : { 'Idempotency-Status': keyStatus };
+  return keyStatus === undefined ? {} : { 'Idempotency-Status': keyStatus };
 }
