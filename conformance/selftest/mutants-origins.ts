@@ -21,7 +21,7 @@ export const originMutants: readonly Fault[] = [
   {
     faults: { 'features-always': 'ops are served whose feature bit is not active' },
     file: 'src/wire/session/session.ts',
-    find: 'return (feature & ~this.#features) === 0',
-    replace: "return MUT('features-always') || (feature & ~this.#features) === 0",
+    find: 'return (feature & ~this.#features) !== 0',
+    replace: "return !MUT('features-always') && (feature & ~this.#features) !== 0",
   },
 ];
