@@ -9,6 +9,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { SOURCE_HEADER } from '../wire/spooled.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
+import { TransientSet } from '../wire/transient-set.ts';
 import { answer, API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
@@ -28,7 +29,7 @@ const WAITING_SHARE = 0.75;
 export class Api {
   readonly spool: SpoolWatch;
   readonly #shared: Shared;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new TransientSet<Call>();
   readonly #callsMax = Math.floor(oldSpaceSize() / REQUEST_HEAP_SIZE);
   /** Loaded by the first request. */
   #routes: typeof import('./routes.ts') | null = null;

@@ -170,6 +170,7 @@ export class Writer {
   }
 
   str(value: string): void {
+    if (value === '') return this.u16(0);
     const size = Buffer.byteLength(value, 'utf8');
     this.u16(size);
     const at = this.reserve(size);
