@@ -2,6 +2,7 @@
 // growing random pauses when none answers, and tells its listeners. What the bytes mean is decided in machine.ts.
 // Invariant: at most one connection takes new requests; one that drains keeps its open requests to their end.
 import { ErrorCode as Status, ProtocolError } from '../wire/errors.ts';
+import { TransientSet } from '../wire/transient-set.ts';
 import { addressOf, isLocal, parseAddress } from './address.ts';
 import type { Target } from './address.ts';
 import { Connection } from './connection.ts';
@@ -76,7 +77,7 @@ export class Link {
   isClosed = false;
 
   readonly #options: LinkOptions;
-  readonly #listeners = new Set<LinkListener>();
+  readonly #listeners = new TransientSet<LinkListener>();
   readonly #backoff: Backoff;
   #current: Connection | null = null;
   readonly #living = new Set<Connection>();

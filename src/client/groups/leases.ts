@@ -6,6 +6,7 @@
 import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import { fenceOf, LEASE_MS_AFTER_DISCONNECT, tokenText } from '../../wire/groups.ts';
+import { TransientSet } from '../../wire/transient-set.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import type { LogRecord } from '../types.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
@@ -120,7 +121,7 @@ export interface LeaseEvents {
 export class Leases {
   readonly #requests: GroupRequests;
   readonly #events: LeaseEvents;
-  readonly #held = new Set<Lease>();
+  readonly #held = new TransientSet<Lease>();
   #ticker: NodeJS.Timeout | null = null;
   #tickMs = 0;
   /** A tick after this time shows that the event loop was blocked. */

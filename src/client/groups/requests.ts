@@ -69,7 +69,7 @@ export class GroupRequests {
       signal,
       withJobs: { workerName },
     } as const;
-    const request = { ...this.#names(), maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs };
+    const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs });
     try {
       return await exchange(this.#context, how, request);
     } catch (error) {
@@ -83,9 +83,9 @@ export class GroupRequests {
     const feature = all.some(({ action }) => action === wire.Settle.SNOOZE) ? 'jobs' : 'groups';
     const how = { op: Op.SETTLE, request: wire.settleRequest, feature } as const;
     const answers = this.#inParts(all, sizeOf).map((settlements) =>
-      this.#outcomes(how, { ...this.#names(), settlements }, settlements.length),
+      this.#outcomes(how, this.#named({ settlements }), settlements.length),
     );
-    return (await Promise.all(answers)).flat();
+    return joined(answers);
   }
 
   /** `leaseMs`: another length, from now on. */
@@ -93,11 +93,11 @@ export class GroupRequests {
     const feature = leaseMs === undefined ? 'groups' : 'jobs';
     const withJobs = { workerName: this.#workerName };
     const how = { op: Op.EXTEND, request: wire.extendRequest, feature, withJobs } as const;
-    const request = { ...this.#names(), leaseMs };
+    const request = this.#named({ leaseMs });
     const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
       this.#outcomes(how, { ...request, tokens }, tokens.length),
     );
-    return (await Promise.all(answers)).flat();
+    return joined(answers);
   }
 
   #outcomes<Q>(
@@ -111,7 +111,7 @@ export class GroupRequests {
         throw new FieldError('outcomes');
       return names;
     };
-    return exchange(this.#context, { ...how, answer: { read }, retry: 'always' }, request);
+    return exchange(this.#context, { answer: { read }, retry: 'always', ...how }, request);
   }
 
   /** Each part fits one request. A frame that is too large would end the connection. */
@@ -133,9 +133,15 @@ export class GroupRequests {
     return parts;
   }
 
-  #names(): { log: string; group: string; logUid: Buffer | undefined } {
-    return { log: this.log, group: this.group, logUid: this.#context.pins.get(this.log) };
+  /** The spread comes last, because on Node 20 a copy made by `...` is slow to take further fields. */
+  #named<T extends object>(fields: T): T & { log: string; group: string; logUid: Buffer | undefined } {
+    return { log: this.log, group: this.group, logUid: this.#context.pins.get(this.log), ...fields };
   }
+}
+
+/** There is mostly one part, and `flat` is slow. */
+async function joined(parts: readonly Promise<TokenOutcome[]>[]): Promise<TokenOutcome[]> {
+  return parts.length === 1 ? parts[0]! : (await Promise.all(parts)).flat();
 }
 
 function readClaim(r: Reader): ClaimAnswer {

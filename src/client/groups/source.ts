@@ -52,9 +52,9 @@ export class Source {
   }
 
   /** Notes it for the next `sendSettlements`. */
-  settle(lease: Lease, settlement: Omit<Settlement, 'token'>): void {
+  settle(lease: Lease, { action, delayMs, error }: Omit<Settlement, 'token'>): void {
     this.leases.remove(lease);
-    this.#settlements.push({ token: lease.token, ...settlement });
+    this.#settlements.push({ token: lease.token, action, delayMs, error });
     this.#settled.push(lease);
   }
 
