@@ -75,8 +75,14 @@ export class HttpSender implements Sender {
   }
 
   async step(row: ForwardRow): Promise<Idle | null> {
-    const { position, replica, backoff, settings } = this.#parts;
+    const { position, replica, backoff } = this.#parts;
     this.#follow(row.position);
+    if (this.#hasRoom && this.#requests[0]?.state === 'delivered') {
+      // The room that the last commit has made is used first, or nothing would be under way during the next.
+      await this.#fill(row);
+      if (!position.isAt(row)) return null;
+      if (!backoff.isPausing) this.#launch(row);
+    }
     if (this.#settleFirst(row)) return null;
     if (row.position < replica.logStart && this.#requests[0]?.state !== 'sent') {
       throw new UnreadableError(replica.logStart, TRIMMED);
@@ -88,9 +94,13 @@ export class HttpSender implements Sender {
     if (!position.isAt(row)) return null;
     if (backoff.isPausing) return null;
     const untilMs = this.#launch(row);
-    const hasRoom = this.#requests.length < settings.parallel && !this.#isReadBlocked;
+    const hasRoom = this.#hasRoom;
     if (hasRoom && this.#nextToTake(row.position) < replica.committedEnd) return null;
     return { untilMs, wantsRecords: hasRoom };
+  }
+
+  get #hasRoom(): boolean {
+    return this.#requests.length < this.#parts.settings.parallel && !this.#isReadBlocked;
   }
 
   /** Drops what the position has passed, and everything if an administrator has moved it elsewhere. */
@@ -156,7 +166,7 @@ export class HttpSender implements Sender {
 
   async #fill(row: ForwardRow): Promise<void> {
     const { replica, settings } = this.#parts;
-    while (this.#requests.length < settings.parallel && !this.#isReadBlocked) {
+    while (this.#hasRoom) {
       const from = this.#nextToTake(row.position);
       if (from >= replica.committedEnd) return;
       try {

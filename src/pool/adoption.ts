@@ -4,7 +4,7 @@
 // Invariant: a prefix is deleted only by one who has fenced its instance and then delivered all that was in it.
 import { StoreError } from '../bucket/store.ts';
 import { Claim } from './claim.ts';
-import { DRAINED_KEY, type InstanceView, type Release, storeOf } from './markers.ts';
+import { DRAINED_KEY, type InstanceView, listInstances, type Release, storeOf } from './markers.ts';
 import { type AdoptedNode, AdoptionError, type PoolPorts } from './ports.ts';
 
 const LOOK_MS_MIN = 50;
@@ -39,12 +39,14 @@ export class Adoption {
   readonly #ports: PoolPorts;
   readonly #options: AdoptionOptions;
   readonly #claim: Claim;
+  readonly #newestKey: string;
   readonly #over = new AbortController();
   #isLost = false;
 
   constructor(ports: PoolPorts, view: InstanceView, options: AdoptionOptions) {
     this.#ports = ports;
     this.#options = options;
+    this.#newestKey = view.keys.at(-1)!;
     this.#claim = new Claim(ports, view, () => {
       this.#isLost = true;
       this.#over.abort();
@@ -69,7 +71,7 @@ export class Adoption {
   async #claimAndSettle(): Promise<Verdict> {
     let verdict: Verdict;
     try {
-      if (!(await this.#claim.win())) return { outcome: 'taken', reason: '' };
+      if (!(await this.#isAsSeen()) || !(await this.#claim.win())) return { outcome: 'taken', reason: '' };
     } catch (error) {
       return leftFor(error);
     }
@@ -82,6 +84,12 @@ export class Adoption {
     if (verdict.outcome === 'drained') return verdict;
     await this.#claim.release(verdict.outcome === 'parked' ? 'parked' : 'left', verdict.reason);
     return this.#isLost ? { outcome: 'taken', reason: '' } : verdict;
+  }
+
+  /** The listing may be minutes old, and the number after it free again although another holds a higher one. */
+  async #isAsSeen(): Promise<boolean> {
+    const [now] = await listInstances(this.#ports.store, this.instance);
+    return now?.keys.at(-1) === this.#newestKey;
   }
 
   async #judge(): Promise<Verdict> {

@@ -50,6 +50,23 @@ test('a link that stays slow is tried with larger requests ever more seldom', as
   );
 });
 
+test('parallel requests leave as soon as a commit has made room, and do not wait for the next', async () => {
+  const { edge, endpoint } = await start({ parallel: 3 });
+  const answers = new Map();
+  const storedPositions = [];
+  endpoint.answer = ([value]) => {
+    storedPositions.push(edge.forwards.local()[0].position);
+    return new Promise((resolve) => answers.set(value, resolve));
+  };
+  await edge.produce(numbered(0, 6));
+  answers.get('r0')(200);
+  // The position is staged now, and the simulated disk has not moved.
+  await new Promise((resolve) => process.nextTick(resolve));
+  answers.get('r1')(200);
+  await edge.settle();
+  assert.equal(storedPositions, [0, 0, 0, 1, 2]);
+});
+
 test('an outage of any other kind leaves a request as it is', async () => {
   const { edge, endpoint } = await start({ joinRecords: 8 });
   endpoint.answer = () => (endpoint.requests.length % 2 ? 503 : Promise.reject(new Error('refused')));

@@ -48,7 +48,9 @@ test('every acked request arrives, without an operator', async () => {
   await until(() => said().includes('"adopted":'), 130_000);
   pool.statusFor = () => 200;
   await pool.delivered(120_000);
-  await until(() => said().split('adopted instance is drained').length === 4, 30_000);
+  const drained = (): string[] => said().match(/(?<=adopted instance is drained.*"instance":")[^"]+/g) ?? [];
+  await until(() => drained().length >= 3, 30_000);
+  assert.equal(drained().sort(), ids.slice(0, 3).sort());
   assert.not.match(said(), 'taken for dead');
   assert.equal(await Promise.all(survivors.map((spool) => spool.end())), [0, 0]);
   assert.equal(await pool.leftOver(), []);

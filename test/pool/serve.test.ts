@@ -78,6 +78,21 @@ test('drain takes a killed instance once its marker is stale, and not before', a
   assert.equal(await pool.leftOver(), []);
 });
 
+test('drain passes over an instance that another has adopted since its listing', async () => {
+  pool.statusFor = () => 503;
+  const instance = await stoppedWith('a');
+  const markers = `spools/markers/${instance}/`;
+  let requests = 0;
+  mock.fault = () => {
+    // The adopter has renewed twice, and has deleted the number that drain would try.
+    if (++requests !== 2) return undefined;
+    for (const key of mock.keysUnder(markers)) mock.objects.delete(key);
+    mock.objects.set(`${markers}000000000004`, { bytes: Buffer.alloc(1), modifiedMs: mock.nowMs });
+    return undefined;
+  };
+  assert.is(JSON.parse((await pool.drain('--timeout', '100ms')).stdout).outcome, 'taken');
+});
+
 test('an instance that only slept meets the fence, and goes on under a new prefix', async () => {
   pool.statusFor = () => 503;
   const server = await pool.start(PATIENT);
