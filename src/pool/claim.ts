@@ -47,6 +47,10 @@ export class Claim {
     this.#keys = [...seen.keys];
   }
 
+  get wasWon(): boolean {
+    return this.steadySinceMs !== Infinity;
+  }
+
   /** Resolves with whether it is held, and renewed from now on. After a StoreError it may be called again. */
   async win(): Promise<boolean> {
     if (!(await this.#createNext())) return false;

@@ -62,8 +62,12 @@ export class PoolMember {
     this.#claim = claim;
     const store = storeOf(ports.store, instance);
     const announce = (): Promise<void> => this.#announce(claim, replace);
-    const node = await ports.startOwn({ instance, store, announce, onFenced: replace });
-    return { claim, node };
+    try {
+      return { claim, node: await ports.startOwn({ instance, store, announce, onFenced: replace }) };
+    } catch (error) {
+      if (claim.wasWon) await claim.release('left', 'it did not start');
+      throw error;
+    }
   }
 
   /** Rejects with StoreError only if the member is stopped first. */

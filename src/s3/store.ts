@@ -9,7 +9,7 @@ import type { BucketUrl } from './location.ts';
 import { elementsOf, textOf } from './xml.ts';
 
 const MIB = 1024 * 1024;
-export const OBJECT_SIZE_MAX = 256 * MIB;
+export const OBJECT_SIZE_MAX = 256 * 1024 * 1024;
 /** A page has up to 1,000 keys of up to 1,024 bytes. */
 const PAGE_SIZE_MAX = 8 * MIB;
 /** Bounds the time and memory of a listing, also with a store that never ends one. */

@@ -1,12 +1,14 @@
 // `--bucket-pool` and `bucket drain` with real processes, on the mock.
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { STALE_MS } from '../../src/pool/markers.ts';
-import { ask, drained } from '../forward-http/support.ts';
+import { ask, drained, Receiver } from '../forward-http/support.ts';
 import { S3Mock } from '../support/s3-mock.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { Pool, poolStatusOf } from './processes.ts';
 
 const test = suite('pool/serve');
@@ -44,6 +46,41 @@ test('an instance that has delivered all leaves only its fence, and no files', a
   assert.equal(await pool.leftOver(), []);
   assert.is(mock.objects.size, 2);
   assert.equal(readdirSync(join(server.dataDir, 'pool-instances')), []);
+});
+
+test('what is acked during a stop is not deleted with the instance', async () => {
+  const server = await pool.start(PATIENT);
+  // Its head comes before the stop, and its body when the backlog has been measured and the port is closed.
+  const headers = { expect: '100-continue', 'content-length': 4 };
+  const late = request(`http://${server.address}/v1/spool/hooks/`, { method: 'POST', headers });
+  await once(late, 'continue');
+  const ended = server.end();
+  await until(
+    () =>
+      ask(server, 'GET', '/readyz', undefined, { connection: 'close' }).then(
+        ({ status }) => status !== 200,
+        () => true,
+      ),
+    30_000,
+  );
+  const [answer] = await once(late.end('late'), 'response');
+  assert.equal([answer.resume().statusCode, await ended, pool.accepted.size], [200, 0, 0]);
+  assert.is((await pool.drain()).code, 0);
+  assert.equal([...pool.accepted.keys()], ['late']);
+});
+
+test('a start that fails after its marker leaves nothing that stays', async () => {
+  const port = await freePort();
+  let rival: Receiver | undefined;
+  mock.fault = async ({ key }) => {
+    if (key.includes('/markers/')) rival ??= await Receiver.start(null, '127.0.0.1', port);
+    return undefined;
+  };
+  const taken = ['serve', '--listen', `127.0.0.1:${port}`, '--bucket-pool', pool.url, ...pool.forward];
+  assert.is((await run(taken, { env: pool.env, cwd: temporaryFolder() })).code, 1);
+  rival!.close();
+  assert.is(JSON.parse((await pool.drain()).stdout).outcome, 'drained');
+  assert.equal(await pool.leftOver(), []);
 });
 
 test('the next instance delivers what one has left, in order, and deletes it', async () => {
@@ -165,7 +202,7 @@ test('a stop ends while the bucket is away, and nothing is lost', async () => {
   const server = await pool.start(['--shutdown-grace', '200ms']);
   await pool.post(server, 'a');
   mock.fault = () => 'hang';
-  await server.end();
+  assert.is(await server.end(), 0);
   assert.match(server.output.stderr, 'another instance of the pool delivers them');
   mock.fault = () => undefined;
   pool.statusFor = () => 200;
