@@ -368,3 +368,24 @@ groups:
           description: >-
             Writes continue, but the bucket grows and the next start takes longer. Look for "base not written"
             in the node's log.
+
+      - alert: SidelogPoolParked
+        expr: max by (job) (sidelog_pool_instances{state="parked"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A pool of {{ $labels.job }} has records that no instance will deliver"
+          description: >-
+            Writes continue, and the records stay in the bucket. `sidelog bucket drain` names each parked instance
+            and why; with --retry-dead it sends dead letters again.
+
+      - alert: SidelogPoolBehind
+        expr: >-
+          max by (job) (sidelog_pool_instances{state="waiting"}) > 0
+          or max by (job) (sidelog_pool_adopted_unsent_records) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "A pool of {{ $labels.job }} has had backlogs of former instances for half an hour"
+          description: >-
+            Writes continue, and the records stay in the bucket. Look for lines with "adopted" in the instances'
+            logs: most often the endpoint fails.

@@ -92,6 +92,10 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_bucket_lag: '0x55 0+60x5' }, 'BucketBehind'],
   [{ sidelog_bucket_fenced: '0x50 1 0 1 0 1 0 1 0 1 0' }, 'BucketFenced'],
   [{ sidelog_bucket_packs: '0+600x60' }, 'BucketUntidy'],
+  [{ 'sidelog_pool_instances{state="parked"': '0x59 1' }, 'PoolParked'],
+  // A rollout, and then an adopted backlog that stays.
+  [{ 'sidelog_pool_instances{state="waiting"': '0x55 2x5' }],
+  [{ sidelog_pool_adopted: '0x20 7x40' }, 'PoolBehind'],
 ];
 
 let scrape = '';
@@ -110,7 +114,7 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
     const wanted = ['position="reader"', 'peer="n2"', 'peer="n3"', '\nsidelog_cluster_well 1\n'];
     return wanted.every((text) => scrape.includes(text));
   }, 60_000);
-  scrape += await samplesOfWork(certs);
+  scrape += (await samplesOfWork(certs)) + (await samplesOfPool());
   await endAll();
   // Which errors a start meets is chance.
   scrape = scrape.replace(/^sidelog_errors_total\{code="(?!LOG_NOT_FOUND).*\n/gm, '');
@@ -134,6 +138,13 @@ async function samplesOfWork(certs: string): Promise<string> {
     return found.includes('state="idle"} 1') && found;
   }, 60_000);
   return `${text.match(/^sidelog_(bucket_|forward_|spool_|sender|scheduled_|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+}
+
+async function samplesOfPool(): Promise<string> {
+  const store = await S3Mock.start();
+  const args = ['--bucket-pool', store.url('spools'), '--forward', `out=http://127.0.0.1:${await freePort()}`];
+  const { address } = await serve({ args, env: store.env });
+  return `${(await (await fetch(`http://${address}/metrics`)).text()).match(/^sidelog_pool_.*/gm)!.join('\n')}\n`;
 }
 
 /** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */

@@ -144,6 +144,12 @@ const CONSTANTS = [
   ['SQS message', 'sqs/input.ts', 'MESSAGE_SIZE_MAX'],
   ['Records that one `fetch`', 'client/fetch.ts', 'UNPACKED_RECORDS_MAX'],
   ['Decompressed size', WIRE, 'BATCH_SIZE_MAX'],
+  ['Prefix of a bucket', 's3/location.ts', 'PREFIX_SIZE_MAX'],
+  ['Request to the store', 's3/transport.ts', 'TIMEOUT_MS'],
+  ['Object that is read', 's3/store.ts', 'OBJECT_SIZE_MAX'],
+  ['Pages of one listing', 's3/store.ts', 'PAGES_MAX'],
+  ["Silence of a pool's", 'pool/markers.ts', 'STALE_MS'],
+  ['Adopted instance that', 'pool/adopter.ts', 'TURN_MS'],
 ];
 
 function assertStated(what, value) {
