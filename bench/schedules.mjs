@@ -95,17 +95,21 @@ function togetherCase() {
   const [records, { count }] = [100_000 * scale, PRODUCE.B1];
   const batch = batchOf(count);
   return withNode({}, async (client) => {
+    // Scheduling them takes about as long as appending them.
+    let leadMs = 0;
     const appended = async () => {
       const beganMs = Date.now();
       await sendAll(records / count, () => client.produceBatch(LOG, batch));
+      leadMs = 1000 + 8 * (Date.now() - beganMs);
       return beganMs;
     };
     const scheduled = async () => {
-      const at = Date.now() + 1500;
+      const at = Date.now() + leadMs;
       await sendAll(records / count, () => client.schedules.addBatch(LOG, batch, { at }));
       if (Date.now() > at) throw new Error('the records were due before all were scheduled');
       return at;
     };
+    await appended();
     const sides = [
       { label: 'due together', start: scheduled },
       { label: `appended in batches of ${count}`, start: appended },

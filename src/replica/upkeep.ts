@@ -11,10 +11,12 @@ import { SEGMENT_HEAD_SIZE } from '../segment/head.ts';
 import type { SegmentSummary } from '../segment/list.ts';
 import { LogState } from '../segment/log-options.ts';
 import { Durability } from '../wire/ops.ts';
+import { isScheduleLog } from '../wire/schedule-log.ts';
 import { BUDGET_SEGMENTS, isAtBudget, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
 import type { LogReplica } from './replica.ts';
+import { isSegmentBreak } from './segment-break.ts';
 import { SNAPSHOTS_KEPT } from './snapshot-store.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
@@ -68,6 +70,7 @@ export class LogUpkeep {
       this.#start();
     };
     this.#fitSegments();
+    if (isScheduleLog(replica.name)) replica.log.breakSegmentsAt(isSegmentBreak);
     context.ages.cut(replica.descriptor.uid, replica.log.nextOffset);
   }
 

@@ -7,6 +7,7 @@ import { RoomFor } from '../replica/context.ts';
 import { SCHEDULE } from '../replica/modules/schedule.ts';
 import { indexToRead } from '../replica/read.ts';
 import { DiskError } from '../index/disk.ts';
+import { SEGMENT_BREAK } from '../replica/segment-break.ts';
 import { DamageError } from '../segment/damage.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { seriesOf } from '../wire/schedule-log.ts';
@@ -85,8 +86,10 @@ export class Tidier {
     const end = replica.overlay.nextOffset;
     const room = book.liveBytes <= SMALL_COPY_SIZE ? RoomFor.MAINTENANCE : RoomFor.RECORDS;
     if (!context.space.admits(room, book.liveBytes)) throw new ProtocolError(ErrorCode.STORAGE_FULL);
-    // Only whole segments are deleted.
+    journal.checkWrites();
+    // Only whole segments are deleted, here and on the followers.
     replica.log.completeSegment();
+    replica.propose(SEGMENT_BREAK);
     await journal.committed();
     let seen: [ScheduledEntry, number][] = [];
     const copy = async (): Promise<void> => {

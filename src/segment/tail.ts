@@ -30,6 +30,8 @@ export interface TailOptions {
 }
 
 export class Tail {
+  /** Tells the stamped batches that begin a new segment. */
+  beginsSegment: ((source: Buffer, at: number) => boolean) | null = null;
   readonly slabs: Slab[] = [];
   readonly terms: TermTable;
   lastIndex: number;
@@ -138,6 +140,7 @@ export class Tail {
       assert(batchIndex(source, at) === this.lastIndex + 1, 'a stamped batch has the next index');
       assert(baseOffset(source, at) === this.nextOffset, 'a stamped batch has the next offset');
       assert(term >= this.lastTerm && appendTime >= this.lastAppendTime, 'term and append time never go down');
+      if (this.beginsSegment?.(source, at)) this.completeSegment();
       const slab = this.#room(size, appendTime);
       if (slab !== filled) {
         filled?.fillEnd(source, copied, at);

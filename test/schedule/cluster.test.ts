@@ -1,11 +1,13 @@
 // Scheduled records through any node of a simulated cluster, whose logs move and whose leaders die.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { LOGS } from '../../src/node/files.ts';
 import { SCHEDULE_LOG_PREFIX } from '../../src/wire/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
 import { ADMIN } from '../forward/edge.ts';
 import { kill, Story } from '../sim/story.ts';
-import { batchOf, JOBS } from './support.ts';
+import { filesBelow } from '../support/folder-copy.ts';
+import { batchOf, JOBS, YEAR } from './support.ts';
 
 const test = suite('scheduled records: in a cluster');
 
@@ -61,6 +63,18 @@ test('the schedule log follows its target to more copies, and to other nodes', a
   await story.finish(other.node.directory.cluster.remove(holder.name, false));
   await story.until(() => `${nodesOf(target())}` !== before && isBeside(3), 120);
   assert.is((await story.finish(logsAt(other).schedules.stats(JOBS))).pending, 1);
+});
+
+test('one record for next year keeps no finished one on the disk of any replica', async () => {
+  const story = await begin(3);
+  await add(story, story.nodes[0], 'waits', YEAR);
+  await add(story, story.nodes[0], 'finished', 0);
+  await story.pass(45);
+  for (const { name, disk } of story.nodes) {
+    const files = await story.finish(filesBelow(disk, `${LOGS}/${hiddenOf(story).uid}`));
+    const bytes = Buffer.concat([...files.values()]);
+    assert.equal([bytes.includes('waits'), bytes.includes('finished')], [true, false], name);
+  }
 });
 
 test('it is deleted and undeleted with its target', async () => {
