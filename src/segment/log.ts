@@ -228,6 +228,11 @@ export class SegmentedLog {
     this.#tail.completeSegment();
   }
 
+  /** The same before each batch from a leader for which `beginsSegment` holds. */
+  breakSegmentsAt(beginsSegment: (source: Buffer, at: number) => boolean): void {
+    this.#tail.beginsSegment = beginsSegment;
+  }
+
   /** Segments are complete at `bytes` from now on, if that is less than the options say. */
   limitSegments(bytes: number): void {
     this.#tail.limitSegments(bytes);
