@@ -24,7 +24,7 @@ install_packages() {
 # PROGRAM:PACKAGE. A browser for the dashboard, a FUSE file system for the lock, shells for their completions, and
 # the compilers of the clients in other languages.
 debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl openssl:openssl ip:iproute2
-  script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc)
+  script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc mvn:maven)
 
 absent_packages() {
   local pair
@@ -103,6 +103,15 @@ fetch_exporters() {
 # The real programs that the recipes of the spool are run with.
 fetch_recipes() {
   test/forward-judges/fetch-recipes.sh "$cache/recipes"
+}
+
+# Clients of Amazon SQS: its SDKs, Celery and sqs-consumer. For the long checks, moto's tests and Spring Cloud AWS.
+fetch_sqs() {
+  test/sqs-judges/fetch.sh "$cache/sqs" sdks
+}
+
+fetch_sqs_long() {
+  test/sqs-judges/fetch.sh "$cache/sqs" sdks older-celery moto spring
 }
 
 # Generates requests from the OpenAPI document, and holds the answers against it.
