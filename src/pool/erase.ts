@@ -3,10 +3,11 @@
 // Invariant: the fences stay. An instance that only slept must still meet one.
 import { FENCE_SIZE, PACKS } from '../bucket/format/objects.ts';
 import { forEachAtOnce } from '../bucket/requests.ts';
-import type { ObjectStore } from '../bucket/store.ts';
+import { type ObjectStore, StoreError } from '../bucket/store.ts';
 import { DRAINED_KEY } from './markers.ts';
 
 const DELETES_AT_ONCE = 16;
+const TRIES_MAX = 5;
 
 /** Rejects with StoreError. */
 export async function eraseData(store: ObjectStore): Promise<void> {
@@ -15,5 +16,16 @@ export async function eraseData(store: ObjectStore): Promise<void> {
     const isFence = key.startsWith(PACKS) && size === FENCE_SIZE;
     return !isFence && key !== DRAINED_KEY;
   });
-  await forEachAtOnce(data, DELETES_AT_ONCE, ({ key }) => store.delete(key));
+  await forEachAtOnce(data, DELETES_AT_ONCE, ({ key }) => deleteWithRetries(store, key));
+}
+
+/** Among thousands of requests some fail, and each would put the rest off by a minute or more. */
+async function deleteWithRetries(store: ObjectStore, key: string): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await store.delete(key);
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.failure === 'refused' || tries === TRIES_MAX) throw error;
+    }
+  }
 }

@@ -49,7 +49,7 @@ test('every acked request arrives, without an operator', async () => {
   pool.statusFor = () => 200;
   await pool.delivered(120_000);
   const drained = (): string[] => said().match(/(?<=adopted instance is drained.*"instance":")[^"]+/g) ?? [];
-  await until(() => drained().length >= 3, 30_000);
+  await until(() => drained().length >= 3, 30_000).catch(() => assert.unreachable(said()));
   assert.equal(drained().sort(), ids.slice(0, 3).sort());
   assert.not.match(said(), 'taken for dead');
   assert.equal(await Promise.all(survivors.map((spool) => spool.end())), [0, 0]);
