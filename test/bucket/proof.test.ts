@@ -70,6 +70,7 @@ async function ask({ address }: Server, path: string, body: object) {
   try {
     const answer = await fetch(`http://${address}/v1/logs/jobs/${path}`, {
       method: 'POST',
+      headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
     });
     return answer.ok ? await answer.json() : null;

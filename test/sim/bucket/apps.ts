@@ -15,10 +15,11 @@ import { checkCauses, checkRecords, type Due, Histories, PromisedLog } from './p
 const POSITION = 'reader';
 const RETAIN_BYTES_MIN = 2 ** 30;
 const SIDE_LOGS_MAX = 12;
-/** Answers that a fault of the bucket, a successor or a stop explain, or a log that is gone. */
+/** Answers that a fault of the bucket, a full disk, a successor or a stop explain, or a log that is gone. */
 const EXPECTED: readonly number[] = [
   ErrorCode.TIMEOUT,
   ErrorCode.BEHIND,
+  ErrorCode.STORAGE_FULL,
   ErrorCode.OVERLOADED,
   ErrorCode.LEADERSHIP_LOST,
   ErrorCode.NO_LEADER,
@@ -30,6 +31,8 @@ const EXPECTED: readonly number[] = [
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ];
 
+const CERTAIN: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.STORAGE_FULL, ErrorCode.LOG_STOPPED];
+
 /** What all apps of a world share. */
 export class Model {
   /** They are never deleted. `quick` does not sync, unless a bucket makes it. */
@@ -38,6 +41,8 @@ export class Model {
   readonly histories = new Histories();
   /** Every node acks from the bucket. */
   readonly isStrict: boolean;
+  /** Values that were refused with a certain outcome. */
+  readonly refused = new Set<string>();
   serial = 0;
 
   constructor(isStrict: boolean) {
@@ -50,6 +55,11 @@ export class Model {
 
   /** Without a sync a power cut may give an offset out again. */
   saw(placed: Placed): void {
+    demand(
+      !this.refused.has(placed.value),
+      'I12',
+      () => `"${placed.value.trim()}" was refused, and is there`,
+    );
     if (this.isStrict || placed.log !== 'quick') this.histories.saw(placed);
   }
 }
@@ -141,7 +151,10 @@ export class Apps {
   async #append(log: PromisedLog, cause?: Placed): Promise<Placed> {
     const value = `${log.name}-${++this.#model.serial}`.padEnd(this.#prng.pick([0, 0, 0, 300, 1_500]));
     if (cause !== undefined) log.causes.set(value, cause);
-    const placed = await append(this.#life, log.name, value);
+    const placed = await append(this.#life, log.name, value).catch((error: ProtocolError) => {
+      if (CERTAIN.includes(error.status)) this.#model.refused.add(value);
+      throw error;
+    });
     this.#stage.counters.recordsAcked++;
     this.#told(log, placed, true);
     if (!this.#isPromised) this.unpromised.push(placed);

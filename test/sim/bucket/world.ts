@@ -5,6 +5,7 @@ import { BadObjectError, BucketError, FencedError } from '../../../src/bucket/er
 import { FENCE_SIZE, PACKS } from '../../../src/bucket/format/objects.ts';
 import type { AckKind, BucketOptions } from '../../../src/bucket/ports.ts';
 import { SET_ASIDE } from '../../../src/replica/catch-up/set-aside.ts';
+import { ErrorCode, type ProtocolError } from '../../../src/wire/errors.ts';
 import type { Prng } from '../../support/prng.ts';
 import type { SimDisk } from '../../support/sim-disk.ts';
 import { demand, Violation } from '../core/failure.ts';
@@ -13,8 +14,10 @@ import type { WorldResult } from '../world.ts';
 import { Apps, Model } from './apps.ts';
 import { append, type Contents, type Placed } from './calls.ts';
 import { Host, type Life } from './host.ts';
+import { OPENINGS } from './openings.ts';
 import { StoreWatch } from './promises.ts';
 import { type Fate, SimStore, type StoreRequest } from './sim-store.ts';
+import { Story } from './story.ts';
 
 const FAULT_SECONDS = 25;
 /** No file is ever damaged here. */
@@ -86,28 +89,13 @@ export class BucketWorld {
   }
 
   run(): Promise<WorldResult> {
-    return this.#stage.run(() => (this.#prng.chance(0.05) ? this.#playUnfitStore() : this.#play()));
-  }
-
-  async #playUnfitStore(): Promise<void> {
-    this.#store.conditions = this.#prng.pick(['ignored', 'racy'] as const);
-    const starting = this.#machines[0]!.host.start({ ...this.#options, ack: 'bucket' });
-    const error = await this.#stage.finish(
-      starting.then(
-        () => null,
-        (refusal: unknown) => refusal,
-      ),
-      () => 'no start',
-    );
-    demand(
-      error instanceof BucketError,
-      'one writer',
-      () => `conditions are ${this.#store.conditions}: ${error}`,
-    );
+    return this.#stage.run(() => this.#play());
   }
 
   async #play(): Promise<void> {
     const stage = this.#stage;
+    const seed = this.#prng.next32();
+    for (const opening of Object.values(OPENINGS)) await opening(new Story(seed));
     this.#watch();
     if (this.#prng.chance(0.2)) await this.#prepareUpload();
     this.#hasFaults = true;
@@ -201,6 +189,9 @@ export class BucketWorld {
     } else if (choice < 9 && this.#model.isStrict && !this.#isUploading) {
       // With `disk` a copy that goes on is a rollback, which gives offsets out twice with or without a bucket.
       machine.copy = host.disk.after();
+    } else if (choice === 9 && life !== null) {
+      host.say('finds its disk full');
+      host.disk.failNext('write', 'ENOSPC', /^logs\/[0-9a-f]+\/.*\.seg$/);
     }
   }
 
@@ -240,7 +231,10 @@ export class BucketWorld {
     };
     const refused = (error: unknown): void => {
       host.say(`could not start: ${error}`);
-      const isExplained = error instanceof FencedError || (wasUploading && error instanceof BucketError);
+      // It may also be fenced while it makes its first log.
+      const isFenced =
+        error instanceof FencedError || (error as ProtocolError).status === ErrorCode.LEADERSHIP_LOST;
+      const isExplained = isFenced || (wasUploading && error instanceof BucketError);
       if (!isExplained || error instanceof BadObjectError)
         throw new Violation('start', `${(error as Error).stack}`);
     };
