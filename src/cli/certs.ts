@@ -69,7 +69,7 @@ export const certsCommands: readonly Command[] = [
     name: 'certs show', operands: '[DIR|FILE]', arity: [0, 1], run: show,
     summary: 'show the owners and expiry of certificates (default folder: certs)',
     options: { json: { type: 'boolean', help: 'a JSON object per certificate, as in a pipe' } },
-    details: 'Exits 1 if one is not valid now.',
+    details: 'Exits 1 if one has expired or is not valid yet. Those in the crl.pem of the folder are marked as revoked.',
   },
   {
     name: 'certs renew', operands: '[NAME]', arity: [0, 1], run: renew,
@@ -310,20 +310,30 @@ interface Shown {
   readonly daysLeft: number;
 }
 
+interface Listed extends Shown {
+  /** By the list in the folder that is shown, or beside the file. */
+  readonly revoked: boolean;
+}
+
 async function show({ values, operands }: CommandInput): Promise<ExitCode> {
   const place = operands[0] ?? 'certs';
-  const files = existsSync(place) && statSync(place).isDirectory() ? certificatesIn(place) : [place];
+  const isFolder = existsSync(place) && statSync(place).isDirectory();
+  const files = isFolder ? certificatesIn(place) : [place];
   if (files.length === 0) throw new CliError(`there are no certificates in ${place}`);
-  const all = files.map((file) => describe(file, parsedFile(file, 'a certificate', (text) => new X509Certificate(text))));
+  const isRevoked = revocationsIn(isFolder ? place : dirname(place));
+  const all = files.map((file): Listed => {
+    const certificate = readCertificate(file);
+    return { ...describe(file, certificate), revoked: isRevoked(certificate) };
+  });
   if (values['json'] === true || !process.stdout.isTTY) all.forEach(printJson);
   else void writeStdout(formatTable([['FILE', 'NAME', 'FOR', 'HOLDS UNTIL', '', 'HOSTS'], ...all.map(rowOf)]));
   return all.every(holds) ? Exit.ok : Exit.failed;
 }
 
-function rowOf(shown: Shown): string[] {
+function rowOf(shown: Listed): string[] {
   const { file, name, use, until, daysLeft, hosts } = shown;
   const state = !holds(shown) ? 'DOES NOT HOLD' : daysLeft * DAY_MS < SOON_MS ? `ONLY ${daysLeft} DAYS` : `${daysLeft} days`;
-  return [file, name, use, until.slice(0, 10), state, hosts.join(', ')].map(printable);
+  return [file, name, use, until.slice(0, 10), shown.revoked ? 'REVOKED' : state, hosts.join(', ')].map(printable);
 }
 
 function holds({ from, until }: Shown): boolean {

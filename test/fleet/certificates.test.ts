@@ -66,6 +66,19 @@ test('a revocation by name takes back every key of it, and reaches the folders o
   assert.is(readdirSync(path('certs/box')).length, 1, 'the revoked copies have gone');
 });
 
+test('certs show tells which certificates are revoked', async () => {
+  const { certs } = await authority();
+  await certs('issue client gone --out gone');
+  await certs('issue client kept --out kept');
+  await certs('revoke gone');
+  const shown = (await certs('show'))
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  const clients = shown.filter(({ use }) => use === 'client').map(({ name, revoked }) => [name, revoked]);
+  assert.equal(Object.fromEntries(clients), { root: false, gone: true, kept: false });
+});
+
 test('revoking an outdated file takes back the renewed certificate too', async () => {
   const { certs, path, read, isRevoked } = await authority();
   await certs('issue client box --out out');
