@@ -49,11 +49,13 @@ export async function stopWell(sidecar: Sidecar, logger: Logger): Promise<void> 
   for (const { name, log, behind: records } of sidecar.forwards.local()) {
     // A follower's logs are sent on by their leaders.
     const before = forwardsBefore.find((status) => status.name === name && status.log === log);
-    if (before === undefined || records === 0) continue;
+    if (before === undefined || records + before.resending === 0) continue;
     logger.log('warn', 'forward has unsent records', {
       forward: name,
       log,
       records,
+      // A closed log does not tell its queue of dead letters.
+      ...(before.resending === 0 ? {} : { deadLetters: before.resending }),
       reason: before.lastError || 'they were not sent in time',
       ...(sidecar.isPooled ? LEFT_IN_POOL : LEFT_ON_DISK),
     });

@@ -195,7 +195,7 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
     remedy: 'read the dead-letter log; at most one such line is logged per second',
   },
   'forward changed by an administrator': {
-    effect: 'the position or origin of the forward has changed',
+    effect: 'the position, the origin or the dead letters of the forward have changed',
     remedy: 'none, if this was intended',
   },
   'forward goes back: the upstream lacks records that were sent': {

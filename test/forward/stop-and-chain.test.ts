@@ -1,4 +1,6 @@
 // A server that drains at its stop, and one that is restored in the middle of a chain.
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -26,6 +28,27 @@ test('serve --drain sends the backlog after SIGTERM, and gives up after its time
   await ended;
   assert.not.match(patient.output.stderr, 'unsent');
   assert.is(checksum(await readAll(hubAddress)), checksum(series('a', 0, 3)));
+});
+
+test('a stop names the dead letters that were still to be sent again', async () => {
+  let status = 400;
+  const endpoint = createServer((request, response) => {
+    request.resume().on('end', () => response.writeHead(status).end());
+  });
+  await once(endpoint.listen(0, '127.0.0.1'), 'listening');
+  try {
+    const url = `http://127.0.0.1:${endpoint.address().port}`;
+    const edge = await serve({ args: ['--forward', `${LOG}=${url}`, '--drain', '200ms'] });
+    await produce(edge.address, series('a', 0, 3));
+    await statusWhen(edge.address, ({ dead }) => dead === 3);
+    status = 503;
+    assert.is((await run(['forward', 'retry-dead', LOG, '--to', edge.address])).code, 0);
+    await edge.end();
+    assert.match(edge.output.stderr, /"forward has unsent records".*"records":0,"deadLetters":3/);
+    assert.not.match(edge.output.stderr, 'the position or origin');
+  } finally {
+    endpoint.close();
+  }
 });
 
 test('a restore in the middle of a chain says how many records may arrive twice', async () => {
