@@ -8,10 +8,6 @@ import { endAtOnce } from './interrupt.ts';
 const LOOK_MS = 100;
 /** Named positions in the report. */
 const READERS_SHOWN = 100;
-const LEFT_ON_DISK = {
-  effect: 'they stay in the data directory',
-  remedy: 'start sidelog again with this directory and this forward',
-};
 const LEFT_IN_POOL = {
   effect: 'they stay in the bucket, and another instance of the pool delivers them',
   remedy: 'if no other instance runs, run "sidelog bucket drain"',
@@ -57,7 +53,7 @@ export async function stopWell(sidecar: Sidecar, logger: Logger): Promise<void> 
       // A closed log does not tell its queue of dead letters.
       ...(before.resending === 0 ? {} : { deadLetters: before.resending }),
       reason: before.lastError || 'they were not sent in time',
-      ...(sidecar.isPooled ? LEFT_IN_POOL : LEFT_ON_DISK),
+      ...(sidecar.isPooled ? LEFT_IN_POOL : {}),
     });
   }
   const behind = nodeLags(sidecar.node, READERS_SHOWN).filter(({ lag }) => lag > 0);

@@ -283,6 +283,19 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
   'not stopped in time': {
     remedy: 'check the disk, or raise --shutdown-grace',
   },
+  'forward has unsent records': {
+    effect: 'they stay in the data directory',
+    remedy: 'start sidelog again with this directory and this forward',
+  },
+  'pool is not joined': {
+    remedy: 'check the endpoint and the credentials with "sidelog bucket check"',
+  },
+  'pool is not listed': {
+    remedy: 'none if the store comes back; else allow s3:ListBucket for the prefix',
+  },
+  'new instance did not start': {
+    remedy: 'mend the reason, and start sidelog again',
+  },
   crash: {
     effect: 'the process ends; acknowledged records are safe',
     remedy: 'start it again, and report this line',
