@@ -16,6 +16,8 @@ import { existsSync } from 'node:fs';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
+/** The same for the long tier, whose proofs wait for minutes by design. */
+const LONG_FILE_TIMEOUT_MS = 600_000;
 /** A file that has printed its totals and then does not end has left something open, often after a failure. */
 const END_TIMEOUT_MS = 20_000;
 /** Begun first, so that none of them runs on alone at the end. */
@@ -97,7 +99,8 @@ function run(path) {
         timedOut = `no end ${ms / 1000} s after ${since}: killed`;
         child.kill('SIGKILL');
       }, ms);
-    let timer = killAfter(FILE_TIMEOUT_MS, 'its start');
+    const isLong = tierOf(sources[outputs.indexOf(path)]) === 'long';
+    let timer = killAfter(isLong ? LONG_FILE_TIMEOUT_MS : FILE_TIMEOUT_MS, 'its start');
     child.stdout.on('data', (chunk) => {
       output += chunk;
       if (!/^ +Duration: /m.test(String(chunk))) return;
