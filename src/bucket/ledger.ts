@@ -40,11 +40,11 @@ export class Ledger {
 
   constructor(base: Base | null) {
     if (base === null) return;
-    const { ack, activeVersion, author, changedAt } = base;
+    const { nodeId, ack, activeVersion, author, changedAt } = base;
     this.clusterId = base.clusterId;
     this.number = base.number;
     this.writer = base.writer;
-    this.node = { ack, activeVersion, author, changedAt };
+    this.node = { nodeId, ack, activeVersion, author, changedAt };
     for (const { descriptor: stored, end } of base.logs) {
       const descriptor = descriptorOf(stored);
       this.logs.set(descriptor.uid, { descriptor, end, formerUids: [] });
@@ -66,9 +66,9 @@ export class Ledger {
 
   /** Applies the changes of the moment that began with pack `first`, and ends with the last one. */
   change(changes: Changes, first: number): void {
-    const { ack, activeVersion } = changes;
+    const { nodeId, ack, activeVersion } = changes;
     const changedAt = changesLogs(changes) ? first : (this.node?.changedAt ?? 0);
-    this.node = { ack, activeVersion, author: this.writer, changedAt };
+    this.node = { nodeId, ack, activeVersion, author: this.writer, changedAt };
     this.isUploading = false;
     this.momentNumber = this.number;
     for (const uid of changes.removed) this.logs.delete(uid);

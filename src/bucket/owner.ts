@@ -46,6 +46,7 @@ export class BucketOwner {
   /** Null until it has fenced. */
   #running: Running | null = null;
   #node: Node | null = null;
+  #nodeId = '';
   #activeVersion = BUCKET_VERSION;
   #isHurried = false;
 
@@ -222,7 +223,9 @@ export class BucketOwner {
   }
 
   async #track({ logs }: Inventory): Promise<void> {
-    this.#activeVersion = versionOf(await readIdentity(this.#ports.disk));
+    const identity = await readIdentity(this.#ports.disk);
+    this.#nodeId = identity.nodeId;
+    this.#activeVersion = versionOf(identity);
     this.#tracker.add(logs);
   }
 
@@ -234,7 +237,17 @@ export class BucketOwner {
     const writer = new PackWriter(new Requests(traffic, FOR_EVER), ledger);
     const tidier = new Tidier({ ports, limits: options.limits, traffic, tracker, ledger, base });
     const activeVersion = (): number => this.#node?.directory.activeVersion.current ?? this.#activeVersion;
-    const shipper = new Shipper({ ports, options, traffic, tracker, writer, tidier, note, activeVersion });
+    const shipper = new Shipper({
+      ports,
+      options,
+      traffic,
+      tracker,
+      writer,
+      tidier,
+      note,
+      nodeId: this.#nodeId,
+      activeVersion,
+    });
     this.#running = { writer, shipper, tidier };
     if (this.#isHurried) shipper.hurry();
     this.#keepTime();

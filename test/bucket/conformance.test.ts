@@ -21,7 +21,7 @@ test('a node that loses its disk at each restart passes the profile durability',
   const store = await startRealStore('minio');
   const env = { ...store.env, SIDELOG_BUCKET: store.url('suite'), SIDELOG_BUCKET_INTERVAL: '1ms' };
   const folder = temporaryFolder();
-  const [file, report] = [join(folder, 'target.json'), join(folder, 'report.json')];
+  const [file, report] = [join(folder, 'target.json'), join(temporaryFolder(), 'report.json')];
   const made = await run(['init', folder, '--no-tls'], { program: TARGET, env });
   assert.is(made.code, 0, made.stderr);
   try {

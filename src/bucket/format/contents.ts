@@ -43,6 +43,7 @@ export interface LoadedPart {
 
 /** What changes with a moment, in this order and before its parts. */
 export interface Changes {
+  readonly nodeId: string;
   readonly ack: AckKind;
   readonly activeVersion: number;
   readonly removed: readonly string[];
@@ -73,6 +74,7 @@ export interface BaseLog {
 
 /** What a bucket says of the node as a whole. */
 export interface NodeRecord {
+  readonly nodeId: string;
   readonly ack: AckKind;
   readonly activeVersion: number;
   /** The writer of the last moment. */
@@ -103,6 +105,7 @@ const parts = listOf(either(record(entries), record(snapshot)));
 const ack = oneOf('bucket', 'disk');
 
 const CHANGES = record({
+  nodeId: id,
   ack,
   activeVersion: count,
   removed: listOf(id),
@@ -119,6 +122,7 @@ const BASE_LOG = record({
   entries: listOf(record({ ...entries, run })),
 });
 const BASE = record({
+  nodeId: id,
   ack,
   activeVersion: count,
   author: id,

@@ -21,7 +21,11 @@ export async function install(ports: BucketPorts, ledger: Ledger, activeVersion:
   const files = new LogFiles(disk);
   // First, because no server starts on logs without it. A fresh node makes the log `default`.
   const { startCount = 0 } = (await findIdentity(disk)) ?? {};
-  const ids = { nodeId: newId(ports), clusterId: ledger.clusterId!, ...versionField(activeVersion) };
+  const ids = {
+    nodeId: ledger.node?.nodeId ?? newId(ports),
+    clusterId: ledger.clusterId!,
+    ...versionField(activeVersion),
+  };
   await keepIdentity(disk, { ...ids, startCount, starts: [], fresh: (ledger.node?.changedAt ?? 0) === 0 });
   await files.prepare();
   // A deletion that was never shipped has not happened.

@@ -98,7 +98,14 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
 /** The owner before may have acked offsets that the bucket lacks, and they will be given out again. */
 async function renewUids({ ports, requests, ack }: Takeover, { ledger }: Chain, fill: Fill): Promise<void> {
   const renamed = [...ledger.logs.keys()].map((from) => ({ from, to: newId(ports) }));
-  const changes: Changes = { ack, activeVersion: ledger.node!.activeVersion, removed: [], renamed, logs: [] };
+  const changes: Changes = {
+    nodeId: ledger.node!.nodeId,
+    ack,
+    activeVersion: ledger.node!.activeVersion,
+    removed: [],
+    renamed,
+    logs: [],
+  };
   const writer = new PackWriter(requests, ledger);
   writer.beginMoment();
   await writer.write({ parts: [], buffers: [] }, changes);

@@ -16,6 +16,7 @@ import type { PackWriter } from './pack-writer.ts';
 import type { CapturedLog, Moment } from './tracker.ts';
 
 export interface MomentOptions {
+  readonly nodeId: string;
   readonly ack: AckKind;
   readonly activeVersion: number;
   readonly objectSize: number;
@@ -48,12 +49,13 @@ export async function shipMoment(
   options: MomentOptions,
 ): Promise<boolean> {
   const { ledger } = writer;
-  const { ack, activeVersion } = options;
+  const { nodeId, ack, activeVersion } = options;
   const differences: Difference[] = [];
   // All snapshots first, because a log that goes on replaces them.
   for (const captured of moment.logs) differences.push(await differenceOf(ledger, captured));
   const living = new Set(moment.logs.map(({ descriptor }) => descriptor.uid));
   const changes: Changes = {
+    nodeId,
     ack,
     activeVersion,
     removed: [...moment.uids].filter((uid) => ledger.logs.has(uid) && !living.has(uid)),

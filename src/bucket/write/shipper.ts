@@ -28,6 +28,7 @@ export interface ShipperParts {
   readonly writer: PackWriter;
   readonly tidier: Tidier;
   readonly note: NoteFile;
+  readonly nodeId: string;
   readonly activeVersion: () => number;
 }
 
@@ -81,6 +82,7 @@ export class Shipper {
     tracker.holds.add(hold);
     try {
       const hasWritten = await shipMoment(writer, moment, {
+        nodeId: this.#parts.nodeId,
         ack: options.ack,
         activeVersion: activeVersion(),
         objectSize: options.limits.objectSize,
