@@ -140,6 +140,7 @@ class Error(Exception):
     retriable = False  # the same request may succeed later
     outcome_unknown = False  # the request may have had its effect all the same
     retry_after = 0.0  # seconds; 0 = no advice
+    stored = 0  # of `Producer.append`: so many of its first records are on disk
 
     def __init__(self, code: int, message: str, retriable: bool = False):
         super().__init__(message)
@@ -345,11 +346,11 @@ def _same_log(ext: Dict[int, bytes]) -> bytes:
 
 
 def encode(record: Record) -> bytes:
-    rest = b"" if record.key is None else _sized("a key", record.key)
+    rest = b"" if record.key is None else _sized("a key", _to_bytes("a key", record.key))
     if record.headers:
         rest += pack(">H", _ranged("the number of headers", len(record.headers), 1, 65535))
         rest += b"".join(text(name) + _sized("a header's value", value) for name, value in record.headers)
-    rest += record.value or b""
+    rest += b"" if record.value is None else _to_bytes("a record's value", record.value)
     flags = (record.key is not None) * KEY | bool(record.headers) * HEADERS | (record.value is None) * NO_VALUE
     return pack(">IBQ", 9 + len(rest), flags, _ranged("a record's time", record.time, 0, 2**53 - 1)) + rest
 
@@ -1103,18 +1104,33 @@ class Producer:
         self._begin()
 
     def append(self, records: Iterable[Record]) -> None:
-        """Stores them in order, in as few batches as the server takes. When it returns, all are on disk."""
+        """Stores them in order, in as few batches as the server takes. When it returns, all are on disk.
+
+        After an Error the first `stored` are. If there are any, it is not `retriable`: a repeat would double them.
+        """
+        stored = 0
+        with self._lock:
+            for batch in self._batches(records):
+                try:
+                    self.send(batch)
+                except Error as error:
+                    if stored:
+                        error.stored, error.retriable = stored, False
+                        error.args = (f"{error}; the first {stored} of the records are stored",)
+                    raise
+                stored += len(batch)
+
+    def _batches(self, records: Iterable[Record]) -> Iterator[List[bytes]]:
         batch: List[bytes] = []
         size = 72
-        with self._lock:
-            for record in map(encode, records):
-                if batch and (size + len(record) > self.client.max_batch or len(batch) == 65535):
-                    self.send(batch)
-                    batch, size = [], 72
-                batch.append(record)
-                size += len(record)
-            if batch:
-                self.send(batch)
+        for record in map(encode, records):
+            if batch and (size + len(record) > self.client.max_batch or len(batch) == 65535):
+                yield batch
+                batch, size = [], 72
+            batch.append(record)
+            size += len(record)
+        if batch:
+            yield batch
 
     def send(self, records: List[bytes]) -> int:
         """Stores encoded records as one batch, and returns the offset of the first."""

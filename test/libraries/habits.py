@@ -112,6 +112,14 @@ class Habits(unittest.TestCase):
         self.assertEqual(caught.exception.name, "BATCH_TOO_LARGE")
         self.assertEqual(self.client.append(self.log, bytes(900_000)).offset, 0)
 
+    def test_a_producer_takes_text_and_stores_no_other_value_as_an_empty_one(self):
+        producer = sidelog.Producer(self.client, self.log)
+        for value in 0, {}, 7:
+            with self.subTest(value), self.assertRaisesRegex(TypeError, "must be str or bytes"):
+                producer.append([sidelog.Record(value)])
+        producer.append([sidelog.Record("ä", "k")])
+        self.assertEqual([record[:2] for record in self.client.consume(self.log)], [("ä".encode(), b"k")])
+
     def test_a_worker_in_the_background_awaits_an_async_handler(self):
         done = threading.Event()
 

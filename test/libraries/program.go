@@ -121,6 +121,23 @@ func appendOne(ctx context.Context, client *sidelog.Client, log, value, settings
 	return err
 }
 
+func bulk(ctx context.Context, client *sidelog.Client, log string, count int) error {
+	producer, err := client.NewProducerContext(ctx, log, "")
+	if err != nil {
+		return err
+	}
+	records := make([]sidelog.Record, count)
+	for i := range records {
+		records[i].Value = make([]byte, 600_000)
+	}
+	err = producer.AppendContext(ctx, records...)
+	partial := &sidelog.PartialError{}
+	errors.As(err, &partial)
+	kind := map[bool]string{false: "final", true: "retriable"}[sidelog.IsRetriable(err)]
+	fmt.Println(string(sidelog.CodeOf(err)), kind, "after", partial.Stored)
+	return nil
+}
+
 func follow(ctx context.Context, client *sidelog.Client, log, name string) error {
 	position, err := client.OpenPositionContext(ctx, log, name)
 	if err != nil {
@@ -152,6 +169,9 @@ func run(ctx context.Context, command, log, argument string, rest []string) erro
 		return client.Work(ctx, log, "g", handle, options)
 	case "flood":
 		return flood(ctx, client, log, number)
+	case "bulk":
+		client.Patience = 2 * time.Second
+		return bulk(ctx, client, log, number)
 	case "append":
 		return appendOne(ctx, client, log, argument, append(rest, "{}")[0])
 	case "cancel":

@@ -77,6 +77,14 @@ def append(client, log, value, options="{}"):
     say(*place, "duplicate" if receipt.duplicate else "new")
 
 
+def bulk(client, log, count):
+    client.patience = 2
+    try:
+        sidelog.Producer(client, log).append([sidelog.Record(bytes(600_000))] * int(count))
+    except sidelog.Error as error:
+        say(error.name, "retriable" if error.retriable else "final", "after", error.stored)
+
+
 def cancel(client, log, scheduled_id):
     say("canceled" if client.cancel_scheduled(log, int(scheduled_id)) else "not pending")
 

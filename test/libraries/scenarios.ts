@@ -60,6 +60,17 @@ function addAppending(test) {
     assert.equal([String(plain.key), stored, rest.length], ['k', headers, 1]);
   });
 
+  test('a producer that fails halfway says how far it came, and invites no repeat', async (context) => {
+    const { client, server, jobs, start } = context;
+    const log = await jobs([]);
+    await real.run(['log', 'buffer', log, '--budget', '1MiB', '--to', server.address]);
+    const bulk = () => start(['bulk', log, 5]).endsWith(0);
+    const halfway = await bulk();
+    const stored = (await recordsOf(client, log)).length;
+    assert.equal([halfway, stored > 0], [[`STORAGE_FULL final after ${stored}`], true]);
+    assert.equal(await bulk(), ['STORAGE_FULL retriable after 0']);
+  });
+
   test('a scheduled record enters at its time, once, unless it is canceled', async (context) => {
     const { client, jobs, start, append } = context;
     const log = await jobs([]);

@@ -223,6 +223,21 @@ test('produce reads --after as --since does, and refuses what could be misread',
   assert.is((await client.schedules.describe(log)).pending, 1);
 });
 
+test('the command says which records are past canceling behind a full log', async () => {
+  const log = await newLog();
+  await cli(['log', 'buffer', log, '--budget', '1MiB']);
+  for (let i = 0; i < 2; i++) await client.produce(log, { value: Buffer.alloc(600_000) });
+  await client.schedule(log, [{ value: 'a' }, { value: 'b' }], { afterMs: 0 });
+  await client.schedule(log, { value: 'c' }, { at: NINE });
+  await until(async () => (await client.schedules.describe(log)).blocked !== null);
+  const [listed, canceled] = [
+    await cli(['schedule', 'list', log]),
+    await cli(['schedule', 'cancel', log, '--all', '--yes']),
+  ];
+  assert.equal([canceled.code, JSON.parse(canceled.stdout).canceled], [1, 1]);
+  for (const { stderr } of [listed, canceled]) assert.match(stderr, /on the way into .*: 2 records/);
+});
+
 test('the status and the metrics tell what is pending, by the name of the target', async () => {
   const log = await newLog();
   await client.schedule(log, [{ value: 'a' }, { value: 'b' }], { at: NINE });

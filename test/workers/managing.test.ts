@@ -196,9 +196,9 @@ test('the command line handles jobs, and asks before it gives many up', async (c
   assert.is(rows.map(({ offset, state }) => `${offset} ${state}`).join(), '4 held,3 delayed,0 dead,1 dead');
   assert.match(listed.stderr, 'more than 2 jobs are dead');
   for (const { stderr } of refused) assert.match(stderr, /3 (records|dead letters).*add --yes/);
-  const retried = await sidelog('job', 'retry', '4', '1');
+  const retried = await sidelog('job', 'retry', '4', '99', '1');
   assert.equal([retried.code, JSON.parse(retried.stdout).offset], [1, 1]);
-  assert.match(retried.stderr, /WRONG_STATE.*4/);
+  assert.match(retried.stderr, /WRONG_STATE.*4.*\n.*OFFSET_OUT_OF_RANGE.*99/);
   assert.match(
     (await sidelog('group', 'delete', '--yes')).stderr,
     /2 dead letters.*\n.*run 3 records .*--from 3/,

@@ -115,6 +115,19 @@ func readError(code uint16, r *reader) *ServerError {
 	return e
 }
 
+// A PartialError has ended a Producer's Append after the first of its records were stored.
+// It is not retriable, since the same call would double them.
+type PartialError struct {
+	Stored int
+	Err    error
+}
+
+func (e *PartialError) Error() string {
+	return fmt.Sprintf("%v; the first %d of the records are stored", e.Err, e.Stored)
+}
+func (e *PartialError) Unwrap() error   { return e.Err }
+func (e *PartialError) retriable() bool { return false }
+
 // A localError is a failure that the client has found itself.
 type localError struct {
 	code    Code

@@ -45,7 +45,7 @@ func (p *Producer) Append(records ...Record) error {
 }
 
 // AppendContext stores records in order, in as few batches as the server takes. When it returns nil, all are on disk.
-// After an error some of the first may be, and after ErrOutcomeUnknown the producer is of no more use.
+// A *PartialError says that some of the first are. After ErrOutcomeUnknown the producer is of no more use.
 func (p *Producer) AppendContext(ctx context.Context, records ...Record) error {
 	select {
 	case p.turn <- struct{}{}:
@@ -53,26 +53,35 @@ func (p *Producer) AppendContext(ctx context.Context, records ...Record) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	stored, err := p.sendAll(ctx, records)
+	if err != nil && stored > 0 {
+		return &PartialError{stored, err}
+	}
+	return err
+}
+
+func (p *Producer) sendAll(ctx context.Context, records []Record) (stored int, err error) {
 	var body message
 	count := 0
 	for _, record := range records {
 		encoded, err := record.encode()
 		if err != nil {
-			return err
+			return stored, err
 		}
 		if count > 0 && (batchHead+len(body)+len(encoded) > p.maxBatch || count == math.MaxUint16) {
 			if _, err := p.send(ctx, body, count); err != nil {
-				return err
+				return stored, err
 			}
-			body, count = nil, 0
+			stored, body, count = stored+count, nil, 0
 		}
 		body, count = body.raw(encoded), count+1
 	}
-	if count == 0 {
-		return nil
+	if count > 0 {
+		if _, err := p.send(ctx, body, count); err != nil {
+			return stored, err
+		}
 	}
-	_, err := p.send(ctx, body, count)
-	return err
+	return len(records), nil
 }
 
 func (p *Producer) begin(ctx context.Context) error {

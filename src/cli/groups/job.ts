@@ -15,6 +15,7 @@ type State = JobQuery['state'];
 const STATES: readonly State[] = ['held', 'delayed', 'waiting', 'dying', 'dead'];
 /** The rows are kept until they are printed. */
 const LIMIT_MAX = 100_000;
+const REFUSALS_OF_ONE_JOB = new Set<unknown>([ErrorCode.WRONG_STATE, ErrorCode.OFFSET_OUT_OF_RANGE]);
 
 const CHANGES = [
   {
@@ -122,7 +123,7 @@ async function changeEach(
         await client.groups[method](log, group, offset);
         printResult(input.values, { log, group, offset, action: verb }, `Job ${offset} ${done}.`);
       } catch (error) {
-        if (!(error instanceof SidelogError) || error.code !== ErrorCode.WRONG_STATE) throw error;
+        if (!(error instanceof SidelogError) || !REFUSALS_OF_ONE_JOB.has(error.code)) throw error;
         writeStderr(`sidelog: ${error.code}: ${error.message}\n`);
         code = Exit.failed;
       }

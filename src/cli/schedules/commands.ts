@@ -19,7 +19,7 @@ const SHOWN_SIZE = 256;
 const DONE = { cancel: 'is canceled', run: 'enters the log now' } as const;
 
 const WHY_NOT: Readonly<Record<Exclude<ScheduleOutcome, 'ok'>, string>> = {
-  'not-pending': 'is not pending: it has entered the log, was canceled, or never existed',
+  'not-pending': 'is not pending: it has entered the log or is on its way, was canceled, or never existed',
   'not-yours': 'was scheduled by another identity: ask an administrator of the log',
 };
 
@@ -69,18 +69,28 @@ function list({ values, operands }: CommandInput): Promise<ExitCode> {
   const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? SCHEDULED_LISTED_DEFAULT;
   return withClient(values, async (client) => {
     const rows: ScheduledRecord[] = [];
+    let listed = 0;
     const last = await eachPending(client, log, limit, (record) => {
+      listed++;
       if (wantsJson(values)) printJson(jsonOf(record));
       else rows.push({ ...record, key: startOf(record.key), value: startOf(record.value), headers: [] });
     });
-    if (!wantsJson(values))
+    const onTheirWay = last.blocked !== null && last.next === null ? last.pending - listed : 0;
+    if (!wantsJson(values) && (listed > 0 || onTheirWay <= 0))
       printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no record that waits.`);
     if (last.next !== null) {
       writeStderr(`sidelog: ${counted(last.pending, 'record')} are pending; raise --limit to see more\n`);
     }
     if (last.blocked !== null) writeStderr(`sidelog: ${describeBlocked(log, last)}`);
+    if (onTheirWay > 0) tellOnTheirWay(log, onTheirWay);
     return Exit.ok;
   });
+}
+
+/** They count as pending, but were released before the log turned out to take none. */
+function tellOnTheirWay(log: string, count: number): void {
+  const effect = 'such records are not listed, cannot be canceled, and enter as soon as the log takes them';
+  writeStderr(`sidelog: on the way into ${log} already: ${counted(count, 'record')}; ${effect}\n`);
 }
 
 /** Resolves with the last page. */
@@ -145,7 +155,10 @@ function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
     if (pending > 0) await confirm(values, loss);
     const canceled = pending > 0 ? await client.schedules.cancelAll(log) : 0;
     printResult(values, { log, canceled }, `Canceled ${counted(canceled, 'record')}.`);
-    return Exit.ok;
+    const left = await client.schedules.describe(log);
+    if (left.blocked === null || left.pending === 0) return Exit.ok;
+    tellOnTheirWay(log, left.pending);
+    return Exit.failed;
   });
 }
 
