@@ -435,7 +435,8 @@ export function writeErrorOptions(replica: LogReplica, code: number, detail: num
       return { retryAfterMs: 1000, message: replica.context.space.reason || (replica.state.stream.rules.budgetBytes > 0 ? AT_BUDGET : 'the disk was full a moment ago') };
     case ErrorCode.OVERLOADED:
       // Of a client that takes too much, with the message in the place of the field.
-      return field === null ? {} : { retryAfterMs: detail || 1000, message: field };
+      if (field !== null) return { retryAfterMs: detail || 1000, message: field };
+      return replica.condition.writes === code ? { message: replica.condition.message } : {};
     case ErrorCode.LOG_STOPPED:
       return { message: replica.condition.message || CLOSED_MESSAGE };
     case ErrorCode.LOG_NOT_FOUND:

@@ -207,5 +207,5 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
 /** Leadership was not confirmed in time. */
 export function failUnconfirmed(read: LogWait, { condition }: LogReplica): void {
   if (read.ticket === NONE) read.fail(ErrorCode.NO_LEADER, { message: condition.message });
-  else read.fail(ErrorCode.TIMEOUT);
+  else read.fail(ErrorCode.TIMEOUT, condition.writes === ErrorCode.OVERLOADED ? { message: condition.message } : {});
 }
