@@ -5,6 +5,7 @@ export const SLOW = [
   'conformance/test/cli',
   'conformance/test/run',
   'test/access/undelete',
+  'test/bucket/away',
   'test/bucket/chart',
   'test/bucket/serve',
   'test/cli/backup',

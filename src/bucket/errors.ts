@@ -24,3 +24,6 @@ export class LocalReadError extends BucketError {}
 export class EndedError extends Error {
   override name = 'EndedError';
 }
+
+/** No node has shipped anything to the prefix. */
+export class NoNodeError extends BucketError {}

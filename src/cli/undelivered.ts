@@ -2,8 +2,11 @@
 // a word from the server, so the cluster is asked.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, ErrorCode, SidelogError } from '../client/client.ts';
+import type { Status } from '../http/status.ts';
+import { printable } from '../text/printable.ts';
 import { fetchCluster } from './cluster/page.ts';
 import type { ServerOptions } from './connection.ts';
+import { fetchPage } from './page.ts';
 
 export const NO_ANSWER = '; the server did not answer; see: sidelog cluster status';
 const PING_MS = 1500;
@@ -25,5 +28,12 @@ export async function whyUndelivered(server: ServerOptions, log: string, error: 
   const status = await fetchCluster(server).catch(() => null);
   const found = status?.logs.find(({ name, isDeleted }) => name === log && !isDeleted);
   if (found !== undefined && !found.isServed) return `; ${found.problem}; ${found.remedy}`;
-  return refusal === null ? NO_ANSWER : '';
+  return refusal === null ? whyUnanswered(server) : '';
+}
+
+/** An append that waits for the bucket gets no answer either. */
+async function whyUnanswered(server: ServerOptions): Promise<string> {
+  const bucket = (await fetchPage<Status>(server, '/status', 'stopped').catch(() => null))?.bucket;
+  if (bucket?.ack !== 'bucket' || bucket.problem === '') return NO_ANSWER;
+  return `; acks wait for the bucket: ${printable(bucket.problem)}`;
 }

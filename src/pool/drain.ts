@@ -14,7 +14,11 @@ export interface DrainOptions {
 
 /** The instances that it would adopt now. Rejects with StoreError. */
 export async function abandonedInstances({ store }: Pick<PoolPorts, 'store'>): Promise<InstanceView[]> {
-  return (await listInstances(store)).filter(({ state }) => state !== 'held');
+  return (await listInstances(store)).filter(isAbandoned);
+}
+
+export function isAbandoned({ state }: InstanceView): boolean {
+  return state !== 'held';
 }
 
 export async function* drainInstances(

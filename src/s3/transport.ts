@@ -17,6 +17,7 @@ const EMPTY = Buffer.alloc(0);
 const ADVICE: Advice = [
   [/^(SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_)/, 'if it has its own authority, set AWS_CA_BUNDLE'],
   [/^ERR_TLS_CERT_ALTNAME/, 'use a name that the certificate covers, or AWS_S3_ADDRESSING_STYLE=path'],
+  [/^(ECONNREFUSED|ENOTFOUND)$/, 'check the endpoint, and that the store runs'],
 ];
 
 export interface TransportOptions {

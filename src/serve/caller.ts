@@ -272,7 +272,8 @@ export class Caller extends Exchange implements Logs {
       try {
         return await this.#send(op, codec, request);
       } catch (error) {
-        if (!isDroppedByReplica(error) || tries === READ_TRIES_MAX) throw withoutEffect(error);
+        if (isDroppedByReplica(error) && tries < READ_TRIES_MAX) continue;
+        throw withoutEffect(error, this.#service.parts.context.offsite?.refusal);
       }
     }
   }
@@ -306,8 +307,9 @@ function isDroppedByReplica(error: unknown): boolean {
 }
 
 /** TIMEOUT says that a request may have had its effect, and a read has none. */
-function withoutEffect(error: unknown): unknown {
+function withoutEffect(error: unknown, offsiteRefusal = ''): unknown {
   if (!hasCode(error, ErrorCode.TIMEOUT)) return error;
-  const message = "this node has not caught up with the log's leader: try again, or ask another node";
+  const message =
+    offsiteRefusal || "this node has not caught up with the log's leader: try again, or ask another node";
   return new ProtocolError(ErrorCode.BEHIND, { message });
 }

@@ -67,10 +67,14 @@ test('an owner that was replaced acks nothing more, and its unacked record is se
   assert.is((await post(first, 'default', 'too late')).status, 504);
   const status = JSON.parse((await run(['status', '--to', first.address])).stdout);
   assert.equal([status.ready, status.outOfService, status.bucket.state], [false, true, 'fenced']);
+  const refused = await post(first, 'default', 'refused');
+  assert.is(refused.status, 503);
+  assert.match(await refused.text(), 'another node has taken the bucket over');
   assert.is(await first.end(), 1);
 
   const again = await bucket.serve([], first.dataDir);
   assert.equal(await valuesOf(again, 'default'), ['acked', 'of the second']);
+  assert.match(again.output.stderr, /"log set aside".*with --bucket-ack disk they may have been acked/);
   const [folder] = readdirSync(join(first.dataDir, 'set-aside'));
   const copy = newDirectory();
   assert.is((await run(['restore', join(first.dataDir, 'set-aside', folder!), '--data-dir', copy])).code, 0);

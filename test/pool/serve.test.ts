@@ -104,7 +104,9 @@ test('drain takes a killed instance once its marker is stale, and not before', a
   const server = await pool.start();
   await pool.post(server, 'a');
   await server.end('SIGKILL');
-  assert.equal(await pool.drain().then(({ code, stdout }) => [code, stdout]), [0, '']);
+  const early = await pool.drain();
+  assert.equal([early.code, early.stdout], [0, '']);
+  assert.match(early.stderr, /passed over 1 instance .* five minutes/);
   mock.clockAheadMs = STALE_MS + 2000;
   const stuck = await pool.drain('--timeout', '100ms');
   assert.equal([stuck.code, JSON.parse(stuck.stdout).reason], [1, '1 record is unsent']);
@@ -113,6 +115,17 @@ test('drain takes a killed instance once its marker is stale, and not before', a
   assert.equal([code, JSON.parse(stdout).outcome], [0, 'drained'], stderr);
   await pool.delivered();
   assert.equal(await pool.leftOver(), []);
+});
+
+test('bucket show and restore tell a pool with a backlog from an empty prefix', async () => {
+  pool.statusFor = () => 503;
+  const instance = await stoppedWith('a');
+  const shown = await run(['bucket', 'show', pool.url], { env: pool.env });
+  assert.equal(JSON.parse(shown.stdout).instances, [{ instance, state: 'left' }]);
+  const dataDir = join(temporaryFolder(), 'copy');
+  const restored = await run(['restore', pool.url, '--data-dir', dataDir], { env: pool.env });
+  assert.is(restored.code, 1);
+  assert.match(restored.stderr, `it is a pool: name one instance, as ${pool.url}/instances/${instance}`);
 });
 
 test('drain passes over an instance that another has adopted since its listing', async () => {

@@ -3,7 +3,7 @@
 import { LogFiles } from '../../node/files.ts';
 import { acceptLossOf } from '../../node/offline.ts';
 import { becomeRestored } from '../../node/recover.ts';
-import { BucketError } from '../errors.ts';
+import { BucketError, NoNodeError } from '../errors.ts';
 import type { Ledger } from '../ledger.ts';
 import { type BucketPorts, newId } from '../ports.ts';
 import type { Requests } from '../requests.ts';
@@ -37,8 +37,10 @@ export async function restoreBucket(
   };
   const download = async (): Promise<Ledger> => {
     const { ledger } = await withChain(requests, options, ifConfirmed);
-    const nothing = ledger.isUploading ? 'its first upload is not finished' : 'it holds no node';
-    if (ledger.node === null) throw new BucketError(faults[0] ?? nothing);
+    if (ledger.node === null) {
+      const fault = faults[0] ?? (ledger.isUploading ? 'its first upload is not finished' : undefined);
+      throw fault === undefined ? new NoNodeError('it holds no node') : new BucketError(fault);
+    }
     refuseNewerVersion(ledger);
     await fill.finish(ledger);
     return ledger;

@@ -78,10 +78,10 @@ async function clearAway(ports: BucketPorts, found: FoundLog, ledger: Ledger): P
   logEvent('warn', 'log set aside', {
     log,
     folder: `${SET_ASIDE}/${uid}-*`,
-    reason:
-      'it is damaged or has entries that the bucket lacks; with --bucket-ack bucket those were never acked',
-    effect: 'the node goes on from the bucket',
-    remedy: '"sidelog restore" makes the folder readable; delete it when you need it no more',
+    reason: 'it is damaged or has entries that the bucket lacks',
+    effect:
+      'the node goes on without such entries; with --bucket-ack disk they may have been acked, else they never were',
+    remedy: 'read them with "sidelog restore FOLDER --data-dir copy", and then delete the folder',
   });
 }
 

@@ -1,11 +1,12 @@
 // What `sidelog bucket check`, `sidelog bucket show` and `sidelog restore s3://…` do.
-import { BadObjectError, BucketError } from '../../bucket/errors.ts';
+import { BadObjectError, BucketError, NoNodeError } from '../../bucket/errors.ts';
 import { restoreBucket } from '../../bucket/read/restore.ts';
 import { type BucketSummary, summarize } from '../../bucket/read/summary.ts';
 import { BRIEFLY, Requests, Traffic } from '../../bucket/requests.ts';
 import { checkStore } from '../../bucket/start/store-check.ts';
-import { StoreError } from '../../bucket/store.ts';
+import { type ObjectStore, StoreError } from '../../bucket/store.ts';
 import type { Disk } from '../../index/disk.ts';
+import { type InstanceView, listInstances, storeOf } from '../../pool/markers.ts';
 import { SettingError } from '../../start/config.ts';
 import { formatSize } from '../../text/units.ts';
 import { bucketPorts, type ClosableStore, storeAt, storePorts } from '../../wiring/bucket.ts';
@@ -15,7 +16,15 @@ import { counted, printResult, tableOf, wantsJson } from '../output.ts';
 import { printJson, writeStdout } from '../stdout.ts';
 import { formatTable } from '../terminal.ts';
 
+type Instance = Pick<InstanceView, 'instance' | 'state'>;
+
 const QUIET = (): void => {};
+const STATES: Record<Instance['state'], string> = {
+  held: 'in use, or killed less than five minutes ago',
+  stale: 'silent; waits to be adopted',
+  left: 'stopped; waits to be adopted',
+  parked: 'parked; see "sidelog bucket drain --help"',
+};
 
 export async function check({ values, operands: [url] }: CommandInput): Promise<ExitCode> {
   return withBucket(url!, async (requests, store) => {
@@ -29,9 +38,12 @@ export async function check({ values, operands: [url] }: CommandInput): Promise<
 }
 
 export async function show({ values, operands: [url] }: CommandInput): Promise<ExitCode> {
-  const summary = await withBucket(url!, summarize);
+  const summary = await withBucket(url!, async (requests, store) => {
+    const node = await summarize(requests);
+    return { ...node, instances: node.clusterId === null ? await instancesOf(store) : [] };
+  });
   if (wantsJson(values)) printJson(summary);
-  else void writeStdout(describe(summary));
+  else void writeStdout(summary.instances.length > 0 ? describePool(summary) : describe(summary));
   if (summary.missing.length === 0) return Exit.ok;
   throw new CliError(`${summary.missing[0]} is missing: "sidelog restore --accept-loss" takes the rest`);
 }
@@ -43,13 +55,29 @@ export async function restore(
 ): Promise<ExitCode> {
   const acceptsLoss = values['accept-loss'] === true;
   const { ledger, faults } = await withBucket(url!, (requests, store) =>
-    fillNew((disk) => restoreBucket(bucketPorts(store, disk, QUIET), requests, acceptsLoss)),
+    fillNew((disk) => restoreBucket(bucketPorts(store, disk, QUIET), requests, acceptsLoss)).catch(
+      async (error: unknown) => {
+        throw error instanceof NoNodeError ? await orPool(error, store) : error;
+      },
+    ),
   );
   const restored = [...ledger.logs.values()].map(({ descriptor }) => descriptor.name).sort();
   const done = `Restored ${counted(restored.length, 'log')} as of pack ${ledger.number} into ${dataDirOf(values)}.`;
   const lines = faults.map((fault) => `Not complete: ${fault}.`);
   printResult(values, { restored, pack: ledger.number, faults }, done, ...lines);
   return Exit.ok;
+}
+
+/** Those of a pool at this prefix that run, or whose data is still there. */
+async function instancesOf(store: ObjectStore): Promise<Instance[]> {
+  return (await listInstances(store)).map(({ instance, state }) => ({ instance, state }));
+}
+
+async function orPool(error: NoNodeError, store: ObjectStore): Promise<BucketError> {
+  const [first] = await instancesOf(store);
+  if (first === undefined) return error;
+  const example = storeOf(store, first.instance).url;
+  return new BucketError(`it is a pool: name one instance, as ${example}; "sidelog bucket show" lists them`);
 }
 
 async function withBucket<T>(
@@ -73,6 +101,14 @@ async function withBucket<T>(
     traffic.end();
     store.close();
   }
+}
+
+function describePool({ bucket, instances }: { bucket: string; instances: readonly Instance[] }): string {
+  const table = tableOf(instances, {
+    INSTANCE: ({ instance }) => instance,
+    STATE: ({ state }) => STATES[state],
+  });
+  return `${bucket} is a pool. Each instance is a node under instances/INSTANCE.\n\n${table}`;
 }
 
 function describe(summary: BucketSummary): string {

@@ -18,7 +18,7 @@ export const bucketCommands: readonly Command[] = [
     ...COMMON,
     name: 'bucket show',
     summary: 'show the owner, the last pack, the logs and the size of a prefix',
-    details: `It only reads. Exits 1 when an object is missing, or a pack is damaged.\n${SETTINGS}`,
+    details: `It only reads. Exits 1 when an object is missing, or a pack is damaged.\nOf a pool it lists the instances.\n${SETTINGS}`,
     run: async (input) => (await import('./actions.ts')).show(input),
   },
   drainCommand,

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StoreError } from '../../bucket/store.ts';
 import type { AdoptionResult } from '../../pool/adoption.ts';
-import { abandonedInstances, type DrainOptions, drainInstances } from '../../pool/drain.ts';
+import { type DrainOptions, drainInstances, isAbandoned } from '../../pool/drain.ts';
+import { listInstances } from '../../pool/markers.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { loadSettings, SettingError, type Settings } from '../../start/config.ts';
 import { forwardsOf } from '../../start/forwards/build.ts';
@@ -66,14 +67,16 @@ async function drainAll(
   options: DrainOptions,
   values: OptionValues,
 ): Promise<AdoptionResult[]> {
-  const views = await abandonedInstances({ store });
+  const all = await listInstances(store);
+  const views = all.filter(isAbandoned);
   const unknown = options.discard.find((name) => !views.some(({ instance }) => instance === name));
   if (unknown !== undefined) {
     throw new CliError(
       `--discard ${printable(unknown)}: the pool has no such instance, or somebody holds it`,
     );
   }
-  if (views.length === 0 && !wantsJson(values))
+  if (all.length > views.length) process.stderr.write(passedOver(all.length - views.length));
+  if (all.length === 0 && !wantsJson(values))
     void writeStdout(`No instance of ${store.url} needs draining.\n`);
   const folder = await makeFolder(values['data-dir'] === undefined ? tmpdir() : settings.dataDir);
   const results: AdoptionResult[] = [];
@@ -87,6 +90,11 @@ async function drainAll(
     await rm(folder, { recursive: true, force: true });
   }
   return results;
+}
+
+function passedOver(count: number): string {
+  const held = `${counted(count, 'instance')} in use`;
+  return `sidelog: passed over ${held}; one that was killed counts as in use for five minutes\n`;
 }
 
 function makeFolder(parent: string): Promise<string> {
