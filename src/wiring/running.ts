@@ -1,0 +1,463 @@
+// A sidecar from its listener to its stop: what it serves, its ticks, and what it says of itself.
+//
+// Stop: GOAWAY, requests that were read are finished, the rest is cut off at the end of the grace, then logs are
+// synced and closed.
+import type { Server as HttpServer } from 'node:http';
+import type { Access } from '../access/access.ts';
+import { ExpiryWatch } from '../access/certificate.ts';
+import type { ForwardCertificates } from '../access/forward-certificates.ts';
+import type { TlsFiles } from '../access/certificate.ts';
+import type { Settings } from '../start/config.ts';
+import { httpPorts, type nodeConfig, sessionConfig, transportOf } from './from-settings.ts';
+import type { Forwards } from '../forward/forwards.ts';
+import type { Features } from '../start/features.ts';
+import { Api } from '../http/api.ts';
+import type { ApiPorts } from '../http/call.ts';
+import { HttpDeadlines } from '../http/deadlines.ts';
+import { createHttpHandler } from '../http/handler.ts';
+import type { HttpPorts } from '../http/handler.ts';
+import { Live } from '../http/live.ts';
+import type { ProbePort } from '../http/probe-port.ts';
+import { nodeStatus } from '../http/status.ts';
+import type { SidecarFacts, Status } from '../http/status.ts';
+import { createHttpServer } from '../http/server.ts';
+import type { SidecarBucket } from './bucket.ts';
+import { within } from './within.ts';
+import type { PoolStatus } from '../pool/status.ts';
+import type { Handlers } from '../serve/service.ts';
+import type { Gossiping } from '../start/gossiping.ts';
+import type { Logger } from '../text/logger.ts';
+import type { NodeIdentity } from '../node/identity.ts';
+import type { Node } from '../node/node.ts';
+import { channelOf } from './peering.ts';
+import type { PeerTrust } from './peering.ts';
+import { TICK_MS, Ticker } from './ticker.ts';
+import type { Channel } from '../peers/link.ts';
+import type { PeerNode, Peers } from '../peers/peers.ts';
+import { Topic } from '../peers/topics.ts';
+import type { lockDirectory } from '../segment/lock.ts';
+import type { NodeDisk } from '../segment/node-disk.ts';
+import type { LockWatch } from '../segment/ownership.ts';
+import { SERVER_IDENTITY } from '../serve/policy.ts';
+import { RequestLog } from '../serve/request-log.ts';
+import type { NodeService } from '../serve/service.ts';
+import { listenError } from '../start/start-checks.ts';
+import type { DescriptorShares } from '../start/descriptor-shares.ts';
+import type { Connection } from '../tls/connection.ts';
+import { Listener } from '../tls/listener.ts';
+import type { Turn } from '../tls/turn.ts';
+import { formatAddress } from '../text/units.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import type { SessionConfig } from '../wire/session/ports.ts';
+
+declare const __SIDELOG_VERSION__: string;
+
+/** A node of a cluster logs a pause of this length, because it may explain an election. */
+const STALL_MS = 300;
+/** Part of the grace in which clients can take their answers; the rest is for the disk. */
+const DRAIN_SHARE = 0.75;
+const HAND_OVER_STEP_MS = 5;
+/** Time to sync and close the logs, however short the grace is. */
+const CLOSE_MS_MIN = 500;
+/** Part of the grace in which forwards may get their last answers, which saves repeating those requests. */
+const FORWARDS_SHARE = 0.2;
+/** How long /status waits for the figures of closed logs. It must answer when the disk does not. */
+const CLOSED_LOGS_MS = 1_000;
+
+/** The ready line. */
+export interface ReadyInfo {
+  readonly event: 'ready';
+  readonly address: string;
+  readonly unixSocket: string | null;
+  readonly node: string;
+  readonly version: string;
+  readonly dataDir: string;
+  readonly indexBackend: 'mmap' | 'mirror';
+  readonly threadPool: number;
+  readonly tls: boolean;
+  readonly firstStart: boolean;
+}
+
+export interface Sidecar {
+  readonly ready: ReadyInfo;
+  readonly node: Node;
+  readonly forwards: Forwards;
+  /** Null without `--bucket` and `--bucket-pool`. */
+  readonly bucket: Pick<SidecarBucket, 'isComplete' | 'onGiveUp'> | null;
+  /** What it leaves unsent is delivered by another instance. */
+  readonly isPooled?: boolean;
+  /** The other nodes of the cluster; null when this one takes no peers. */
+  readonly peers: Peers | null;
+  /** Clients that are connected now; probes and scrapes are none. */
+  readonly clientCount: number;
+  /**
+   * Drains and closes everything within the shutdown grace, which begins after a leave; resolves when the process may end. False when the disk did
+   * not answer in time: the directory then stays locked until the process ends.
+   */
+  stop(): Promise<boolean>;
+  /** Reads certificates, tokens and policy again; resolves when the result is logged. */
+  reload(): Promise<void>;
+}
+
+/** What pooled.ts adds to a sidecar that is an instance of a pool. */
+export interface PoolSeat {
+  /** They replace those of the features. */
+  readonly handlers: Handlers;
+  status(): PoolStatus;
+  /** Awaited after the fence, and before anything is served. */
+  join(bucket: SidecarBucket): Promise<void>;
+}
+
+export type Lock = Awaited<ReturnType<typeof lockDirectory>>;
+
+interface Parts {
+  readonly settings: Settings;
+  readonly logger: Logger;
+  readonly trust: PeerTrust;
+  readonly access: Access;
+  readonly probes: ProbePort;
+  readonly peers: Peers | null;
+  readonly gossip: Gossiping | null;
+  readonly lock: Lock;
+  readonly watch: LockWatch;
+  readonly disk: NodeDisk;
+  readonly identity: NodeIdentity;
+  readonly turn: Turn;
+  readonly threadPool: number;
+  /** Shared with the node; `address` is set when the port is known. */
+  readonly config: ReturnType<typeof nodeConfig>;
+  readonly room: DescriptorShares;
+  readonly node: Node;
+  readonly service: NodeService;
+  readonly features: Features;
+  readonly bucket: SidecarBucket | null;
+  readonly seat: PoolSeat | undefined;
+  readonly forwardCertificates: ForwardCertificates;
+  readonly forwards: Forwards;
+}
+
+export class RunningSidecar implements Sidecar {
+  readonly listener: Listener;
+  readonly #parts: Parts;
+  readonly #http: HttpServer;
+  readonly #httpDeadlines: HttpDeadlines;
+  readonly #streams: Api;
+  readonly #startedMs = monotonicMs();
+  readonly #expiry = new ExpiryWatch();
+  /** Other nodes, in both directions. */
+  #peerConnections: readonly Connection[] = [];
+  /** Where it listens. */
+  #address = '';
+  #ticker: Ticker | null = null;
+  #stopping = false;
+  #wasRetired = false;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    const { settings, logger, trust, access, service } = parts;
+    const { tls } = trust;
+    const streamPorts: ApiPorts = {
+      service,
+      logger,
+      forwards: parts.forwards,
+      loadSqs: async () => (await import('../sqs/front.ts')).front,
+      isAdmin: (request) => access.mayUsePages(request, transportOf(request.socket), 'admin'),
+      identify: (request) => access.identify(request, transportOf(request.socket)),
+      whenWithdrawn: (request, response, end) =>
+        access.whenWithdrawn(request, transportOf(request.socket), response, end),
+      nowMs: Date.now,
+      random: Math.random,
+      allow: (socket, ms) => this.#httpDeadlines.allow(socket, ms),
+      maxBatch: settings.maxBatch,
+    };
+    this.#streams = new Api(streamPorts);
+    const metrics = async (): Promise<string> =>
+      (await import('../http/node-metrics.ts')).renderMetrics(this.#facts());
+    const probes = { notReady: () => this.#notReady, metrics };
+    parts.probes.ports = probes;
+    this.#http = createHttp(
+      httpPorts(
+        settings,
+        {
+          ...probes,
+          status: () => this.#status(),
+          timeMs: () => parts.node.context.clock.nowMs(),
+          may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
+          judge: (request, action) => access.judgePage(request, transportOf(request.socket), action),
+          cluster: parts.node.cluster,
+          gossip: parts.gossip,
+          streams: this.#streams,
+          live: new Live(streamPorts, () => this.#facts()),
+        },
+        tls,
+      ),
+    );
+    this.#httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
+    this.listener = this.#createListener();
+    access.countRefusal = (code) => parts.node.counters.error(code);
+    access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
+    if (tls !== null) tls.onChange = (renewed) => this.#tlsRenewed(renewed);
+  }
+
+  #createListener(): Listener {
+    const parts = this.#parts;
+    const { settings, logger, access, turn, config, service } = parts;
+    const requestLog = new RequestLog(logger);
+    const waitingReads = { count: 0, max: settings.maxWaitingReads };
+    return new Listener(
+      {
+        address: settings.listen,
+        unixSocket: settings.unixSocket,
+        tls: parts.trust.tls?.value ?? null,
+        connectionsMax: parts.room.connections,
+        spareSocketsMax: parts.room.spareSockets,
+      },
+      {
+        turn,
+        monotonicMs,
+        http: this.#http,
+        createSession: (host, transport, refuse, sinceMs) => {
+          const { identity, ...rules } = access.enter(host, transport);
+          const limits: SessionConfig = {
+            ...sessionConfig(settings, config, transport, refuse || this.#refusal),
+            ...rules,
+            waitingReads,
+          };
+          const { peers } = parts;
+          if (peers !== null)
+            limits.takePeer = (plane, rest) =>
+              host.handOver(peers.accept(plane, host, this.channelOf(host)), rest);
+          return requestLog.session(limits, service, host, identity, sinceMs, host.peer);
+        },
+        acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
+      },
+    );
+  }
+
+  /** Opens the port and begins to tick. If that fails, stops the node. */
+  async listen(): Promise<void> {
+    const { settings, config, node, lock } = this.#parts;
+    try {
+      const bound = await this.listener.start();
+      this.#address = formatAddress(bound);
+      config.address = formatAddress(settings.advertise ?? bound);
+      await this.#parts.gossip?.listen(bound, config.address);
+    } catch (error) {
+      await node.stop();
+      throw listenError(settings, error as NodeJS.ErrnoException);
+    }
+    lock.describe(settings.nodeName, this.#address);
+    this.#ticker = new Ticker({
+      turn: this.#parts.turn,
+      monotonicMs,
+      after,
+      afterInput: setImmediate,
+      tick: (lateMs) => this.#tick(lateMs),
+      dueMs: (nowMs) => this.#dueMs(nowMs),
+    });
+  }
+
+  get ready(): ReadyInfo {
+    const { settings, disk, identity, threadPool } = this.#parts;
+    return {
+      event: 'ready',
+      address: this.#address,
+      unixSocket: settings.unixSocket,
+      node: settings.nodeName,
+      version: __SIDELOG_VERSION__,
+      dataDir: disk.root,
+      indexBackend: disk.mapBackend,
+      threadPool,
+      tls: this.tls !== null,
+      firstStart: identity.fresh,
+    };
+  }
+
+  get node(): Node {
+    return this.#parts.node;
+  }
+
+  get forwards(): Forwards {
+    return this.#parts.forwards;
+  }
+
+  get bucket(): SidecarBucket | null {
+    return this.#parts.bucket;
+  }
+
+  get peers(): Peers | null {
+    return this.#parts.peers;
+  }
+
+  get clientCount(): number {
+    return this.listener.sessionCount + this.#streams.size;
+  }
+
+  /** Answers another node. */
+  answer(
+    from: Pick<PeerNode, 'nodeId' | 'name'>,
+    topic: number,
+    question: Buffer,
+  ): Promise<Buffer> | undefined {
+    return topic === Topic.FORWARD
+      ? this.#parts.service.guests.answer(from.nodeId, question)
+      : this.node.cluster?.answer(from, topic, question);
+  }
+
+  /** The certificate that is shown now, and whose are believed. */
+  get tls(): TlsFiles | null {
+    return this.#parts.trust.tls?.value ?? null;
+  }
+
+  /** What another node has proved by TLS. */
+  channelOf(connection: Connection): Channel {
+    // Connections that have ended meanwhile make room.
+    this.#peerConnections = [...this.#peerConnections.filter((known) => !known.ended), connection];
+    return channelOf(this.#parts.trust, connection);
+  }
+
+  #tlsRenewed(files: TlsFiles): void {
+    this.listener.renewTls(files);
+    this.#parts.access.endWithdrawn();
+    for (const connection of this.#peerConnections) {
+      if (files.trust.hasRevoked(connection.shown)) connection.destroy();
+    }
+    this.peers?.renew();
+  }
+
+  async stop(): Promise<boolean> {
+    this.#stopping = true;
+    this.#ticker?.wake();
+    const { settings, node, lock, watch, bucket } = this.#parts;
+    bucket?.owner.hurry();
+    if (settings.leaveOnTerm) await node.cluster?.leave();
+    const startedMs = monotonicMs();
+    await within(settings.shutdownGrace * FORWARDS_SHARE, this.forwards.finish());
+    while (
+      node.cluster?.leads.handOver(settings.shutdownGrace / 2) === false &&
+      monotonicMs() - startedMs < settings.shutdownGrace / 2
+    )
+      await new Promise((resolve) => setTimeout(resolve, HAND_OVER_STEP_MS));
+    const drained = Promise.all([this.listener.drain('the node is shutting down'), this.#streams.drain()]);
+    await within(settings.shutdownGrace * DRAIN_SHARE - (monotonicMs() - startedMs), drained);
+    this.listener.close();
+    this.forwards.stop();
+    const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
+    const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
+    const stopNode = (): Promise<void> => node.stop(closeMs);
+    const stopped = await (bucket === null
+      ? within(closeMs, stopNode())
+      : within(closeMs + CLOSE_MS_MIN, bucket.stop(closeMs, stopNode)));
+    this.#ticker?.stop();
+    this.#parts.gossip?.close();
+    this.peers?.close();
+    this.#parts.probes.close();
+    await within(CLOSE_MS_MIN, this.#parts.access.audit.close());
+    if (!stopped) return false;
+    await watch.close();
+    await lock.release();
+    return true;
+  }
+
+  async reload(): Promise<void> {
+    const {
+      trust: { tls },
+      access,
+      logger,
+    } = this.#parts;
+    if (tls === null && !access.hasFiles) {
+      logger.log('info', 'nothing to reload', {
+        reason: 'only certificates, tokens and policy are read again; other settings need a restart',
+      });
+    }
+    await Promise.all([tls?.reload(), access.reload()]);
+  }
+
+  /** See TickerPorts. Certificates, tokens and policy are looked at once a second. */
+  #dueMs(nowMs: number): number {
+    if (this.#stopping || this.node.isBusy || this.#httpDeadlines.isBusy) return nowMs;
+    return Math.min(this.#parts.service.parts.deadlines.dueMs, this.listener.dueMs(nowMs));
+  }
+
+  #tick(lateMs: number): void {
+    const nowMs = monotonicMs();
+    this.node.counters.loopDelay.observe(lateMs, 1);
+    if (TICK_MS + lateMs > STALL_MS && this.peers !== null) {
+      this.node.context.logEvent('info', 'process stood still', { ms: Math.round(TICK_MS + lateMs) });
+    }
+    this.listener.tick(nowMs);
+    this.#httpDeadlines.tick(nowMs);
+    this.#parts.trust.tls?.tick(nowMs);
+    this.#parts.access.tick(nowMs);
+    if (this.tls !== null) this.#expiry.tick(this.tls, this.#parts.logger);
+    this.#parts.forwardCertificates.tick(nowMs, this.#parts.logger);
+    this.peers?.tick(nowMs);
+    const isRetired = this.node.cluster?.standing.isRetired === true || Boolean(this.bucket?.owner.fenced);
+    if (isRetired && !this.#wasRetired) this.#retire();
+    if (!isRetired) this.#parts.gossip?.tick(nowMs);
+    this.#parts.node.tick();
+  }
+
+  /** Clients that know further addresses move on only when they are not accepted. */
+  get #refusal(): ErrorCode | 0 {
+    return this.node.cluster?.standing.refusal || this.bucket?.owner.fenced ? ErrorCode.OVERLOADED : 0;
+  }
+
+  #retire(): void {
+    this.#wasRetired = true;
+    const message = this.bucket?.notReady ?? this.node.cluster!.standing.refusal;
+    if (message !== '') this.listener.endSessions(() => ({ code: ErrorCode.SHUTTING_DOWN, message }));
+  }
+
+  get #notReady(): string | null {
+    const { lost } = this.#parts.watch;
+    if (this.#stopping) return 'shutting down';
+    return lost === ''
+      ? (this.node.cluster?.notReady ?? this.bucket?.notReady ?? null)
+      : `the data directory is lost: ${lost}`;
+  }
+
+  /** A log that nobody has used since the start may hold a backlog, such as a removed forward's. */
+  async #status(): Promise<Status> {
+    const { replicas } = this.node;
+    const reading = replicas.opener.makeKnown(replicas.slots());
+    if (reading !== null) await within(CLOSED_LOGS_MS, reading);
+    return nodeStatus(this.#facts());
+  }
+
+  #facts(): SidecarFacts {
+    const { settings, node, threadPool, disk, config } = this.#parts;
+    return {
+      settings,
+      node,
+      threadPool,
+      listener: this.listener,
+      peers: this.peers,
+      gossip: this.#parts.gossip,
+      indexBackend: disk.mapBackend,
+      version: __SIDELOG_VERSION__,
+      certificateExpiresMs: this.tls?.expiresMs ?? null,
+      forwardCertificates: this.#parts.forwardCertificates.expiries(),
+      work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
+      spool: this.#streams.spool,
+      bucket: this.bucket?.owner.status ?? null,
+      pool: this.#parts.seat?.status() ?? null,
+      address: config.address,
+      uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000,
+      notReady: this.#notReady,
+    };
+  }
+}
+
+export function monotonicMs(): number {
+  return performance.now();
+}
+
+function after(ms: number, task: () => void): () => void {
+  const timer = setTimeout(task, ms);
+  return () => clearTimeout(timer);
+}
+
+export function createHttp(ports: HttpPorts): HttpServer {
+  return createHttpServer(createHttpHandler(ports));
+}
