@@ -33,7 +33,9 @@ const SAMPLES: Record<string, { good: [string, unknown][]; bad: string[] }> = {
 };
 
 /** What must be set as well, so that the rules between settings are content. */
-const COMPANIONS: Partial<Record<keyof Settings, Record<string, string>>> = {
+const COMPANIONS: Partial<Record<keyof Settings, Record<string, string | string[]>>> = {
+  bucketAck: { bucket: 's3://acme/shop' },
+  bucketPool: { forward: ['hooks=http://127.0.0.1:9'] },
   tlsCert: { 'tls-key': 'k' },
   tlsKey: { 'tls-cert': 'c' },
   join: { 'insecure-peers': 'true' },
