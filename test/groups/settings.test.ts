@@ -40,10 +40,9 @@ test('a group may be created with its first or its present settings; others are 
   assert.match((await ops.tryTo('create', { byKey: true })).message, 'does finished jobs again');
   const { maxAttempts, paused } = await ops.do('describe');
   assert.equal([maxAttempts, paused], [5, true]);
-  assert.equal(ok(await new Worker(await after.connect(), worker.names).create({ group: 'new' })), {
-    created: 1,
-    backlog: 2,
-  });
+  const app = new Worker(await after.connect(), worker.names);
+  assert.equal(ok(await app.create({ group: 'new', wantsBacklog: true })), { created: 1, backlog: 2 });
+  assert.equal(ok(await app.create({ group: 'unasked' })), { created: 1 });
 });
 
 test('a paused group hands out nothing, and what is in work goes on', async () => {
