@@ -25,7 +25,8 @@ test('what is appended through an hour of outage and a power cut arrives, whole 
     await world.finish(feeding);
   });
   assert.is(violation?.message, undefined);
-  assert.is(endpoint.stored.size + endpoint.refused.size, feeder.acked);
+  // A record of a partly accepted request is in both.
+  assert.is(new Set([...endpoint.stored, ...endpoint.refused]).size, feeder.acked);
 });
 
 test.run();
