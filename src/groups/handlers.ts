@@ -9,6 +9,8 @@ import type { Action } from '../serve/policy.ts';
 import type { Handlers } from '../serve/service.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import { FEATURE_JOBS } from '../wire/features.ts';
 import {
   alterGroupRequest,
   asDefineGroup,
@@ -48,13 +50,12 @@ export function groupHandlers(groups: GroupService): Handlers {
     handlers[op] = (_service, client, id, payload) => {
       // Tokens and the log_uid are views, and the payload is valid only during this call.
       const fields = codec.read(new Reader(Buffer.from(payload.rest())));
-      const request = new GroupRequest(
-        groups,
-        client,
-        id,
-        { op, codec, action, need: needOf(fields) },
-        fields,
-      );
+      const need = needOf(fields);
+      if (op === Op.SETTLE && need !== A_GROUP && client.session.lacksFeature?.(FEATURE_JOBS)) {
+        const message = 'the action SNOOZE needs the feature "jobs": offer it in HELLO';
+        return client.fail(id, op, ErrorCode.INVALID_ARGUMENT, { message, field: 'action' });
+      }
+      const request = new GroupRequest(groups, client, id, { op, codec, action, need }, fields);
       if (request.mayGoOn()) handle(request);
     };
   }
