@@ -92,7 +92,8 @@ function jobCase(title, limit, tasks) {
     const ours = tasks.includes('work') ? all.filter(({ kind }) => kind === 'sidelog') : [];
     return [...all.map((server) => side(server, tasks[0])), ...ours.map(ofLibrary)];
   };
-  return { title, sides, warmRounds: 2 };
+  // V8 compiles for the first ten thousand claims or so, which would be most of the processor time.
+  return { title, sides, warmRounds: 8 };
 }
 
 function httpCase(shape, count) {
