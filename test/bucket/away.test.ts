@@ -25,6 +25,11 @@ test('appends, confirmed reads and produce name the bucket as the cause', async 
   const waiting = post(server, 'default', 'waits').catch(() => null);
   const produced = run(['produce', 'default', 'waits too', '--timeout', '2s', '--to', server.address]);
   await until(async () => (await fetch(`${base}/readyz`)).status === 503, 30_000);
+  // A log hears of it at its next tick. Until then it takes an append, which waits like the two above.
+  await until(async () => {
+    const request = { method: 'POST', body: 'waits perhaps', signal: AbortSignal.timeout(500) };
+    return (await fetch(`${base}/v1/stream/default`, request).catch(() => null)) !== null;
+  });
 
   const answers = [
     await post(server, 'default', 'refused'),
