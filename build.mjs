@@ -80,12 +80,14 @@ async function chunksOf(entryPoints, options) {
 
 /**
  * Changes only the lines that esbuild has added to a chunk: its imports, its exports, and the names of its files,
- * which `//!` keeps. Values are copied, so no source may export a variable that changes.
+ * which `//!` keeps. Values are copied, so no source may export a variable that changes. Imports without names
+ * go, since each chunk requires what it uses; so no source may be imported for its effects alone.
  */
 function asCommonJs(chunk) {
   const required = (_, names, path) => `const ${names.replaceAll(' as ', ': ')} = require(${path});`;
   const exported = (_, names) => `module.exports = ${names.replace(/(\S+) as ([^\s,]+)/g, '$2: $1')};`;
   return chunk
+    .replace(/^import "\.[^"]+";$/gm, '')
     .replace(/^import (\{[^}]*\}) from ("\.[^"]+");$/gm, required)
     .replace(/^export (\{[^}]*\});$/m, exported)
     .replace(/^\/\/ (?=src\/)/gm, '//! ');

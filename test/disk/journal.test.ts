@@ -435,6 +435,16 @@ test('stray bits in the free space of a copy cost nothing', async () => {
   }
 });
 
+test('one bit anywhere in the free space is seen, so that both copies are written anew', async () => {
+  const whole = (await filled()).contents(PATH_A);
+  const usedSize = mergeCopies(whole, whole).cleanEnd!;
+  for (let at = usedSize; at < whole.length; at += 31) {
+    const stray = Buffer.from(whole);
+    stray[at] = 1;
+    assert.is(mergeCopies(stray, stray).cleanEnd, null, `byte ${at}`);
+  }
+});
+
 test('a damaged statement of a rewrite that was cut short is outweighed by the older copy', async () => {
   for (let bad = 0; bad <= 4; bad++) {
     const disk = new SimDisk();

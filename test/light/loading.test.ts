@@ -95,8 +95,8 @@ test('the program is ASCII, so that a process keeps it in one byte for each char
   assert.is(/[\u0080-\uffff]/.exec(BUNDLE), null);
 });
 
-test('no source exports a variable that changes or a raw string, which the build would alter', () => {
-  const altered = /^export (let|var) |String\.raw/m;
+test('no source has what the build would alter: an exported variable, a raw string, an import without names', () => {
+  const altered = /^export (let|var) |String\.raw|^import '/m;
   assert.equal(
     globSync('src', '.ts').filter((path: string) => altered.test(readFileSync(path, 'utf8'))),
     [],
