@@ -152,7 +152,8 @@ export function mergeCopies(a: Buffer | null, b: Buffer | null): MergedState {
 function parse(bytes: Buffer, path: string): Copy | null {
   const slots: Slot[] = [];
   let first = -1;
-  for (let at = 0; at + RECORD_SIZE <= bytes.length; at += RECORD_SIZE) {
+  const end = freeSpaceAt(bytes);
+  for (let at = 0; at < end && at + RECORD_SIZE <= bytes.length; at += RECORD_SIZE) {
     const slot = readRecord(bytes, at, path);
     if (slot === 'free' || slot === 'bad') {
       slots.push(slot);
@@ -166,6 +167,14 @@ function parse(bytes: Buffer, path: string): Copy | null {
   const usedEnd = slots.findLastIndex((slot) => slot !== 'free') + 1;
   const validEnd = slots.findLastIndex((slot) => slot !== 'free' && slot !== 'bad') + 1;
   return { slots, first, usedEnd, validEnd };
+}
+
+/** From here on a copy has only zeros. That is most of it, and reading them as records would slow down a start. */
+function freeSpaceAt(bytes: Buffer): number {
+  const zeros = Buffer.alloc(16 * RECORD_SIZE);
+  let end = bytes.length;
+  while (end >= zeros.length && zeros.equals(bytes.subarray(end - zeros.length, end))) end -= zeros.length;
+  return end;
 }
 
 /** The highest sequence of an unreadable record that may have been acknowledged; −1 = none. */
