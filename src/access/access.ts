@@ -141,7 +141,7 @@ export class Access {
 
   /** How the session of a connection begins. */
   enter({ shown, peer }: Connection, transport: Transport): Entry {
-    const admission = this.#admit(shown, transport, peer);
+    const admission = this.#admit(shown, transport, () => peer);
     const authenticate = (mech: string, data: Buffer): Identity | null => {
       if (mech !== TOKEN || this.#files.tokens === null) return null;
       const identity = this.#byToken(data.toString('latin1'), peer);
@@ -163,11 +163,10 @@ export class Access {
   }
 
   #admitRequest({ socket, headers }: IncomingMessage, transport: Transport): Admission {
-    const from = peerOf(socket);
-    const bearer = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
-    const hasToken = bearer !== undefined && this.#files.tokens !== null;
-    if (!hasToken) return this.#admit(shownBy(socket), transport, from);
-    const identity = this.#byToken(bearer, from);
+    const takesTokens = this.#files.tokens !== null;
+    const bearer = takesTokens ? /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] : undefined;
+    if (bearer === undefined) return this.#admit(shownBy(socket), transport, () => peerOf(socket));
+    const identity = this.#byToken(bearer, peerOf(socket));
     if (identity !== null) return { identity };
     return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: UNKNOWN_TOKEN } };
   }
@@ -255,15 +254,16 @@ export class Access {
     this.endWithdrawn();
   }
 
-  #admit(shown: Shown | null, transport: Transport, from: string): Admission {
+  #admit(shown: Shown | null, transport: Transport, peer: () => string): Admission {
     const trust = this.#tls?.value.trust;
     if (shown !== null && trust !== undefined && trust.clients.length > 0) {
       const verdict = trust.judgeClient(shown);
+      const from = peer();
       if ('name' in verdict) return { identity: { name: verdict.name, mechanism: 'certificate', admin: true, from } };
       return withoutCertificate(ErrorCode.AUTH_FAILED, verdict.fault);
     }
     if (transport.local && !this.#settings.noLocalIdentity) return { identity: this.#local };
-    if (this.#settings.allowAnonymous) return { identity: { ...ANONYMOUS, from } };
+    if (this.#settings.allowAnonymous) return { identity: { ...ANONYMOUS, from: peer() } };
     const wanted = this.#files.tokens === null ? 'a certificate of its authority' : 'a token, or a certificate of its authority';
     return withoutCertificate(ErrorCode.AUTH_REQUIRED, `this server takes only clients with ${wanted}`);
   }

@@ -89,6 +89,7 @@ export const LOG_UID = text(
 
 /** Unknown names are refused: a misspelled condition must not be taken for none. Throws HttpError 400. */
 export function queryOf<F extends Fields>({ query }: Call, fields: F): Values<F> {
+  if (query.size === 0) return {};
   const values: Record<string, unknown> = {};
   for (const [name, given] of query) {
     const field = fieldOf(fields, name, 'parameter');

@@ -3,7 +3,7 @@
 // On input any other JSON value stands for its own text. What a record cannot hold is refused, never changed.
 import { isUtf8 } from 'node:buffer';
 import type { LogRecord } from '../client/types.ts';
-import { compactText, kindOf, membersOf, parsed, partsOf, stringBytes } from '../text/json.ts';
+import { compactText, isWrittenAs, kindOf, membersOf, parsed, partsOf, stringBytes } from '../text/json.ts';
 import type { JsonValue } from '../text/json.ts';
 import { excerpt } from '../text/lines.ts';
 import { U16_MAX } from '../wire/limits.ts';
@@ -20,25 +20,19 @@ export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16
   if (kindOf(object) !== 'object') {
     throw new RangeError('expected an object with "value", and "key" and "headers" if wanted');
   }
-  const fields = new Map<string, JsonValue>();
-  for (const [written, value] of membersOf(object, FIELDS.length)) {
-    const name = nameOf(written);
-    if (!FIELDS.includes(name)) {
-      const known = 'there are value, key, headers and clientTime';
-      throw new RangeError(
-        `unknown field "${excerpt(name)}"; ${known}; to store whole lines use ${wholeLines}`,
-      );
-    }
-    if (fields.has(name)) throw new RangeError(`"${name}" is there twice`);
-    fields.set(name, value);
+  const fields = new Array<JsonValue | undefined>(FIELDS.length);
+  for (const [name, given] of membersOf(object, FIELDS.length)) {
+    const index = fieldIndexOf(name, wholeLines);
+    if (fields[index] !== undefined) throw new RangeError(`"${FIELDS[index]}" is there twice`);
+    fields[index] = given;
   }
-  const value = fields.get('value');
+  const [value, key, headers, clientTime] = fields;
   if (value === undefined) throw new RangeError('"value" is missing');
   return {
     value: bytesOf(value, 'value'),
-    key: bytesOf(fields.get('key'), 'key') ?? undefined,
-    headers: headersOf(fields.get('headers'), headersMax),
-    clientTime: clientTimeOf(fields.get('clientTime')),
+    key: bytesOf(key, 'key') ?? undefined,
+    headers: headersOf(headers, headersMax),
+    clientTime: clientTimeOf(clientTime),
   };
 }
 
@@ -83,8 +77,14 @@ function pairOf(pair: JsonValue): [JsonValue, JsonValue] {
   throw new RangeError('each header must be a pair of name and value');
 }
 
-function nameOf(name: JsonValue): string {
-  return utf8Of(name, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
+/** The place of a name in FIELDS. Throws RangeError. */
+function fieldIndexOf(written: JsonValue, wholeLines: string): number {
+  const plain = FIELDS.findIndex((field) => isWrittenAs(written, field));
+  if (plain >= 0) return plain;
+  const name = utf8Of(written, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
+  if (FIELDS.includes(name)) return FIELDS.indexOf(name);
+  const known = 'there are value, key, headers and clientTime';
+  throw new RangeError(`unknown field "${excerpt(name)}"; ${known}; to store whole lines use ${wholeLines}`);
 }
 
 function clientTimeOf(value: JsonValue | undefined): number | undefined {

@@ -20,11 +20,21 @@ export function formatOffset(logUid: Buffer, offset: number): string {
 }
 
 /** A replica hands out the same buffer each time, and converting it is a call into C++. */
-let last: { logUid: Buffer | null; prefix: string } = { logUid: null, prefix: '' };
+let last: { logUid: Buffer | null; whole: string; prefix: string } = { logUid: null, whole: '', prefix: '' };
+
+function textsOf(logUid: Buffer): typeof last {
+  if (logUid === last.logUid) return last;
+  const whole = logUid.toString('hex');
+  last = { logUid, whole, prefix: whole.slice(0, UID_LENGTH) };
+  return last;
+}
+
+export function formatUid(logUid: Buffer): string {
+  return textsOf(logUid).whole;
+}
 
 function prefixOf(logUid: Buffer): string {
-  if (logUid !== last.logUid) last = { logUid, prefix: logUid.toString('hex', 0, UID_LENGTH / 2) };
-  return last.prefix;
+  return textsOf(logUid).prefix;
 }
 
 /** The entity tag, without its quotes, of the records from `start` up to `end`. */

@@ -29,7 +29,7 @@ export const STREAM: Methods = {
     answer(call.response, status, headers);
   },
   async POST(call) {
-    await call.logs.permitAppend(call.log);
+    if (!call.logs.mayAppend(call.log)) await call.logs.refuseAppend(call.log);
     refuseForeignConditions(call);
     refuseDueTime(call.query.has('after') || call.query.has('at') || hasDueHeader(call.request.headers));
     const { status, headers } = await appendTo(call, await call.body());

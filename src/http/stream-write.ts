@@ -87,7 +87,7 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
   let answer: Appended;
   const idempotency = idempotencyOf(headers, () => digestOf(body));
   try {
-    const state = await logs.state(ref);
+    const state = logs.stateAtHand(ref) ?? (await logs.state(ref));
     append = appendFor(write, state, body, note);
     answer = await appendOnce(logs, state, append, idempotency);
   } catch (error) {

@@ -57,9 +57,13 @@ export class Caller extends Exchange implements Logs {
   }
 
   state(ref: LogRef): Promise<LogState> {
+    const state = this.stateAtHand(ref);
+    return state === null ? this.#settledState(ref) : Promise.resolve(state);
+  }
+
+  stateAtHand(ref: LogRef): LogState | null {
     const replica = this.#leaderHere(ref, Op.DESCRIBE_STREAM, 'describe');
-    if (replica === null || replica.mayLackAcked) return this.#settledState(ref);
-    return Promise.resolve(stateOf(ref.log, replica));
+    return replica === null || replica.mayLackAcked ? null : stateOf(ref.log, replica);
   }
 
   /** The content type is a log's first entry. A follower that has none may only not have got it yet. */
@@ -135,8 +139,11 @@ export class Caller extends Exchange implements Logs {
     await this.#send(Op.DELETE_LOG, messages.deleteLogRequest, ref);
   }
 
-  async permitAppend(log: string): Promise<void> {
-    if (this.#service.parts.policy.allows(this.identity, 'produce', log)) return;
+  mayAppend(log: string): boolean {
+    return this.#service.parts.policy.allows(this.identity, 'produce', log);
+  }
+
+  async refuseAppend(log: string): Promise<void> {
     // The service words, counts and audits the refusal.
     await this.append({ log }, { batch: Buffer.alloc(0), note: stream.NO_NOTE, expectedOffset: NONE });
   }
@@ -291,10 +298,19 @@ export class Caller extends Exchange implements Logs {
 function stateOf(log: string, replica: LogReplica): LogState {
   const { contentType, ttlSeconds, expiresAtMs } = propertiesOf(replica) ?? NO_PROPERTIES;
   const { rules, closed } = replica.state.stream;
-  const { uid: logUid, logStart, committedEnd: nextOffset } = replica;
-  const bytes = replica.log.sizeBytes;
-  const properties = { contentType, ttlSeconds, expiresAtMs, idempotencyWindowMs: keyWindowOf(replica) };
-  return { log, logUid, logStart, nextOffset, bytes, rules, closed, ...properties };
+  return {
+    log,
+    logUid: replica.uid,
+    logStart: replica.logStart,
+    nextOffset: replica.committedEnd,
+    bytes: replica.log.sizeBytes,
+    rules,
+    closed,
+    contentType,
+    ttlSeconds,
+    expiresAtMs,
+    idempotencyWindowMs: keyWindowOf(replica),
+  };
 }
 
 /**

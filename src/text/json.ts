@@ -98,6 +98,13 @@ export function compactText({ bytes, start, end }: JsonValue): Buffer {
   return text.subarray(0, size);
 }
 
+/** Whether a string is this ASCII text without any escape. Far cheaper than decoding it. */
+export function isWrittenAs({ bytes, start, end }: JsonValue, text: string): boolean {
+  if (end - start - 2 !== text.length) return false;
+  for (let i = 0; i < text.length; i++) if (bytes[start + 1 + i] !== text.charCodeAt(i)) return false;
+  return true;
+}
+
 /** What a string stands for, in UTF-8; null if it has half of a surrogate pair, which UTF-8 cannot hold. */
 export function stringBytes({ bytes, start, end }: JsonValue): Buffer | null {
   const written = bytes.subarray(start + 1, end - 1);

@@ -34,7 +34,7 @@ export const SPOOL: Methods = { POST: spool, PUT: spool };
 
 async function spool(call: Call): Promise<void> {
   const { request, ports, log, rest } = call;
-  await call.logs.permitAppend(log);
+  if (!call.logs.mayAppend(log)) await call.logs.refuseAppend(log);
   const fault = rest === '' ? null : pathFault(rest);
   if (fault !== null) throw new HttpError(400, `the path after the log's name is not accepted: ${fault}`);
   const forwarded = call.spool.settingsOf(log);

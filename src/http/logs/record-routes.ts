@@ -24,6 +24,7 @@ import { recordOf } from '../record-json.ts';
 import { DUE_QUERY, dueOf, hasDueHeader, refuseDueTime, scheduleRecords } from '../schedules/add.ts';
 import { mediaTypeOf } from '../stream-format.ts';
 import { noteOf, traceOf } from '../stream-headers.ts';
+import { formatUid } from '../stream-offset.ts';
 import { rangeError } from '../stream-read.ts';
 import { refusalOf } from '../stream-write.ts';
 import { appendOnce, idempotencyOf, keyHeaders, untracedFingerprint } from './idempotency.ts';
@@ -111,7 +112,7 @@ async function read(call: Call): Promise<void> {
   });
   const { nextOffset, logStart, committedEnd, closed } = chunk;
   const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
-  const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: state.logUid.toString('hex') };
+  const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: formatUid(state.logUid) };
   writeAscii(body, `],${JSON.stringify(end).slice(1)}\n`);
   call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
 }
@@ -135,7 +136,7 @@ function readError(error: unknown, start: ReadStart): unknown {
 
 async function append(call: Call): Promise<void> {
   const { request, response, logs, log, ports } = call;
-  await logs.permitAppend(log);
+  if (!logs.mayAppend(log)) await logs.refuseAppend(log);
   const { headers } = request;
   const {
     format = formatOf(headers['content-type']),
@@ -157,16 +158,17 @@ async function append(call: Call): Promise<void> {
   if (batch.length === 0) throw new HttpError(400, 'the body has no records: send one like {"value":"text"}');
   if (due !== null) return scheduleRecords(call, { log, logUid }, { batch, expectedOffset }, source, due);
   const idempotency = idempotencyOf(headers, () => untracedFingerprint(headers, batch, source));
+  const count = batchCount(batch, 0);
   const acked = await appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency);
   if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);
   const duplicate = acked.outcome === Outcome.DUPLICATE;
   // The log remembers a producer's last request, and not where its records went.
   const isPlaceKnown = !duplicate || acked.keyStatus === 'duplicate';
   const appended = {
-    baseOffset: isPlaceKnown ? acked.nextOffset - batchCount(batch, 0) : null,
+    baseOffset: isPlaceKnown ? acked.nextOffset - count : null,
     nextOffset: acked.nextOffset,
     duplicate,
-    logUid: acked.logUid.toString('hex'),
+    logUid: formatUid(acked.logUid),
     warning: acked.warning,
   };
   answerJson(response, 200, appended, keyHeaders(acked));
@@ -185,7 +187,8 @@ function formatOf(contentType = ''): 'json' | 'lines' {
 
 /** One record, an array of records, or a record on each line. */
 function jsonRecordsOf(body: Buffer): RecordSource {
-  const bytes = body.subarray(afterByteOrderMark(body));
+  const start = afterByteOrderMark(body);
+  const bytes = start === 0 ? body : body.subarray(start);
   return (add) => {
     if (!hasLinesOfJson(bytes)) {
       for (const [i, item] of itemsOf(jsonOf(bytes, 'the body')).entries())
@@ -223,7 +226,7 @@ function isBlank(bytes: Buffer): boolean {
 }
 
 function fitsU16(part: string | Uint8Array): boolean {
-  return Buffer.byteLength(part) <= U16_MAX;
+  return (typeof part === 'string' ? Buffer.byteLength(part) : part.length) <= U16_MAX;
 }
 
 /** Throws HttpError 400, which begins with `where`. */
@@ -231,7 +234,7 @@ function checkedRecord(item: JsonValue, where: string): RecordBytes {
   try {
     const record = recordOf(item, '?format=lines', HEADERS_MAX);
     const { key, headers = [] } = record;
-    if (fitsU16(key ?? '') && headers.every((header) => header.every(fitsU16))) return record;
+    if ((key == null || fitsU16(key)) && headers.every((header) => header.every(fitsU16))) return record;
     throw new RangeError(`a key and a header have at most ${U16_MAX} bytes each`);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
