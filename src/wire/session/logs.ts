@@ -181,7 +181,9 @@ export interface Logs {
    * a read, since these are checked against the log itself.
    */
   state(ref: LogRef): Promise<LogState>;
-  /** The same with all that was acknowledged before the call, anywhere. A final refusal rests on this. */
+  /** The same without a promise, where this node leads the log and knows it. Null = ask `state`. */
+  stateAtHand(ref: LogRef): LogState | null;
+  /** As `state`, with all that was acknowledged before the call, anywhere. A final refusal rests on this. */
   confirmedState(ref: LogRef): Promise<LogState>;
   /** Settings, leader and replicas. */
   describe(ref: LogRef): Promise<LogInfo>;
@@ -192,8 +194,10 @@ export interface Logs {
   alter(ref: LogRef, change: SettingsChange): Promise<void>;
   delete(ref: LogRef): Promise<void>;
 
-  /** Rejects as `append` would without the permission. For callers that work before they append. */
-  permitAppend(log: string): Promise<void>;
+  /** Whether the identity has the permission. For callers that work before they append. */
+  mayAppend(log: string): boolean;
+  /** Rejects as `append` does without the permission. Call it when `mayAppend` has said no. */
+  refuseAppend(log: string): Promise<void>;
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
   append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
   /** False before active version 3, when `appendOnce` rejects with UNSUPPORTED_FEATURE. */
