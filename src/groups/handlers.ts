@@ -5,11 +5,12 @@ import { JOBS_VERSION } from '../node/active-version.ts';
 import { RoomFor } from '../replica/context.ts';
 import { GroupChangeType } from '../replica/modules/group-changes.ts';
 import { GROUPS } from '../replica/modules/groups.ts';
+import type { Client } from '../serve/client.ts';
 import type { Action } from '../serve/policy.ts';
 import type { Handlers } from '../serve/service.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode, FieldError } from '../wire/errors.ts';
 import { FEATURE_JOBS } from '../wire/features.ts';
 import {
   alterGroupRequest,
@@ -45,16 +46,12 @@ export function groupHandlers(groups: GroupService): Handlers {
     codec: Codec<Fields>,
     action: Action,
     handle: (request: GroupRequest<Fields>) => void,
-    needOf: (fields: Fields) => VersionNeed = () => A_GROUP,
+    needOf: (fields: Fields, client: Client) => VersionNeed = () => A_GROUP,
   ): void {
     handlers[op] = (_service, client, id, payload) => {
       // Tokens and the log_uid are views, and the payload is valid only during this call.
       const fields = codec.read(new Reader(Buffer.from(payload.rest())));
-      const need = needOf(fields);
-      if (op === Op.SETTLE && need !== A_GROUP && client.session.lacksFeature?.(FEATURE_JOBS)) {
-        const message = 'the action SNOOZE needs the feature "jobs": offer it in HELLO';
-        return client.fail(id, op, ErrorCode.INVALID_ARGUMENT, { message, field: 'action' });
-      }
+      const need = needOf(fields, client);
       const request = new GroupRequest(groups, client, id, { op, codec, action, need }, fields);
       if (request.mayGoOn()) handle(request);
     };
@@ -83,8 +80,12 @@ export function groupHandlers(groups: GroupService): Handlers {
   return handlers;
 }
 
-function needOfSettle({ settlements }: wire.SettleRequest): VersionNeed {
-  return settlements.some(({ action }) => action === Settle.SNOOZE) ? later('snooze') : A_GROUP;
+/** @throws FieldError for a client to which SNOOZE is no action */
+function needOfSettle({ settlements }: wire.SettleRequest, { session }: Client): VersionNeed {
+  if (!settlements.some(({ action }) => action === Settle.SNOOZE)) return A_GROUP;
+  if (!session.lacksFeature?.(FEATURE_JOBS)) return later('snooze');
+  const message = 'the action SNOOZE needs the feature "jobs": offer it in HELLO';
+  throw new FieldError('action', ErrorCode.INVALID_ARGUMENT, { message });
 }
 
 function needOfExtend({ leaseMs }: wire.ExtendRequest): VersionNeed {
