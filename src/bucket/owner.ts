@@ -150,18 +150,6 @@ export class BucketOwner {
     await this.#running?.tidier.writeLast();
   }
 
-  /**
-   * After the node has stopped: removes every log from the bucket, and deletes all objects but the fences and an
-   * empty base. False if that was not finished; a later owner finds all logs or none, and may repeat it.
-   */
-  async erase(): Promise<boolean> {
-    for (const uid of [...this.#tracker.logs.keys()]) this.#tracker.changed(uid, null);
-    await this.flush();
-    const tidier = this.#running?.tidier;
-    await tidier?.writeLast(true);
-    return !this.#tracker.hasEnded && tidier !== undefined && tidier.sweepAll().catch(falseUnlessFault);
-  }
-
   /** Stops all requests. Writes that wait for the bucket fail, and their outcome is unknown. */
   end(reason = STOPPING): void {
     this.#tracker.end(reason);
@@ -283,9 +271,4 @@ async function takeFilled(ports: BucketPorts): Promise<Inventory> {
 
 function unlessEnded(error: unknown): void {
   if (!(error instanceof ProtocolError)) throw error;
-}
-
-function falseUnlessFault(error: unknown): false {
-  if (!(error instanceof StoreError || error instanceof EndedError)) throw error;
-  return false;
 }

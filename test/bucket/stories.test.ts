@@ -169,17 +169,4 @@ test('any flipped bit in an object that is needed ends a start by its name, and 
   await story.finish(append(owner, LOG, 'goes on'));
 });
 
-test('erasing leaves the fences and an empty base', async () => {
-  const story = new Story(SEED);
-  await story.finish(append(await story.start(), LOG, 'secret'));
-  const { node, owner } = await story.start();
-  await story.finish(node.stop());
-  assert.is(await story.finish(owner!.erase()), true);
-  assert.equal(
-    story.store.keys().map((key) => key.split('/')[0]),
-    ['bases', 'packs', 'packs'],
-  );
-  assert.equal((await story.start()).node.directory.list(''), []);
-});
-
 test.run();

@@ -111,23 +111,16 @@ export class Tidier {
   }
 
   /** Writes a base of all that is shipped, unless there is one. Resolves also if that has failed. */
-  async writeLast(isForced = false): Promise<void> {
+  async writeLast(): Promise<void> {
     while (this.#isBusy) await this.#jobEnded.wait();
     const { ledger, tracker } = this.#parts;
     const isCovered = ledger.momentNumber <= (this.base?.number ?? 0);
-    if ((isCovered && !isForced) || tracker.hasEnded || this.time === null) return;
+    if (isCovered || tracker.hasEnded || this.time === null) return;
     this.#isWanted = true;
     this.#retryAtMs = -Infinity;
     const ended = this.#jobEnded.wait();
     this.onWork();
     await ended;
-  }
-
-  /** Deletes at once what the last base has replaced. False if that is not all. Rejects with StoreError. */
-  async sweepAll(): Promise<boolean> {
-    while (this.#isBusy) await this.#jobEnded.wait();
-    const own = this.#confirmed;
-    return own !== null && own.number >= this.#parts.ledger.momentNumber && this.#sweeper.sweep(own, 0);
   }
 
   end(): void {
