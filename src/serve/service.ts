@@ -289,11 +289,12 @@ export class NodeService implements Service, LogService {
   withLog(client: Client, op: Op, id: number, name: string, uid: Buffer | undefined, action: Action, then: WithLog): void {
     const slot = this.findHere(client, op, id, name, uid, action);
     if (slot === null) return;
-    const task = new ServiceTask(client, op, id, this.deadline(), (replica, self) => {
-      if (action !== 'consume' || this.#mayConsumeSource(client, op, id, replica)) then(replica, self);
-    });
-    if (slot.replica !== null) return task.run(slot.replica);
-    this.parts.opener.whenOpen(slot, task);
+    const goOn: WithLog = (replica, request) => {
+      if (action !== 'consume' || this.#mayConsumeSource(client, op, id, replica)) then(replica, request);
+    };
+    const deadlineMs = this.deadline();
+    if (slot.replica !== null) return goOn(slot.replica, { deadlineMs, extraCredit: 0 });
+    this.parts.opener.whenOpen(slot, new ServiceTask(client, op, id, deadlineMs, goOn));
   }
 
   /** Dead letters are records of their source, so reading them takes the right to consume both logs. */

@@ -9,7 +9,7 @@ import { Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
 
 /** Goes on with a request once its log is open. */
-export type WithLog = (log: LogReplica, request: ServiceTask) => void;
+export type WithLog = (log: LogReplica, request: Pick<ServiceTask, 'deadlineMs' | 'extraCredit'>) => void;
 
 /**
  * A request that waits for its log or the catalog. It is answered once: by the result, its deadline or CANCEL,
