@@ -121,7 +121,8 @@ abstract class Claim implements Fetching, Waiting {
     // Who has closed its side of the connection could not settle them.
     const isWanted = !gone && !session.dead;
     const timeoutMs = session.lacksFeature?.(FEATURE_JOBS) ? undefined : answer.timeoutMs;
-    const sent = { ...answer, timeoutMs, records: isWanted ? answer.records : [] };
+    const { leaseMs, maxAttempts, backlog, records } = answer;
+    const sent = { leaseMs, maxAttempts, backlog, records: isWanted ? records : [], timeoutMs };
     session.reply(this.id, Op.CLAIM, (w) => claimResponse.write(w, sent));
     return isWanted;
   }

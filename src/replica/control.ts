@@ -91,7 +91,7 @@ export type Control =
 
 /** The body of a control batch; `buildControlBatch` of wire/batch.ts puts the header before it. */
 export function encodeControl(control: Control): Buffer {
-  const w = new Writer(64);
+  const w = new Writer();
   w.u8(control.type);
   w.u8(0);
   switch (control.type) {
@@ -136,7 +136,7 @@ export function encodeControl(control: Control): Buffer {
     default:
       return unreachable(control);
   }
-  return w.copy();
+  return w.view();
 }
 
 /**

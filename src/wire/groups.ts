@@ -1,12 +1,12 @@
 // Groups on the wire: workers share the records of a log. Requests and answers, the token of a claim, and
 // the settings with their defaults and limits. All of these requests are answered by the log's leader.
+import type { Codec } from './bytes.ts';
 import { readU32, readU64, writeU32, writeU64 } from './bytes.ts';
 import { crc32 } from './checksum.ts';
 import type { Field, Values } from './layout.ts';
 import {
   answer,
   answerFlags,
-  bytes,
   checked,
   flags,
   id16,
@@ -333,19 +333,40 @@ export const CLAIMED_ALONE = 1;
 /** It comes from the dead-letter log. */
 export const CLAIMED_RETRIED = 2;
 
-export type ClaimedRecord = Values<typeof claimedRecord>;
-const claimedRecord = struct({
-  token,
-  offset: u64,
-  appendTime: u64,
+export interface ClaimedRecord {
+  token: Buffer;
+  offset: number;
+  appendTime: number;
   /** 0 for one from the dead-letter log. */
-  term: u64,
+  term: number;
   /** From 1. */
-  attempt: u16,
-  flags: answerFlags(CLAIMED_ALONE | CLAIMED_RETRIED),
+  attempt: number;
+  flags: number;
   /** One record as it lies in an uncompressed batch, with its length: see `contentOf`. */
-  record: bytes,
-});
+  record: Buffer;
+}
+
+/** Not a `struct`, nor is a settlement: these come once for each job, and a table takes several times as long. */
+const claimedRecord: Codec<ClaimedRecord> = {
+  write(w, claimed) {
+    w.raw(claimed.token);
+    w.u64(claimed.offset);
+    w.u64(claimed.appendTime);
+    w.u64(claimed.term);
+    w.u16(claimed.attempt);
+    w.u8(claimed.flags);
+    w.bytes(claimed.record);
+  },
+  read: (r) => ({
+    token: r.raw(TOKEN_SIZE, 'token'),
+    offset: r.u64('offset'),
+    appendTime: r.u64('append_time'),
+    term: r.u64('term'),
+    attempt: r.u16('attempt'),
+    flags: r.u8('flags') & (CLAIMED_ALONE | CLAIMED_RETRIED),
+    record: r.bytes('record'),
+  }),
+};
 
 /** Bytes of a claimed record besides `record`. */
 export const CLAIMED_OVERHEAD_SIZE = TOKEN_SIZE + 3 * 8 + 2 + 1 + 4;
@@ -412,17 +433,34 @@ export const Outcome = {
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 
-export type Settlement = Values<typeof settlement>;
-const settlement = struct({
-  token,
-  action: oneOf(...Object.values(Settle)),
+export interface Settlement {
+  token: Buffer;
+  action: Settle;
   /** AGAIN and SNOOZE. NONE = the group's, which for AGAIN doubles with each attempt. */
-  delayMs: checked(u64OrNone, (ms) =>
-    ms <= DELAY_MS_MAX ? null : { message: `a delay is at most ${DELAY_MS_MAX} ms`, limit: DELAY_MS_MAX },
-  ),
+  delayMs: number;
   /** AGAIN and DEAD: why. The last one goes into the dead letter. */
-  error: str,
-});
+  error: string;
+}
+
+const settleAction = oneOf(...Object.values(Settle));
+const settleDelay = checked(u64OrNone, (ms) =>
+  ms <= DELAY_MS_MAX ? null : { message: `a delay is at most ${DELAY_MS_MAX} ms`, limit: DELAY_MS_MAX },
+);
+
+const settlement: Codec<Settlement> = {
+  write(w, { token, action, delayMs, error }) {
+    w.raw(token);
+    w.u8(action);
+    w.u64(delayMs);
+    w.str(error);
+  },
+  read: (r) => ({
+    token: r.raw(TOKEN_SIZE, 'token'),
+    action: settleAction.read(r, 'action', {}),
+    delayMs: settleDelay.read(r, 'delay_ms', {}),
+    error: r.str('error'),
+  }),
+};
 
 export type SettleRequest = Values<typeof settleRequest>;
 /** Safe to repeat. A SETTLE and a CLAIM that are sent together share one entry and one sync. */
