@@ -6,7 +6,7 @@
 import { createRequire } from 'node:module';
 import { startNode } from './nodes.mjs';
 import { cpuMicroseconds, PRODUCE, product } from './processes.mjs';
-import { begin, inTurns, report } from './rounds.mjs';
+import { begin, inTurns, report, warmUp } from './rounds.mjs';
 import { clusters, singleNodes } from './systems.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
@@ -15,6 +15,7 @@ const CASES = {
   three: () => compare('three', clusters),
   cost: costCase,
 };
+const JOBS = 100_000;
 const HOUR_MS = 3_600_000;
 
 const { values, wanted, processes, rounds, runMs } = begin('groups', Object.keys(CASES), ['redis', 'nats']);
@@ -22,7 +23,7 @@ for (const name of wanted) await CASES[name]();
 
 async function compare(layout, start) {
   const systems = await start(processes, values);
-  const jobs = values.quick ? 10_000 : 100_000;
+  const jobs = values.quick ? JOBS / 10 : JOBS;
   const run = async (system, options) => {
     const { kind, task = options.task } = system;
     const where = { kind, ports: await system.ports() };
@@ -31,6 +32,7 @@ async function compare(layout, start) {
     return sample;
   };
   for (const system of systems) await run(system, { task: 'fill' });
+  for (const system of systems) await run(system, { task: 'drain', ...warmUp(jobs / JOBS) });
   const sides = [...systems, { ...systems[0], label: 'sidelog, through client.work()', task: 'work' }];
   for (const limit of [100, 1]) {
     const drain = (side) => run(side, { task: 'drain', limit });

@@ -30,6 +30,14 @@ export function begin(name, cases, programs = []) {
 }
 
 /**
+ * The options of a `drain` that every system gets before jobs are timed. V8 compiles during the first ten thousand
+ * claims or so, which would be most of the processor time. `share` is less than 1 in a quick run.
+ */
+export function warmUp(share) {
+  return { limit: 1, jobs: 12_000 * share, runMs: 60_000 };
+}
+
+/**
  * Lets the sides take turns, so that a change in the machine's speed meets all of them. Resolves with each
  * side's label and samples, without those of the `warmRounds` that come first.
  */

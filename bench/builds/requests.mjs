@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fill, HTTP, requestOf } from '../http.mjs';
 import { startNode } from '../nodes.mjs';
 import { cpuMicroseconds, here, PRODUCE } from '../processes.mjs';
+import { warmUp } from '../rounds.mjs';
 import { startRedis } from '../systems.mjs';
 
 const JOBS = 100_000;
@@ -66,7 +67,7 @@ function appendCase(title, shape, count) {
 
 /** `tasks` are those of queues/client.mjs. `work` goes through the client library of the server's own build. */
 function jobCase(title, limit, tasks) {
-  const run = ({ processes, share }, { kind, port, build }, task) =>
+  const run = ({ processes, share }, { kind, port, build }, task, more = {}) =>
     processes.client('queues/client.mjs', {
       kind,
       ports: [port],
@@ -75,6 +76,7 @@ function jobCase(title, limit, tasks) {
       limit,
       jobs: JOBS * share,
       runMs: RUN_MS,
+      ...more,
     });
   const measure = async (tools, server, task) => {
     const { rps, done, p50ms, cpuUs } = await metered(server, () => run(tools, server, task));
@@ -83,6 +85,7 @@ function jobCase(title, limit, tasks) {
   const sides = async (builds, tools) => {
     const all = await servers(builds, tools);
     for (const server of all) await run(tools, server, 'fill');
+    for (const server of all) await run(tools, server, 'drain', warmUp(tools.share));
     const side = (server, task) => ({ ...server, measure: () => measure(tools, server, task) });
     const ofLibrary = (server) => ({
       ...side(server, 'work'),
@@ -92,8 +95,7 @@ function jobCase(title, limit, tasks) {
     const ours = tasks.includes('work') ? all.filter(({ kind }) => kind === 'sidelog') : [];
     return [...all.map((server) => side(server, tasks[0])), ...ours.map(ofLibrary)];
   };
-  // V8 compiles for the first ten thousand claims or so, which would be most of the processor time.
-  return { title, sides, warmRounds: 8 };
+  return { title, sides, warmRounds: 3 };
 }
 
 function httpCase(shape, count) {
