@@ -102,6 +102,14 @@ function escapeBeyondAscii(path) {
   writeFileSync(path, readFileSync(path, 'utf8').replace(/[\u0080-\uffff]/g, escaped));
 }
 
+/** The package's command. */
+async function buildLauncher() {
+  const outfile = 'dist/launcher.cjs';
+  const banner = { js: '#!/usr/bin/env node' };
+  await build({ ...common, entryPoints: ['src/launcher.ts'], outfile, format: 'cjs', banner });
+  chmodSync(outfile, 0o755);
+}
+
 /** For bundlers that write ES modules: they cannot take in a CommonJS file that requires Node's modules. */
 async function buildClientModule() {
   await build({
@@ -126,6 +134,7 @@ function buildDeclarations() {
 }
 
 await buildProgram();
+await buildLauncher();
 if (process.argv.includes('--all')) {
   await buildConformance();
   await buildClientModule();

@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { Access, openAccessFiles } from './access/access.ts';
 import { Audit } from './access/audit.ts';
-import { ACTIVE_VERSION_MAX } from './catalog/catalog.ts';
-import { tlsPaths, tlsSource } from './access/certificate.ts';
+import { ACTIVE_VERSION_MAX } from './catalog/types.ts';
+import type { TlsFiles } from './access/certificate.ts';
 import { ForwardCertificates } from './access/forward-certificates.ts';
 import { readClusterSecret } from './access/secret.ts';
 import { hostNodeName, SettingError } from './start/config.ts';
@@ -57,8 +57,7 @@ const FORWARDS_BEGIN_MS = 5_000;
 /** Starts a sidecar. Rejects with an error whose message is for the operator. */
 export async function startSidecar(given: Settings, logger: Logger, seat?: PoolSeat): Promise<Sidecar> {
   checkPlatform();
-  const paths = tlsPaths(given);
-  const tls = paths === null ? null : await Watched.open(tlsSource(paths), logger);
+  const tls = await openTls(given, logger);
   const settings = withNodeName(given, tls?.value.nodeName ?? '');
   const files = await openAccessFiles(settings, logger);
   const { clients = [], nodes = [] } = tls?.value.trust ?? {};
@@ -88,6 +87,13 @@ export async function startSidecar(given: Settings, logger: Logger, seat?: PoolS
     await lock.release();
     throw error;
   }
+}
+
+/** Null without TLS. */
+async function openTls(settings: Settings, logger: Logger): Promise<Watched<TlsFiles> | null> {
+  if (settings.tlsCert === null && settings.tlsDir === null) return null;
+  const { tlsPaths, tlsSource } = await import('./access/certificate.ts');
+  return Watched.open(tlsSource(tlsPaths(settings)), logger);
 }
 
 /** How the node gets its bucket, once the data directory is locked. */

@@ -3,7 +3,7 @@
 //
 // The file is opened for each write, so it may be rotated at any time. Lines are bounded: what repeats within a minute is
 // counted, and what the disk cannot take is left out and counted.
-import { appendFile } from 'node:fs/promises';
+import { promises as fs } from 'node:fs';
 import type { Logger } from '../text/logger.ts';
 import type { Judged } from '../serve/service.ts';
 import { opName } from '../wire/ops.ts';
@@ -75,7 +75,7 @@ export class Audit {
       const lines = this.#waiting;
       this.#waiting = [];
       try {
-        await appendFile(path, lines.join(''), { mode: 0o600 });
+        await fs.appendFile(path, lines.join(''), { mode: 0o600 });
       } catch (error) {
         this.#lost += lines.length;
         this.#logger.log('error', 'audit log not written', { file: path, reason: (error as Error).message, lines: this.#lost });

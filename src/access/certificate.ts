@@ -7,9 +7,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
-import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
 import { decodeText, encodingOf } from '../text/lines.ts';
-import type { Logger } from '../text/logger.ts';
 import { asTrustAnchor } from '../tls/chain.ts';
 import { fromPem, pem } from '../tls/der.ts';
 import { findTlsFiles } from '../tls/folder.ts';
@@ -19,6 +17,8 @@ import { readRevocationLists } from '../tls/revocation.ts';
 import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
 import { nameKey, partsOf } from '../tls/x509.ts';
 import type { Source } from '../start/watched.ts';
+import { isoTime } from './expiry-watch.ts';
+import { readSettingFile } from './setting-file.ts';
 
 export interface TlsFiles extends TlsIdentity {
   /** Unix ms between which the certificate is valid. */
@@ -45,9 +45,8 @@ interface Place {
 }
 export type TlsPaths = { readonly [File in TlsFile]: Place | null };
 
-/** Where the files are; null without TLS. Throws SettingError when --tls-dir lacks one. */
-export function tlsPaths({ tlsCert, tlsKey, tlsDir, clientCa, clusterCa, crl }: Settings): TlsPaths | null {
-  if (tlsCert === null && tlsDir === null) return null;
+/** Where the files are, given --tls-cert or --tls-dir. Throws SettingError when --tls-dir lacks one. */
+export function tlsPaths({ tlsCert, tlsKey, tlsDir, clientCa, clusterCa, crl }: Settings): TlsPaths {
   const found = tlsDir === null ? { ca: null, cert: null, key: null } : findTlsFiles(tlsDir, 'server');
   const place = (flag: string, given: string | null, inFolder: string | null): Place | null => {
     if (given !== null) return { flag, path: given };
@@ -121,40 +120,6 @@ function isValid({ beginsMs, expiresMs }: TlsFiles, nowMs: number): boolean {
   return beginsMs <= nowMs && nowMs <= expiresMs;
 }
 
-function isoTime(ms: number): string {
-  return new Date(ms).toISOString();
-}
-
-const DAY_MS = 86_400_000;
-const SOON_MS = 30 * DAY_MS;
-
-/** Says once a day that the certificate in use ends soon, or has ended. */
-export class ExpiryWatch {
-  #saidMs = -Infinity;
-  #of: object | null = null;
-  readonly #forward: string | undefined;
-
-  /** Without `forward` it is the certificate that the node serves. */
-  constructor(forward?: string) {
-    this.#forward = forward;
-  }
-
-  tick(files: Pick<TlsFiles, 'expiresMs'>, logger: Logger): void {
-    const nowMs = Date.now();
-    if (files.expiresMs - nowMs >= SOON_MS || (files === this.#of && nowMs - this.#saidMs < DAY_MS)) return;
-    this.#of = files;
-    this.#saidMs = nowMs;
-    const until = isoTime(files.expiresMs);
-    const days = Math.floor((files.expiresMs - nowMs) / DAY_MS);
-    const forward = this.#forward;
-    if (files.expiresMs <= nowMs) {
-      if (forward === undefined) logger.log('warn', 'certificate expired', { since: until });
-      else logger.log('warn', 'forward certificate expired', { forward, since: until });
-    } else if (forward === undefined) logger.log('warn', 'certificate expires soon', { days, until });
-    else logger.log('warn', 'forward certificate expires soon', { forward, days, until });
-  }
-}
-
 const named = ({ flag, path }: Place): string => `${flag} ${path}`;
 
 function authoritiesIn(place: Place | null, content: Buffer): X509Certificate[] {
@@ -194,16 +159,5 @@ function attempt<T>(wrong: string, parse: () => T): T {
     return parse();
   } catch (error) {
     throw new SettingError(`${wrong}: ${(error as Error).message}`, { cause: error });
-  }
-}
-
-/** Rejects with SettingError. */
-export async function readSettingFile(
-  flag: string, path: string, sizeMax: number = FILE_SIZE_MAX.pem,
-): Promise<Buffer> {
-  try {
-    return await readInputFile(path, sizeMax);
-  } catch (error) {
-    throw new SettingError(`${flag} ${path}: cannot be read: ${(error as Error).message}`, { cause: error });
   }
 }

@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { Forward } from '../forward/upstream.ts';
 import type { Logger } from '../text/logger.ts';
-import { ExpiryWatch } from './certificate.ts';
+import { ExpiryWatch } from './expiry-watch.ts';
 
 const LOOK_EVERY_MS = 2000;
 

@@ -14,9 +14,6 @@ import * as nodes from './node-rules.ts';
 import { CLUSTER_LOG, holdsName } from './types.ts';
 import type { CatalogLog, CatalogNode, Id } from './types.ts';
 
-/** What this build understands at most, and what a new cluster begins with. */
-export const ACTIVE_VERSION_MAX = 3;
-
 const FORMAT = 1;
 
 export class Catalog {

@@ -107,6 +107,9 @@ export interface CatalogLog {
   readonly deletion: Deletion | null;
 }
 
+/** What this build understands at most, and what a new cluster begins with. */
+export const ACTIVE_VERSION_MAX = 3;
+
 /** The name of the catalog's own log. No client can use it, because names that begin with `$` are the server's. */
 export const CLUSTER_LOG = '$cluster';
 

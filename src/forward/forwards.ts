@@ -23,13 +23,14 @@ import type {
   LetterChoice,
   LetterResult,
 } from './control.ts';
+import type { Engine } from './engine.ts';
 import { ForwardService } from './leader-service.ts';
 import { forwardHandlers } from './handlers.ts';
 import { changeAtLeader, changeLettersAtLeader, listLettersAtLeader } from './leaders.ts';
 import { Change, LetterChange } from './messages.ts';
 import { ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
-import { LogSetup } from './setup.ts';
+import type { LogSetup } from './setup.ts';
 import { StatusCollector } from './status-collector.ts';
 import type { Forward } from './upstream.ts';
 import { waitFor } from './wait.ts';
@@ -39,6 +40,8 @@ export interface ForwardsOptions {
   readonly service: NodeService;
   /** May be empty: the node still answers for positions in the logs that it leads. */
   readonly forwards: readonly Forward[];
+  /** Null only if there are no forwards. */
+  readonly engine: Engine | null;
   /** In [0, 1). */
   readonly random: () => number;
 }
@@ -59,9 +62,9 @@ export class Forwards implements ForwardControl {
 
   /** Must be made before the node's first tick, at which drop-read could act. */
   constructor(options: ForwardsOptions) {
-    const { node, service, forwards, random } = options;
+    const { node, service, forwards, engine, random } = options;
     const logs = service.open(SERVER_IDENTITY);
-    const leaderService = new ForwardService(node, forwards, {
+    const leaderService = new ForwardService(node, forwards, engine, {
       logs,
       deadlines: service.parts.deadlines,
       activeVersion: node.directory.activeVersion,
@@ -74,7 +77,7 @@ export class Forwards implements ForwardControl {
     this.#leaderService = leaderService;
     for (const log of leaderService.logs) {
       const ofLog = this.configured.filter((settings) => settings.log === log);
-      this.#setups.set(log, new LogSetup(service, logs, ofLog));
+      this.#setups.set(log, new engine!.LogSetup(service, logs, ofLog));
     }
     this.#statuses = new StatusCollector(service, logs, leaderService, this.#setups);
     node.context.awaitsPosition = (replica) => leaderService.awaitsPosition(replica);

@@ -6,10 +6,10 @@ import { FORWARDS } from '../replica/modules/forwards.ts';
 import type { ForwardRow } from '../replica/modules/forwards.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { BacklogAges } from './ages.ts';
+import type { Engine } from './engine.ts';
 import { OrphanWarnings, warnOfRename } from './orphans.ts';
 import { ForwardPosition } from './position.ts';
-import { Runner } from './runner.ts';
-import type { RunnerPorts } from './runner.ts';
+import type { Runner, RunnerPorts } from './runner.ts';
 import { leaderStatus, type QuotingStatus } from './status.ts';
 import type { Forward } from './upstream.ts';
 
@@ -37,6 +37,7 @@ class LogTask implements LeaderTask {
 
 export class ForwardService implements LeaderService<LogTask> {
   readonly #node: Node;
+  readonly #engine: Engine | null;
   readonly #ports: RunnerPorts;
   readonly #byLog = new Map<string, Forward[]>();
   readonly #tasks = new Map<LogReplica, LogTask>();
@@ -44,8 +45,9 @@ export class ForwardService implements LeaderService<LogTask> {
   readonly #orphanWarnings = new OrphanWarnings();
   #isFinishing = false;
 
-  constructor(node: Node, forwards: readonly Forward[], ports: RunnerPorts) {
+  constructor(node: Node, forwards: readonly Forward[], engine: Engine | null, ports: RunnerPorts) {
     this.#node = node;
+    this.#engine = engine;
     this.#ports = ports;
     for (const forward of forwards) {
       const { log } = forward.settings;
@@ -74,6 +76,7 @@ export class ForwardService implements LeaderService<LogTask> {
       if (isNew) warnOfRename(replica, settings.name, this.#orphansIn(replica));
     }
     replica.pin();
+    const { Runner } = this.#engine!;
     const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));
     const task = new LogTask(runners, () => {
       this.#tasks.delete(replica);

@@ -10,7 +10,6 @@ import type { AccessRules } from './access.ts';
 import { API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import type { Api } from './api.ts';
 import { HttpError, notNow, unauthorized } from './http-error.ts';
-import { pageDocument } from './live.ts';
 import type { Live } from './live.ts';
 import { isSqsRequest } from './sqs/port.ts';
 
@@ -65,7 +64,7 @@ export interface HttpPorts extends AccessRules, ProbePorts {
   /** Logs over HTTP; null while the node has none. */
   readonly streams: (Pick<Api, 'handle'> & Partial<Pick<Api, 'spool' | 'handleSqs'>>) | null;
   /** The events of the page; missing before there is a node. */
-  readonly live?: Pick<Live, 'watch'>;
+  readonly live?: () => Promise<Pick<Live, 'watch'>>;
   /** Take plaintext from other hosts for streams, as for every client. */
   readonly allowPlaintext: boolean;
 }
@@ -96,8 +95,8 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     if (unknown !== null) return answer(response, 403, `${unknown.message}\n`);
     const refusal = refusalOf(request, ports, false);
     if (refusal !== null) return answer(response, refusal.status, `${refusal.message}\n`);
-    if (path === '/') return answerDocument(response);
-    if (path === '/events') return handleEvents(ports, request, response, () => judge() === null);
+    if (path === '/') return void answerDocument(response);
+    if (path === '/events') return void handleEvents(ports, request, response, () => judge() === null);
     if (path === '/cluster') return answerPage(response, ports, ports.cluster?.status() ?? null);
     if (path === '/members') return answerPage(response, ports, ports.gossip && { members: ports.gossip.members() });
     if (path === '/status') return answerPage(response, ports, ports.status());
@@ -165,16 +164,19 @@ function answerPage(response: ServerResponse, { notReady }: ProbePorts, page: un
   void Promise.resolve(page).then((known) => answer(response, 200, `${JSON.stringify(known)}\n`, 'application/json'));
 }
 
-function answerDocument(response: ServerResponse): void {
-  const { html, policy } = pageDocument();
+async function answerDocument(response: ServerResponse): Promise<void> {
+  const { html, policy } = (await import('./live.ts')).pageDocument();
   response.setHeader('Content-Security-Policy', policy);
   answer(response, 200, html, 'text/html; charset=utf-8');
 }
 
-function handleEvents(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, maySee: () => boolean): void {
+async function handleEvents(
+  ports: HttpPorts, request: IncomingMessage, response: ServerResponse, maySee: () => boolean,
+): Promise<void> {
   if (ports.live === undefined) return answerPage(response, ports, null);
   const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
-  if (!ports.live.watch(request, response, maySee, isTrusted)) answer(response, 503, 'too many watch this node: close a page\n');
+  const live = await ports.live();
+  if (!live.watch(request, response, maySee, isTrusted)) answer(response, 503, 'too many watch this node: close a page\n');
 }
 
 function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {

@@ -4,7 +4,7 @@ import type { BucketStatus } from '../bucket/status.ts';
 import type { Settings } from '../start/config.ts';
 import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
-import { damageIn } from '../node/cluster/inspector.ts';
+import { damageIn } from '../node/known-damage.ts';
 import type { LogSlot } from '../node/opener.ts';
 import type { SenderStats } from '../node/sender-watch.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';

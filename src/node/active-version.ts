@@ -3,7 +3,7 @@
 // (cluster/version.ts).
 //
 // Invariant: `current` is on disk before it is seen, so no entry is written that an admitted build cannot read.
-import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import { DiskError, isShortage } from '../index/disk.ts';
 import { withOffsite } from '../replica/offsite.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';

@@ -7,7 +7,7 @@
 import { DiskError, isShortage, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { crc32 } from '../wire/checksum.ts';
-import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
 import { BALLAST_PATH } from './space.ts';

@@ -8,7 +8,7 @@ import type { Disk } from '../index/disk.ts';
 import { PeerWatch } from '../peers/watch.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import type { Transport } from '../raft/driver/ports.ts';
-import { ACTIVE_VERSION_MAX } from '../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import type { NodeFacts, NodeRole } from '../catalog/types.ts';
 import type { PlanSettings } from '../catalog/plan.ts';
 import type { Load, PeerNode } from '../peers/peers.ts';

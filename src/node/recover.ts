@@ -4,7 +4,8 @@
 // Invariants: no record of this node is removed. Each log gets another log_uid and the node another cluster, so clients
 // hear LOG_CHANGED instead of reading another history under the old one, and replicas elsewhere never count again. After a
 // crash the node does not start before this was repeated.
-import { ACTIVE_VERSION_MAX, Catalog } from '../catalog/catalog.ts';
+import { Catalog } from '../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';

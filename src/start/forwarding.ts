@@ -13,7 +13,8 @@ export async function attachForwards(
   service: NodeService,
   configured: readonly Forward[],
 ): Promise<Forwards> {
-  const forwards = new Forwards({ node, service, forwards: configured, random: Math.random });
+  const engine = configured.length === 0 ? null : (await import('../forward/engine.ts')).ENGINE;
+  const forwards = new Forwards({ node, service, forwards: configured, engine, random: Math.random });
   const { conflict } = forwards;
   if (conflict !== '') {
     forwards.stop();

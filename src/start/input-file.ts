@@ -1,7 +1,6 @@
 // Reads the files that settings and options name. Whatever a path leads to (a disk image, /dev/zero, a pipe
 // that nobody writes to), reading ends within a limit of size and of time.
-import { closeSync, constants, fstatSync, openSync, readSync, type Stats } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { closeSync, constants, fstatSync, openSync, promises, readSync, type Stats } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { exactDuration, exactSize } from '../text/units.ts';
 
@@ -26,7 +25,7 @@ const FLAGS = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0);
 
 /** Rejects with an error of the file system, or with RangeError beyond a limit. */
 export async function readInputFile(path: string, sizeMax: number, waitMs = PIPE_WAIT_MS): Promise<Buffer> {
-  const file = await open(path, FLAGS);
+  const file = await promises.open(path, FLAGS);
   try {
     const content = new Content(await file.stat(), sizeMax, waitMs);
     while (!content.isComplete) {

@@ -2,7 +2,6 @@
 // (sidecar.ts) and for one that still waits for its cluster (joining.ts).
 import type { TlsFiles } from '../access/certificate.ts';
 import type { Channel, LinkHost, PeerLink } from '../peers/link.ts';
-import { asTrustAnchor } from '../tls/chain.ts';
 import type { Connection } from '../tls/connection.ts';
 import type { Turn } from '../tls/turn.ts';
 import { parseAddress } from '../text/units.ts';
@@ -25,7 +24,7 @@ type Connected = (host: LinkHost, channel: Channel) => PeerLink;
 export function dialer({ tls }: PeerTrust, turn: Turn, channelOf: (connection: Connection) => Channel) {
   return (address: string, attempt: number, connected: Connected, failed: (why: string) => void): void => {
     const files = tls?.value ?? null;
-    const authorities = files?.trust.nodes.map(asTrustAnchor) ?? [];
+    const authorities = files?.trust.nodeAuthorities ?? [];
     const options = { address: parseAddress(address), attempt, tls: files, authorities };
     const ports = { turn, monotonicMs: () => performance.now(), closed: () => {} };
     const begin = (connection: Connection): PeerLink => connected(connection, channelOf(connection));

@@ -4,7 +4,7 @@
 // synced and closed.
 import type { Server as HttpServer } from 'node:http';
 import type { Access } from '../access/access.ts';
-import { ExpiryWatch } from '../access/certificate.ts';
+import { ExpiryWatch } from '../access/expiry-watch.ts';
 import type { ForwardCertificates } from '../access/forward-certificates.ts';
 import type { TlsFiles } from '../access/certificate.ts';
 import type { Settings } from '../start/config.ts';
@@ -16,7 +16,7 @@ import type { ApiPorts } from '../http/call.ts';
 import { HttpDeadlines } from '../http/deadlines.ts';
 import { createHttpHandler } from '../http/handler.ts';
 import type { HttpPorts } from '../http/handler.ts';
-import { Live } from '../http/live.ts';
+import type { Live } from '../http/live.ts';
 import type { ProbePort } from '../http/probe-port.ts';
 import { nodeStatus } from '../http/status.ts';
 import type { SidecarFacts, Status } from '../http/status.ts';
@@ -148,6 +148,7 @@ export class RunningSidecar implements Sidecar {
   #peerConnections: readonly Connection[] = [];
   /** Where it listens. */
   #address = '';
+  #live: Promise<Live> | null = null;
   #ticker: Ticker | null = null;
   #stopping = false;
   #wasRetired = false;
@@ -187,7 +188,7 @@ export class RunningSidecar implements Sidecar {
           cluster: parts.node.cluster,
           gossip: parts.gossip,
           streams: this.#streams,
-          live: new Live(streamPorts, () => this.#facts()),
+          live: () => (this.#live ??= this.#loadLive(streamPorts)),
         },
         tls,
       ),
@@ -197,6 +198,11 @@ export class RunningSidecar implements Sidecar {
     access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
     if (tls !== null) tls.onChange = (renewed) => this.#tlsRenewed(renewed);
+  }
+
+  async #loadLive(ports: ApiPorts): Promise<Live> {
+    const { Live } = await import('../http/live.ts');
+    return new Live(ports, () => this.#facts());
   }
 
   #createListener(): Listener {

@@ -2,7 +2,8 @@
 // commands give equal bytes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ACTIVE_VERSION_MAX, Catalog } from '../../src/catalog/catalog.ts';
+import { Catalog } from '../../src/catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../../src/catalog/types.ts';
 import { encodeCommand } from '../../src/catalog/commands.ts';
 import type { Command, Outcome } from '../../src/catalog/commands.ts';
 import { joinCommand, replicationShown } from '../../src/catalog/placement.ts';

@@ -1,4 +1,5 @@
 // A node with forwards on a simulated disk and clock, and upstreams that a test can script.
+import { ENGINE } from '../../src/forward/engine.ts';
 import { Forwards } from '../../src/forward/forwards.ts';
 import { FORWARD_DEFAULTS } from '../../src/forward/settings.ts';
 import { SERVER_IDENTITY } from '../../src/serve/policy.ts';
@@ -114,7 +115,7 @@ export class Edge extends Site {
     const { node, service } = this.world;
     this.#configured = configured;
     this.neighbors = configured.flatMap(({ upstream }) => upstream.site ?? []);
-    this.forwards = new Forwards({ node, service, forwards: configured, random: () => 0 });
+    this.forwards = new Forwards({ node, service, forwards: configured, engine: ENGINE, random: () => 0 });
     await this.run(this.forwards.begin());
     await this.advance(1000);
   }

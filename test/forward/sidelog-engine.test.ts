@@ -2,6 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ENGINE } from '../../src/forward/engine.ts';
 import { Forwards } from '../../src/forward/forwards.ts';
 import { BatchBuilder, batchCompression, buildBatch } from '../../src/wire/batch.ts';
 import { Prng, testSeed } from '../support/prng.ts';
@@ -215,7 +216,13 @@ test('two logs that are forwarded to each other do not copy a record for ever', 
   const first = await Edge.start([forwardTo(toSecond)], {}, keeping);
   toFirst.world = first.world;
   const { node, service } = toSecond.world;
-  const second = new Forwards({ node, service, forwards: [forwardTo(toFirst)], random: () => 0 });
+  const second = new Forwards({
+    node,
+    service,
+    forwards: [forwardTo(toFirst)],
+    engine: ENGINE,
+    random: () => 0,
+  });
   await toSecond.advance(1000);
   await first.settle();
   await first.produce(['a']);

@@ -189,7 +189,9 @@ test('the text format escapes labels and counts histograms up', () => {
 });
 
 test('the page and its events are guarded like the rest, and plaintext from afar gets no records', async () => {
-  const live: HttpPorts['live'] = { watch: (_request, response, _maySee, isTrusted) => response.end(`records: ${isTrusted}`).writableEnded };
+  const live: HttpPorts['live'] = async () => ({
+    watch: (_request, response, _maySee, isTrusted) => response.end(`records: ${isTrusted}`).writableEnded,
+  });
   for (const path of ['/', '/events']) {
     await withHandler({ live }, async (ask) => {
       const answers = [await ask(path), await ask(path, {}, 'POST'), await ask(path, { host: 'evil.example' }), await ask(path, { origin: 'https://evil.example' })];

@@ -13,8 +13,16 @@ test.after.each(endAll);
 
 /** Each is the beginning of paths below src/, or one of Node's modules. */
 const SERVER = ['sidecar.ts', 'node/', 'replica/', 'raft/', 'serve/', 'groups/', 'forward/'];
-const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/cluster.ts', 'catalog/plan.ts'];
-const FORWARDS = ['upstream/', 'start/forwards/build.ts', 'client/client.ts'];
+const CLUSTER = ['membership/', 'peers/peers.ts', 'node/cluster/own-catalog.ts', 'catalog/catalog.ts'];
+const TLS = ['node:tls', 'access/certificate.ts', 'tls/trust.ts', 'tls/x509.ts', 'tls/der.ts'];
+const FORWARDS = [
+  'upstream/',
+  'start/forwards/build.ts',
+  'client/client.ts',
+  'forward/runner.ts',
+  'forward/setup.ts',
+  'forward/http-sender.ts',
+];
 const BUCKET = ['bucket/', 's3/', 'wiring/bucket.ts'];
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/', 'sqs/'];
 const SCHEDULES = ['schedule/leader.ts', 'schedule/core/'];
@@ -64,7 +72,7 @@ test('an app that imports the client loads no server and no command', () => {
   checkAbsent(watch.loaded(), [...SERVER, 'cli/']);
 });
 
-test('a plain server that is probed loads no cluster, TLS, upstream, client or route', async () => {
+test('a plain server that is probed loads no cluster, TLS, upstream, client, page or route', async () => {
   const loaded = await loadedByServer('/livez', '/readyz');
   assert.ok(loaded.includes('sidecar.ts') && loaded.includes('node:http'));
   checkAbsent(loaded, [
@@ -75,13 +83,13 @@ test('a plain server that is probed loads no cluster, TLS, upstream, client or r
     ...FEATURE_ROUTES,
     ...OTHER_COMMANDS,
   ]);
-  checkAbsent(loaded, ['node:tls', 'http/routes.ts', 'http/node-metrics.ts']);
+  checkAbsent(loaded, [...TLS, 'http/live', 'http/routes.ts', 'http/node-metrics.ts']);
 });
 
 test('logs over HTTP and metrics load neither the routes of features nor the OpenAPI document', async () => {
   const loaded = await loadedByServer('/v1/logs/default/records', '/metrics', '/status');
   assert.ok(loaded.includes('http/routes.ts'));
-  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, 'node:tls']);
+  checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...TLS, 'http/live']);
 });
 
 test('every command is found by its first word', async () => {
@@ -96,7 +104,7 @@ test('the program is ASCII, so that a process keeps it in one byte for each char
 });
 
 test('no source has what the build would alter: an exported variable, a raw string, an import without names', () => {
-  const altered = /^export (let|var) |String\.raw|^import '/m;
+  const altered = /^export (let|var) |String\.raw|^import ['"]/m;
   assert.equal(
     globSync('src', '.ts').filter((path: string) => altered.test(readFileSync(path, 'utf8'))),
     [],

@@ -120,7 +120,7 @@ const CONSTANTS = [
   ['Connections of nodes', 'peers/peers.ts', 'UNPROVED_MAX'],
   ['Time without a leader', 'replica/group/contact.ts', 'CUT_OFF_MS'],
   ['Wait of a read for a lagging', 'replica/group/contact.ts', 'BEHIND_MS'],
-  ['Certificates in the chain', 'tls/trust.ts', 'CHAIN_LENGTH_MAX'],
+  ['Certificates in the chain', 'tls/shown.ts', 'CHAIN_LENGTH_MAX'],
   ['Gossip packet', 'membership/seal.ts', 'PACKET_SIZE_MAX'],
   ['Gossip keys', 'membership/keyring.ts', 'KEYS_MAX'],
   ['Events that wait', 'start/gossiping.ts', 'COMMANDS_MAX'],

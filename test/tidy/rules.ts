@@ -3,7 +3,7 @@
 
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
-  'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'sqs/',
+  'launcher.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 's3/', 'sqs/',
   'http/', 'page/', 'start/',
   'upstream/', 'tls/', 'client/', 'pool/', 'bucket/', 'forward/', 'schedule/', 'groups/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
@@ -40,7 +40,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
 
 /** The composition root and the commands may import anything below them. */
 export const ROOTS: readonly string[] = [
-  'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 'start/',
+  'launcher.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/', 'start/',
 ];
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */

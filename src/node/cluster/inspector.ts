@@ -7,19 +7,16 @@ import type { FullDisk, ReplicaFault } from '../../catalog/status.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import { explainSetAside, listSetAside } from '../../replica/catch-up/set-aside.ts';
-import { lostBelow } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogFigures } from '../../replica/settings.ts';
-import type { DamageRange } from '../../segment/damage.ts';
 import { ErrorCode } from '../../wire/errors.ts';
+import { damageIn, type Finding } from '../known-damage.ts';
 import type { LogSlot } from '../opener.ts';
 import type { ClusterParts } from './own-catalog.ts';
 import { isLost } from './own-catalog.ts';
 
 /** A replica is current when it has what was committed between one and two such steps ago. */
 const MARK_EVERY_MS = 1_500;
-/** Damaged stretches that are told of one replica. */
-const RANGES_MAX = 16;
 
 /** For how long nodes have been silent, and how long that is tolerated, in milliseconds. */
 export type Silences = Readonly<Record<Id, { readonly silentMs: number; readonly patienceMs: number }>>;
@@ -61,8 +58,6 @@ export interface InspectorOptions extends ClusterParts {
   /** Why this node serves no records of a log, whatever its replica would do; '' = it does. */
   withholds(log: CatalogLog): string;
 }
-
-type Finding = Omit<ReplicaFault, 'uid' | 'replicaId'>;
 
 /** Commit indexes of one term of a leader. */
 interface Marks {
@@ -209,32 +204,4 @@ function stopOf({ failure, lacksFiles, replica }: LogSlot): Finding | null {
   if (replica?.group.core.serving !== 'stopped') return null;
   const { writes, message } = replica.condition;
   return stopped(writes === ErrorCode.LOG_STOPPED ? message : 'it has stopped after a failure');
-}
-
-/** Damage that has been found in an open replica, and records that it lacks at its start. */
-export function damageIn(replica: LogReplica): Finding | null {
-  const { log, logStart, group } = replica;
-  // Also in records that were trimmed: a segment is copied whole, so it is in the way until its file goes.
-  const { damage } = log;
-  const ranges = damage.slice(0, RANGES_MAX).map(indexesOf);
-  const details = damage.slice(0, 1).map(offsetsOf);
-  const readable = lostBelow(replica);
-  if (readable > logStart) {
-    ranges.push([0, log.firstIndex - 1]);
-    details.push(`offsets ${logStart} to ${readable - 1} are missing`);
-  }
-  if (ranges.length === 0 && group.core.serving === 'damaged') {
-    ranges.push([0, 0]);
-    details.push('it needs a new copy');
-  }
-  return ranges.length === 0 ? null : { kind: 'damaged', detail: details.join(', '), ranges };
-}
-
-function indexesOf({ firstIndex, lastIndex }: DamageRange): [number, number] {
-  return [firstIndex, lastIndex < 0 ? Number.MAX_SAFE_INTEGER : Math.max(firstIndex, lastIndex)];
-}
-
-function offsetsOf({ firstOffset, lastOffset, file }: DamageRange): string {
-  if (lastOffset < firstOffset) return `${file} cannot be read at offset ${firstOffset}`;
-  return `offsets ${firstOffset} to ${lastOffset} cannot be read`;
 }

@@ -1,6 +1,6 @@
 // The active version of a node in a cluster. The catalog decides it. Each node also notes it in `node.json`,
 // where an older build finds it before it touches any log.
-import { ACTIVE_VERSION_MAX } from '../../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX } from '../../catalog/types.ts';
 import type { Catalog } from '../../catalog/catalog.ts';
 import { DiskError } from '../../index/disk.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

@@ -2,6 +2,7 @@
 // node or a cluster with faults of its own. Then the faults end, the backlog must drain, and after a power cut
 // of both every record must be accounted for.
 import type { ForwardStatus } from '../../../src/forward/control.ts';
+import { ENGINE } from '../../../src/forward/engine.ts';
 import { Forwards } from '../../../src/forward/forwards.ts';
 import { defaultDeadLetterLog, FORWARD_DEFAULTS } from '../../../src/forward/settings.ts';
 import { FORWARDS } from '../../../src/replica/modules/forwards.ts';
@@ -133,7 +134,13 @@ export class ForwardWorld {
     ];
     const prng = stage.prng.fork();
     const random = () => prng.next32() / 2 ** 32;
-    const forwards = new Forwards({ node: node.node!, service: node.service!, forwards: list, random });
+    const forwards = new Forwards({
+      node: node.node!,
+      service: node.service!,
+      forwards: list,
+      engine: ENGINE,
+      random,
+    });
     this.#engines.get(node)?.toHub.close();
     this.#engines.set(node, { forwards, process, toHub });
   }

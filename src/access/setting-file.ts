@@ -1,0 +1,16 @@
+// Reads a file of certificates, tokens or policy, and names its flag if that fails.
+import { SettingError } from '../start/config.ts';
+import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
+
+/** Rejects with SettingError. */
+export async function readSettingFile(
+  flag: string,
+  path: string,
+  sizeMax: number = FILE_SIZE_MAX.pem,
+): Promise<Buffer> {
+  try {
+    return await readInputFile(path, sizeMax);
+  } catch (error) {
+    throw new SettingError(`${flag} ${path}: cannot be read: ${(error as Error).message}`, { cause: error });
+  }
+}

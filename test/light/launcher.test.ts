@@ -1,0 +1,92 @@
+// The npm package's command runs the program, and gives Node a compile cache only in a folder of this user's own.
+import { spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { cleanEnvironment, endAll, serve, temporaryFolder } from '../support/sidecar.ts';
+
+const test = suite('light/launcher');
+test.after.each(endAll);
+
+const { bin, version } = JSON.parse(readFileSync('package.json', 'utf8'));
+const LAUNCHER = resolve(bin.sidelog);
+const OTHER_UID = 12345;
+
+/** Node 20 has no compile cache, so this stands in for it on every Node. */
+const SPY = join(temporaryFolder(), 'spy.cjs');
+writeFileSync(SPY, "require('node:module').enableCompileCache = (folder) => console.error(folder);");
+
+/** The folder that Node is given; '' = none. */
+function cacheWith(env: NodeJS.ProcessEnv): string {
+  const unset = {
+    XDG_CACHE_HOME: undefined,
+    NODE_COMPILE_CACHE: undefined,
+    NODE_DISABLE_COMPILE_CACHE: undefined,
+  };
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['-r', SPY, LAUNCHER, '--version'], {
+    env: { ...cleanEnvironment(), ...unset, ...env },
+    encoding: 'utf8',
+  });
+  assert.equal([status, stdout], [0, `${version}\n`], stderr);
+  return stderr.trim();
+}
+
+function folderWithMode(mode: number, path = temporaryFolder()): string {
+  mkdirSync(path, { recursive: true });
+  chmodSync(path, mode);
+  return realpathSync(path);
+}
+
+test('the cache is made in the conventional place, for this user alone', () => {
+  const [home, cache] = [folderWithMode(0o755), folderWithMode(0o700)];
+  assert.is(cacheWith({ HOME: home, XDG_CACHE_HOME: 'relative' }), join(home, '.cache/sidelog'));
+  assert.is(statSync(join(home, '.cache/sidelog')).mode & 0o777, 0o700);
+  assert.is(cacheWith({ HOME: home, XDG_CACHE_HOME: cache }), join(cache, 'sidelog'));
+});
+
+test('there is none where others can write, also behind a link', () => {
+  const open = folderWithMode(0o777);
+  assert.is(cacheWith({ HOME: open }), '');
+  assert.equal(readdirSync(open), []);
+  const [withShared, withLink] = [folderWithMode(0o700), folderWithMode(0o700)];
+  folderWithMode(0o1777, join(withShared, 'sidelog'));
+  assert.is(cacheWith({ XDG_CACHE_HOME: withShared }), '');
+  symlinkSync(folderWithMode(0o700, join(open, 'own')), join(withLink, 'sidelog'));
+  assert.is(cacheWith({ XDG_CACHE_HOME: withLink }), '');
+});
+
+(process.geteuid!() === 0 ? test : test.skip)("root makes none in another user's home", () => {
+  const home = folderWithMode(0o700);
+  chownSync(home, OTHER_UID, OTHER_UID);
+  assert.is(cacheWith({ HOME: home }), '');
+  assert.equal(readdirSync(home), []);
+});
+
+test("it runs without a home that can be written, and leaves a user's choice to Node", () => {
+  const home = folderWithMode(0o700);
+  assert.is(cacheWith({ HOME: undefined }), '');
+  assert.is(cacheWith({ HOME: SPY }), '');
+  assert.is(cacheWith({ HOME: home, NODE_DISABLE_COMPILE_CACHE: '1' }), '');
+  assert.is(cacheWith({ HOME: home, NODE_COMPILE_CACHE: temporaryFolder() }), '');
+  assert.equal(readdirSync(home), []);
+});
+
+test('a server that it starts has its thread pool, and stops well', async () => {
+  const env = { XDG_CACHE_HOME: temporaryFolder() };
+  const server = await serve({ program: [process.execPath, LAUNCHER], env });
+  assert.is(server.ready.threadPool, 16);
+  assert.is(await server.end(), 0);
+});
+
+test.run();
