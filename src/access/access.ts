@@ -5,7 +5,7 @@
 // local user.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Audit } from './audit.ts';
-import { readSettingFile } from './certificate.ts';
+import { readSettingFile } from './setting-file.ts';
 import type { TlsFiles } from './certificate.ts';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
@@ -20,8 +20,8 @@ import type { Rules } from '../serve/rules.ts';
 import { peerOf } from '../tls/connection.ts';
 import type { Connection } from '../tls/connection.ts';
 import type { Transport } from '../tls/listener.ts';
-import { shownBy } from '../tls/trust.ts';
-import type { Shown } from '../tls/trust.ts';
+import { shownBy } from '../tls/shown.ts';
+import type { Shown } from '../tls/shown.ts';
 import { parseTokens, Tokens } from './tokens.ts';
 import type { Token } from './tokens.ts';
 import { isLoopback } from '../text/units.ts';

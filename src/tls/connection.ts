@@ -7,8 +7,8 @@ import type { ErrorCode } from '../wire/errors.ts';
 import { PREFACE_SIZE } from '../wire/limits.ts';
 import type { ConnectedSession, Identity, SessionHost } from '../wire/session/ports.ts';
 import { isTls } from './node-tls.ts';
-import { shownBy } from './trust.ts';
-import type { Shown } from './trust.ts';
+import { shownBy } from './shown.ts';
+import type { Shown } from './shown.ts';
 import type { Turn } from './turn.ts';
 
 /** Bytes per write to the socket. TLS encrypts on the main thread, so it writes less per turn. */
