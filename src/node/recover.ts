@@ -5,10 +5,9 @@
 // hear LOG_CHANGED instead of reading another history under the old one, and replicas elsewhere never count again. After a
 // crash the node does not start before this was repeated.
 import { Catalog } from '../catalog/catalog.ts';
-import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
-import { CLUSTER_LOG } from '../catalog/types.ts';
+import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ownUid } from './cluster/belonging.ts';
