@@ -184,6 +184,7 @@ export class HttpSender implements Sender {
   /** The records of one request. Those from `end` on came after a restore, and would change its key. */
   async #join(first: SourceRecord, end: number): Promise<SourceRecord[]> {
     const { replica, settings } = this.#parts;
+    const canJoin = this.#upstream.joinsWith(first);
     const taken = [first];
     const last = Math.min(end, first.offset + settings.joinRecords);
     let size = first.value?.length ?? 0;
@@ -196,7 +197,7 @@ export class HttpSender implements Sender {
         break;
       }
       size += record.value?.length ?? 0;
-      if (size > settings.joinBytes || !this.#upstream.canJoin(first, record)) break;
+      if (size > settings.joinBytes || !canJoin(record)) break;
       taken.push(record);
     }
     return taken;

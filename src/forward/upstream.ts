@@ -54,8 +54,8 @@ export const UNSENDABLE = 0;
 
 export interface HttpUpstream {
   readonly kind: 'http';
-  /** Whether `next` may travel in the request that begins with `first`. Asked only if joining is on. */
-  canJoin(first: SourceRecord, next: SourceRecord): boolean;
+  /** Tells which records may travel in the request that begins with `first`. Asked only if joining is on. */
+  joinsWith(first: SourceRecord): (next: SourceRecord) => boolean;
   /** Builds, signs and sends one request. The same delivery gives the same idempotency key. */
   send(delivery: Delivery): Promise<HttpAnswer>;
   /** The idempotency key that `send` gives this delivery. */

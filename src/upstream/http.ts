@@ -80,16 +80,16 @@ export class NodeHttpUpstream implements HttpUpstream {
     this.#connections = new Connections(target);
   }
 
-  canJoin(first: SourceRecord, next: SourceRecord): boolean {
+  joinsWith(first: SourceRecord): (next: SourceRecord) => boolean {
     const { join: format, contentType } = this.#target;
-    if (format === null) return false;
-    const [one, other] = [this.#headOf(first), this.#headOf(next)];
+    if (format === null) return () => false;
     const joining = { format, contentType };
-    return (
-      haveSameHead(one, other) &&
-      isJoinable(one, first.value, joining) &&
-      isJoinable(other, next.value, joining)
-    );
+    const head = this.#headOf(first);
+    if (!isJoinable(head, first.value, joining)) return () => false;
+    return (next) => {
+      const other = this.#headOf(next);
+      return haveSameHead(head, other) && isJoinable(other, next.value, joining);
+    };
   }
 
   keyOf(delivery: Delivery): string {

@@ -35,7 +35,7 @@ test('bodies are joined only if the result says what each of them said', () => {
     [false, { join: 'array' }, record('1', { 'webhook-id': 'k' })],
   ] as const;
   for (const [i, [expected, options, one]] of cases.entries()) {
-    assert.is(upstreamTo(NOWHERE, options).canJoin(one, one), expected, `case ${i}`);
+    assert.is(upstreamTo(NOWHERE, options).joinsWith(one)(one), expected, `case ${i}`);
   }
 });
 
@@ -45,10 +45,10 @@ test('kept headers must be equal in a joined request, and trace headers need not
   const second = record('b', { 'X-Scope-OrgID': 'one', b3: '2' });
   const others = [second, record('b', { 'x-scope-orgid': 'two' }), record('b')];
   assert.equal(
-    others.map((other) => upstream.canJoin(first, other)),
+    others.map((other) => upstream.joinsWith(first)(other)),
     [true, false, false],
   );
-  assert.not.ok(upstream.canJoin(record('b'), first));
+  assert.not.ok(upstream.joinsWith(record('b'))(first));
   await upstream.send(delivery(first, second));
   const { headers } = receiver.requests[0];
   assert.equal([headers['x-scope-orgid'], headers.b3], ['one', undefined]);

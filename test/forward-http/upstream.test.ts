@@ -107,14 +107,14 @@ test('records are joined as lines, as an array, or in a row, and gzip stays one 
     UNSENDABLE,
   );
   const asLines = upstreamTo(receiver.url, { join: 'lines' });
-  assert.ok(asLines.canJoin(record('', json), record('', { ...json, other: '1' })));
+  assert.ok(asLines.joinsWith(record('', json))(record('', { ...json, other: '1' })));
   for (const other of [
     {},
     { ...json, 'http-path': '/a' },
     { ...json, ...packed },
     { ...json, 'ce-id': '1' },
   ]) {
-    assert.not.ok(asLines.canJoin(record('', json), record('', other)));
+    assert.not.ok(asLines.joinsWith(record('', json))(record('', other)));
   }
 });
 

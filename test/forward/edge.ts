@@ -154,8 +154,8 @@ export class Endpoint {
   deliveries = [];
   answer = (_values) => 200;
 
-  canJoin() {
-    return true;
+  joinsWith() {
+    return () => true;
   }
 
   keyOf({ key, keySeed, records }) {
