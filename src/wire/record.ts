@@ -159,7 +159,7 @@ export class RecordReader {
     for (let i = 0; i < count; i++) {
       const nameStart = cursor + 2;
       const nameEnd = this.#sized(cursor, end);
-      if (nameEnd < 0 || !isUtf8(this.buffer.subarray(nameStart, nameEnd))) return -1;
+      if (nameEnd < 0 || !isUtf8Range(this.buffer, nameStart, nameEnd)) return -1;
       cursor = this.#sized(nameEnd, end);
       if (cursor < 0) return -1;
     }
@@ -290,4 +290,10 @@ function shown(value: unknown): string {
   // Not its constructor's name: that may be anything, and throw.
   const kind = Object.prototype.toString.call(value).slice(8, -1);
   return Array.isArray(value) ? 'an array' : kind === 'Object' ? 'an object' : `a value of type ${kind}`;
+}
+
+/** Names are nearly always ASCII, and the native check costs more than looking at them. */
+function isUtf8Range(buffer: Buffer, start: number, end: number): boolean {
+  for (let i = start; i < end; i++) if (buffer[i]! >= 0x80) return isUtf8(buffer.subarray(start, end));
+  return true;
 }
