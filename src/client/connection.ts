@@ -57,6 +57,11 @@ export class Connection {
     this.machine.tick(performance.now());
   }
 
+  /** Writes now what would be written at the end of the turn. */
+  flush(): void {
+    if (this.#isConnected) this.#flush();
+  }
+
   /** Sends GOAWAY and resolves when the connection has ended, after two seconds at the latest. */
   leave(): Promise<void> {
     if (this.#socket.destroyed) return Promise.resolve();

@@ -165,6 +165,11 @@ export class Link {
     this.#clearAttempt();
   }
 
+  /** Writes now what would be written at the end of the turn. */
+  flush(): void {
+    this.#current?.flush();
+  }
+
   /** `machine` is at a node that cannot serve this client: another one is tried, if an address is left. */
   leave(machine: ClientMachine, why: ProtocolError): void {
     const current = this.#current;

@@ -19,11 +19,23 @@ export interface AttemptResult {
 const DONE: AttemptResult = { settlement: { action: Settle.DONE, delayMs: NONE, error: '' } };
 export const NOT_BEGUN: AttemptResult = { settlement: { action: Settle.RELEASE, delayMs: NONE, error: '' } };
 
-/** Never rejects. */
-export async function attempt(handler: JobHandler, lease: Lease): Promise<AttemptResult> {
+/** A promise only if the handler returns one. Never throws or rejects. */
+export function attempt(handler: JobHandler, lease: Lease): AttemptResult | Promise<AttemptResult> {
   if (lease.loss !== null) return NOT_BEGUN;
   try {
     const work = handler(lease.record, lease.job);
+    return isThenable(work) ? resultOfWork(work, lease) : DONE;
+  } catch (error) {
+    return resultOfFailure(error, lease);
+  }
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function';
+}
+
+async function resultOfWork(work: PromiseLike<unknown>, lease: Lease): Promise<AttemptResult> {
+  try {
     if (lease.timeoutAtMs === null) await work;
     else {
       const afterMs = Math.max(0, lease.timeoutAtMs - performance.now());

@@ -47,8 +47,9 @@ export class Source {
     });
   }
 
-  get owesSettlements(): boolean {
-    return this.#settlements.length > 0;
+  /** The number of settlements that are not sent yet. */
+  get owed(): number {
+    return this.#settlements.length;
   }
 
   /** Notes it for the next `sendSettlements`. */

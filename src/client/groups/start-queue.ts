@@ -10,7 +10,10 @@ const SLICES_PER_LEASE = 10;
 export interface StartPorts {
   /** Resolves when the server has been asked whether the lease still holds. Never rejects. */
   confirm(lease: Lease): Promise<void>;
-  start(lease: Lease): void;
+  /** True if the handler has ended already. */
+  start(lease: Lease): boolean;
+  /** None is left to begin. */
+  emptied(): void;
 }
 
 export class StartQueue {
@@ -44,22 +47,27 @@ export class StartQueue {
   async #startAll(): Promise<void> {
     this.#isStarting = true;
     let turnedMs = performance.now();
+    // All answers that were read together get their leases first. Then the workers take turns, each with its own.
+    await nextTurn();
     while (this.size > 0) {
       const lease = this.#leases[this.#next]!;
-      if (performance.now() - turnedMs > Math.min(SLICE_MS_MAX, lease.leaseMs / SLICES_PER_LEASE)) {
+      let nowMs = performance.now();
+      if (nowMs - turnedMs > Math.min(SLICE_MS_MAX, lease.leaseMs / SLICES_PER_LEASE)) {
         // In the first turn the settlements are made, in the second they are written to the socket.
         await nextTurn();
         await nextTurn();
-        turnedMs = performance.now();
+        nowMs = performance.now();
+        turnedMs = nowMs;
       }
-      if (performance.now() >= lease.extendAtMs) await this.#ports.confirm(lease);
+      if (nowMs >= lease.extendAtMs) await this.#ports.confirm(lease);
       if (this.#leases[this.#next] !== lease) continue;
       this.#next += 1;
-      this.#ports.start(lease);
-      await promisesSettled();
+      const hasEnded = this.#ports.start(lease);
+      if (!hasEnded) await promisesSettled();
     }
     this.takeAll();
     this.#isStarting = false;
+    this.#ports.emptied();
   }
 }
 

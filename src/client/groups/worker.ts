@@ -30,6 +30,8 @@ const ABSENCE_MS = 2_000;
  * crashed once would make the other workers run one job at a time.
  */
 const ISOLATED_FROM_ATTEMPT = 3;
+/** So many are worth a write of their own, without waiting for what else the turn brings. */
+const MANY_SETTLEMENTS = 32;
 
 export class Worker {
   /** Resolves once the worker has stopped and all is settled; rejects with what has ended it. */
@@ -42,7 +44,8 @@ export class Worker {
   readonly #claimer: Claimer;
   readonly #starts = new StartQueue({
     confirm: (lease) => this.#sourceOf(lease).leases.confirm(lease),
-    start: (lease) => void this.#run(lease),
+    start: (lease) => this.#run(lease),
+    emptied: () => this.#sendIfMany(),
   });
   readonly #leaveSignal: (() => void) | undefined;
   #resolve!: () => void;
@@ -141,7 +144,7 @@ export class Worker {
   readonly #step = (): void => {
     this.#isStepDue = false;
     if (this.#hasEnded) return;
-    for (const source of this.#sources) if (source.owesSettlements) void this.#sendSettlements(source);
+    for (const source of this.#sources) if (source.owed > 0) void this.#sendSettlements(source);
     const isIdle = this.#busy === 0 && this.#claims === 0 && this.#settling === 0;
     if (this.#isStopping) {
       if (isIdle) this.#end();
@@ -156,6 +159,13 @@ export class Worker {
       void this.#claim({ rank, limit: 1, waits: false, signal: new AbortController().signal });
     }
   };
+
+  /** The server then works on these while the other workers of the client run their handlers. */
+  #sendIfMany(): void {
+    if (!this.#sources.some(({ owed }) => owed >= MANY_SETTLEMENTS)) return;
+    this.#step();
+    this.#link.flush();
+  }
 
   get #busy(): number {
     return this.#running + this.#starts.size;
@@ -207,9 +217,17 @@ export class Worker {
     else this.#suspect = lease;
   }
 
-  async #run(lease: Lease): Promise<void> {
+  /** True if the handler has ended already. */
+  #run(lease: Lease): boolean {
     this.#running += 1;
-    const result = await attempt(this.#handler, lease);
+    const result = attempt(this.#handler, lease);
+    const isPending = result instanceof Promise;
+    if (isPending) void result.then((later) => this.#finish(lease, later));
+    else this.#finish(lease, result);
+    return !isPending;
+  }
+
+  #finish(lease: Lease, result: AttemptResult): void {
     this.#settle(lease, result);
     if (result.failure !== undefined) this.#report(result.failure.error, lease);
     this.#running -= 1;
