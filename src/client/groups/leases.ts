@@ -142,12 +142,13 @@ export class Leases {
   add(answer: ClaimAnswer): Lease[] {
     const nowMs = performance.now();
     const isStale = nowMs > this.#tickDueMs || nowMs < this.#staleUntilMs;
-    const leases = answer.claimed.map((claimed) => new Lease(this.#requests.log, claimed, answer, nowMs));
-    for (const lease of leases) {
+    const leases = answer.claimed.map((claimed) => {
+      const lease = new Lease(this.#requests.log, claimed, answer, nowMs);
       if (isStale) lease.extendAtMs = nowMs;
       if (!this.#isConnected) lease.cutAtMs = nowMs + LEASE_MS_AFTER_DISCONNECT;
       this.#held.add(lease);
-    }
+      return lease;
+    });
     if (leases.length > 0) this.#startTicking(extendAfterMs(answer.leaseMs) / TICKS_PER_EXTENSION, nowMs);
     return leases;
   }

@@ -27,13 +27,15 @@ export interface SourceEvents {
   maySettleAgain(error: ProtocolError): boolean;
 }
 
+interface OwedSettlement extends Settlement {
+  readonly lease: Lease;
+}
+
 export class Source {
   readonly requests: GroupRequests;
   readonly leases: Leases;
   readonly #events: SourceEvents;
-  /** Not sent yet, each beside its lease. */
-  #settlements: Settlement[] = [];
-  #settled: Lease[] = [];
+  readonly #owed: OwedSettlement[] = [];
 
   constructor(requests: GroupRequests, events: SourceEvents) {
     this.requests = requests;
@@ -49,27 +51,22 @@ export class Source {
 
   /** The number of settlements that are not sent yet. */
   get owed(): number {
-    return this.#settlements.length;
+    return this.#owed.length;
   }
 
   /** Notes it for the next `sendSettlements`. */
   settle(lease: Lease, { action, delayMs, error }: Omit<Settlement, 'token'>): void {
     this.leases.remove(lease);
-    this.#settlements.push({ token: lease.token, action, delayMs, error });
-    this.#settled.push(lease);
+    this.#owed.push({ token: lease.token, action, delayMs, error, lease });
   }
 
   async sendSettlements(): Promise<void> {
-    let settlements = this.#settlements;
-    const leases = this.#settled;
-    this.#settlements = [];
-    this.#settled = [];
+    let settlements = this.#owed.splice(0);
     for (;;) {
       try {
         const outcomes = await this.requests.settle(settlements);
-        for (const [i, outcome] of outcomes.entries()) {
-          if (outcome === 'taken-over') this.leases.lose(leases[i]!, OUTCOME_SENTENCES[outcome]);
-        }
+        const takenOver = settlements.filter((_, i) => outcomes[i] === 'taken-over');
+        for (const { lease } of takenOver) this.leases.lose(lease, OUTCOME_SENTENCES['taken-over']);
         return;
       } catch (thrown) {
         const error = thrown as ProtocolError;

@@ -32,7 +32,7 @@ export class StartQueue {
   }
 
   add(leases: readonly Lease[]): void {
-    this.#leases = [...this.takeAll(), ...leases];
+    this.#leases = this.takeAll().concat(leases);
     if (!this.#isStarting) void this.#startAll();
   }
 

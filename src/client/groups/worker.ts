@@ -199,12 +199,13 @@ export class Worker {
 
   #take(source: Source, answer: ClaimAnswer): void {
     const begun: Lease[] = [];
-    for (const [i, lease] of source.leases.add(answer).entries()) {
-      const isWanted = !this.#isStopping && this.#isolating === null && begun.length < this.#free;
+    const free = this.#free;
+    source.leases.add(answer).forEach((lease, i) => {
+      const isWanted = !this.#isStopping && this.#isolating === null && begun.length < free;
       if (!isWanted) this.#settle(lease, NOT_BEGUN);
       else if (isSuspect(answer.claimed[i]!, answer)) this.#isolate(lease);
       else begun.push(lease);
-    }
+    });
     if (begun.length > 0) this.#starts.add(begun);
   }
 
