@@ -1,7 +1,7 @@
 // `client.work`: claims records for the handlers that are free, runs them, and settles what they did.
 //
 // Everything is decided in `#step`, once a turn, so the settlements of a turn and the next claim leave in one
-// write and share one sync on the server.
+// write and share one sync on the server. Many settlements do not wait for the turn to end: see `#sendIfMany`.
 // Invariant: each record that arrives is settled exactly once, by its handler's result or as not begun.
 import type { ProtocolError } from '../../wire/errors.ts';
 import { callBack, LocalCode, LocalError } from '../errors.ts';
@@ -222,10 +222,10 @@ export class Worker {
   #run(lease: Lease): boolean {
     this.#running += 1;
     const result = attempt(this.#handler, lease);
-    const isPending = result instanceof Promise;
-    if (isPending) void result.then((later) => this.#finish(lease, later));
-    else this.#finish(lease, result);
-    return !isPending;
+    const hasEnded = 'settlement' in result;
+    if (hasEnded) this.#finish(lease, result);
+    else void result.then((later) => this.#finish(lease, later));
+    return hasEnded;
   }
 
   #finish(lease: Lease, result: AttemptResult): void {
