@@ -95,7 +95,8 @@ function jobCase(title, limit, tasks) {
     const ours = tasks.includes('work') ? all.filter(({ kind }) => kind === 'sidelog') : [];
     return [...all.map((server) => side(server, tasks[0])), ...ours.map(ofLibrary)];
   };
-  return { title, sides, warmRounds: 3 };
+  // V8 compiles much of it again once the first groups and workers have ended.
+  return { title, sides, warmRounds: 8 };
 }
 
 function httpCase(shape, count) {
