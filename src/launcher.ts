@@ -2,7 +2,7 @@
 // Node can turn that on only for files that it has not read yet, so the program cannot do it for itself.
 //
 // Invariant: the cache holds code, so it is used only in a folder that no other user can write or replace.
-import { mkdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { enableCompileCache, runMain } from 'node:module';
 import { dirname, isAbsolute, join } from 'node:path';
 
@@ -13,10 +13,10 @@ const OTHERS_WRITE = 0o022;
 /** In such a folder, as in /tmp, only its owner can rename an entry. */
 const STICKY = 0o1000;
 
-/** The conventional place; null where the environment names none. */
+/** The conventional place; null where the environment names none. A missing home is not ours to make. */
 function cacheFolder({ XDG_CACHE_HOME = '', HOME = '' }: NodeJS.ProcessEnv): string | null {
   if (isAbsolute(XDG_CACHE_HOME)) return join(XDG_CACHE_HOME, 'sidelog');
-  return isAbsolute(HOME) ? join(HOME, '.cache', 'sidelog') : null;
+  return isAbsolute(HOME) && existsSync(HOME) ? join(HOME, '.cache', 'sidelog') : null;
 }
 
 /** Whether only this user and root control the folder and those above it, as far as they exist. */

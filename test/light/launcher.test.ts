@@ -77,6 +77,7 @@ test("it runs without a home that can be written, and leaves a user's choice to 
   const home = folderWithMode(0o700);
   assert.is(cacheWith({ HOME: undefined }), '');
   assert.is(cacheWith({ HOME: SPY }), '');
+  assert.is(cacheWith({ HOME: join(home, 'missing') }), '');
   assert.is(cacheWith({ HOME: home, NODE_DISABLE_COMPILE_CACHE: '1' }), '');
   assert.is(cacheWith({ HOME: home, NODE_COMPILE_CACHE: temporaryFolder() }), '');
   assert.equal(readdirSync(home), []);
