@@ -115,12 +115,8 @@ export class Reader {
 
   #utf8(start: number, end: number, field: string): string {
     const buffer = this.buffer;
-    for (let i = start; i < end; i++) {
-      if (buffer[i]! < 0x80) continue;
-      if (!isUtf8(buffer.subarray(start, end))) throw new FieldError(field);
-      return buffer.toString('utf8', start, end);
-    }
-    return buffer.toString('latin1', start, end);
+    if (!isUtf8Range(buffer, start, end)) throw new FieldError(field);
+    return buffer.toString('utf8', start, end);
   }
 }
 
@@ -237,6 +233,12 @@ export function writeList<T>(w: Writer, list: readonly T[], element: (w: Writer,
   assert(list.length <= LIST_LENGTH_MAX, 'a list has at most 65,535 elements');
   w.u16(list.length);
   for (const value of list) element(w, value);
+}
+
+/** Names are nearly always ASCII, and the native check costs more than looking at them. */
+export function isUtf8Range(buffer: Buffer, start: number, end: number): boolean {
+  for (let i = start; i < end; i++) if (buffer[i]! >= 0x80) return isUtf8(buffer.subarray(start, end));
+  return true;
 }
 
 export function readU16(buffer: Uint8Array, at: number): number {

@@ -1,10 +1,9 @@
 // Records inside an uncompressed batch body (docs/protocol.md §7): writes one, reads them in turn without
 // an object per record, and turns what an application gives into bytes. Only readers check what lies
 // inside a record; the server checks lengths, flags and number (checkRecords in batch.ts).
-import { isUtf8 } from 'node:buffer';
 import { types } from 'node:util';
 import { assert } from './assert.ts';
-import { readU16, readU32, readU64, writeU32, writeU64 } from './bytes.ts';
+import { isUtf8Range, readU16, readU32, readU64, writeU32, writeU64 } from './bytes.ts';
 import type { Writer } from './bytes.ts';
 import { RECORD_FIXED_SIZE, RECORD_KEY_SIZE_MAX, U16_MAX, U64_MAX } from './limits.ts';
 
@@ -290,10 +289,4 @@ function shown(value: unknown): string {
   // Not its constructor's name: that may be anything, and throw.
   const kind = Object.prototype.toString.call(value).slice(8, -1);
   return Array.isArray(value) ? 'an array' : kind === 'Object' ? 'an object' : `a value of type ${kind}`;
-}
-
-/** Names are nearly always ASCII, and the native check costs more than looking at them. */
-function isUtf8Range(buffer: Buffer, start: number, end: number): boolean {
-  for (let i = start; i < end; i++) if (buffer[i]! >= 0x80) return isUtf8(buffer.subarray(start, end));
-  return true;
 }
