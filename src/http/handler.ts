@@ -176,7 +176,8 @@ async function handleEvents(
   if (ports.live === undefined) return answerPage(response, ports, null);
   const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
   const live = await ports.live();
-  if (!live.watch(request, response, maySee, isTrusted)) answer(response, 503, 'too many watch this node: close a page\n');
+  if (live.watch(request, response, maySee, isTrusted)) return;
+  answer(response, 503, 'too many watch this node: close a page\n');
 }
 
 function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {

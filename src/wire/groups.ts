@@ -346,7 +346,7 @@ export interface ClaimedRecord {
   record: Buffer;
 }
 
-/** Not a `struct`, nor is a settlement: these come once for each job, and a table takes several times as long. */
+/** Not a `struct`, nor is a settlement: these come once for each job, and a table is slower. */
 const claimedRecord: Codec<ClaimedRecord> = {
   write(w, claimed) {
     w.raw(claimed.token);
