@@ -22,6 +22,11 @@ export const JOBS_VERSION = 3;
  * `cluster upgrade` raises existing data to it, so that a deploy can always be rolled back.
  */
 export const OUTCOMES_VERSION = 4;
+/**
+ * From this version on, groups track the results that they must void, and mark the jobs of broken pushes. Only
+ * `cluster upgrade` raises existing data to it.
+ */
+export const TASKS_VERSION = 5;
 
 export interface VersionNeed {
   readonly version: number;
