@@ -12,6 +12,7 @@ import { appendTime, baseOffset, batchCount, batchTerm } from '../wire/batch.ts'
 import { Latch } from './gates.ts';
 import type { HandleCache } from './handles.ts';
 import { LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
+import { replaceIndex } from './index-build.ts';
 import type { SegmentList } from './list.ts';
 import { LogState } from './log-options.ts';
 import type { LogEvents, LogOptions } from './log-options.ts';
@@ -54,6 +55,8 @@ export class Flusher {
   #running = false;
   #cut: PendingCut | null = null;
   #cutWaiters: Waiter[] = [];
+  /** Readers that wait for the active segment's index to be rebuilt. */
+  readonly #indexWaiters: Waiter[] = [];
   #retriedMs = -Infinity;
   readonly #becameIdle = new Latch();
   #syncWanted = false;
@@ -134,6 +137,14 @@ export class Flusher {
     });
   }
 
+  /** Rebuilds the active segment's index between two writes, if it is still damaged by then. Rejects with DiskError. */
+  rebuildIndex(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#indexWaiters.push({ resolve, reject });
+      if (!this.#running) void this.#run();
+    });
+  }
+
   /** Stops all writing for good. A write in flight ends and reports nothing. */
   fail(error: DiskError): void {
     if (this.state === LogState.FAILED || this.state === LogState.CLOSED) return;
@@ -160,15 +171,20 @@ export class Flusher {
         }
         // Before the next group, because under constant load there is always one.
         else if (this.#syncWanted) await this.#syncNewest();
+        else if (this.#indexWaiters.length > 0) await this.#rebuildIndex();
         else if (this.#group.take(this.#parts.tail, this.generation)) await this.#writeGroup();
         else break;
       }
+      // A log that can no longer be written is still read.
+      while (this.#indexWaiters.length > 0 && this.#cut === null) await this.#rebuildIndex();
     } catch (error) {
       // A bug of sidelog, not an error of the disk: nothing more is written, and the error must be seen.
       this.state = LogState.FAILED;
       throw error;
     } finally {
       this.#running = false;
+      // An unfinished truncation prevents a rebuild, and replaces the index itself.
+      while (this.#indexWaiters.length > 0) this.#indexWaiters.pop()!.reject(new DiskError('EIO', 'read', this.#writer.newest.indexPath));
       // FAILED, or FULL until there is room: then no sync comes soon.
       if (this.state !== LogState.OPEN) this.#synced.release();
       this.#becameIdle.release();
@@ -249,6 +265,24 @@ export class Flusher {
     this.state = LogState.OPEN;
     this.events?.resumed?.();
     return true;
+  }
+
+  async #rebuildIndex(): Promise<void> {
+    const { options, handles, yieldTurn } = this.#parts;
+    const segment = this.#writer.newest;
+    try {
+      if (this.state === LogState.CLOSED) throw new DiskError('EBADF', 'read', segment.indexPath);
+      if (segment.state === SegmentState.ACTIVE && segment.indexDamaged) {
+        await replaceIndex(segment, { disk: options.disk, yieldTurn, blocks: handles.blocks });
+      } else if (this.state === LogState.FAILED) {
+        // A failed truncation may have left another segment active, and its readers must not retry forever.
+        throw this.error!;
+      }
+      for (const { resolve } of this.#indexWaiters.splice(0)) resolve();
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      for (const { reject } of this.#indexWaiters.splice(0)) reject(error);
+    }
   }
 
   async #syncNewest(): Promise<void> {

@@ -83,6 +83,29 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
   return index;
 }
 
+/**
+ * Replaces the index of an active segment, which must not be written meanwhile. Readers use the old index until the
+ * new one is complete. Rejects with DiskError, and the old index then stays in use.
+ */
+export async function replaceIndex(segment: Segment, tools: Pick<BuildOptions, 'disk' | 'yieldTurn' | 'blocks'>): Promise<void> {
+  const { file, end: final } = segment;
+  if (file === null) return;
+  const damaged = (range: DamageRange): void => segment.noteDamage(range);
+  segment.pin();
+  try {
+    const index = await buildIndex({ ...tools, segment, file, final, visit: null, header: null, lost: null, damaged });
+    // The log was closed meanwhile.
+    if (segment.file !== file) return await index.close();
+    // The pin delays the closing, so the indexes are swapped in one turn.
+    void segment.dropIndex();
+    segment.index = index;
+    segment.indexBuilt = true;
+    segment.indexDamaged = false;
+  } finally {
+    segment.unpin();
+  }
+}
+
 /** The stored index of a sealed segment; null when it is missing, too short, or cannot be used. Rejects with DiskError. */
 export async function openStoredIndex(disk: Disk, segment: Segment): Promise<OffsetIndex | null> {
   const { indexPath, firstIndex, firstOffset, firstMs, count } = segment;

@@ -63,7 +63,7 @@ export class SegmentedLog {
     const parts = { options, tail: this.#tail, list: this.#list, handles, yieldTurn: options.yieldTurn ?? nextMicrotask };
     this.#flusher = new Flusher(parts, newest, recovered.end, recovered.commitIndex);
     if (recovered.endUnknown) this.#flusher.state = LogState.READ_ONLY;
-    this.#lookup = new Lookup(this.#list, this.#tail, handles);
+    this.#lookup = new Lookup(this.#list, this.#tail, handles, this.#flusher);
     this.#reader = new Reader(this.#list, this.#tail, handles, this.#lookup);
     this.#scrubber = new Scrubber(this.#list, this.#reader);
     this.#truncator = new Truncator(this.#list, this.#tail, this.#lookup, this.#flusher);

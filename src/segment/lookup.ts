@@ -14,6 +14,7 @@ import { appendTime, baseOffset, batchCount, BatchFault, batchIndex, batchTerm, 
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { DamageError, rangeWith } from './damage.ts';
 import type { DamageRange } from './damage.ts';
+import type { Flusher } from './flusher.ts';
 import type { HandleCache } from './handles.ts';
 import { endBefore, LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
 import type { SegmentList } from './list.ts';
@@ -37,11 +38,13 @@ export class Lookup {
   readonly #list: SegmentList;
   readonly #tail: Tail;
   readonly #handles: HandleCache;
+  readonly #flusher: Flusher;
 
-  constructor(list: SegmentList, tail: Tail, handles: HandleCache) {
+  constructor(list: SegmentList, tail: Tail, handles: HandleCache, flusher: Flusher) {
     this.#list = list;
     this.#tail = tail;
     this.#handles = handles;
+    this.#flusher = flusher;
   }
 
   /** base_offset of the batch `index`; the next offset for lastIndex + 1. Throws ColdError. */
@@ -182,11 +185,11 @@ export class Lookup {
     }
   }
 
-  /** Builds a sealed segment's index again from its batches. Rejects with DiskError. */
+  /** Builds a segment's index again from its batches. Rejects with DiskError. */
   async rebuild(segment: Segment): Promise<void> {
     segment.indexDamaged = true;
-    // The writer uses the active segment's index. It is rebuilt after the segment is sealed or the log is reopened.
-    if (segment.state === SegmentState.ACTIVE) throw new DiskError('EIO', 'read', segment.indexPath);
+    // The writer uses the active segment's index, so only it can replace that index.
+    if (segment.state === SegmentState.ACTIVE) return this.#flusher.rebuildIndex();
     await this.#handles.drop(segment);
     await this.load(segment);
   }

@@ -7,13 +7,12 @@
 import type { Disk } from '../index/disk.ts';
 import { ENTRIES_PER_BLOCK } from '../index/offset-index.ts';
 import { DamageError } from './damage.ts';
-import type { DamageRange } from './damage.ts';
 import type { Flusher } from './flusher.ts';
 import type { SyncGate } from './gates.ts';
 import { removeSegment } from './handles.ts';
 import type { HandleCache } from './handles.ts';
 import type { LogEnd } from './head.ts';
-import { buildIndex } from './index-build.ts';
+import { replaceIndex } from './index-build.ts';
 import type { SegmentList } from './list.ts';
 import { ColdError } from './lookup.ts';
 import type { Lookup } from './lookup.ts';
@@ -183,11 +182,7 @@ async function cutIndex(segment: Segment, tools: CutTools): Promise<void> {
 async function newIndex(segment: Segment, tools: CutTools): Promise<void> {
   if (segment.count === 0) return;
   const { disk, yieldTurn } = tools;
-  const damaged = (range: DamageRange): void => segment.noteDamage(range);
-  const file = segment.file!;
-  const { blocks } = tools.handles;
-  segment.index = await buildIndex({ disk, segment, file, final: segment.end, visit: null, header: null, lost: null, damaged, yieldTurn, blocks });
-  segment.indexBuilt = true;
+  await replaceIndex(segment, { disk, yieldTurn, blocks: tools.handles.blocks });
 }
 
 /**

@@ -65,15 +65,60 @@ test('evicted blocks are loaded again, before and after their segment is sealed 
   assert.is(blocks.bytes, 0);
 });
 
-test('a damaged block of the active segment fails the lookup, and is rebuilt once it is sealed', async () => {
-  const { disk, log, blocks } = await longLog();
+async function damagedLog(): ReturnType<typeof longLog> {
+  const parts = await longLog();
+  evictAll(parts.blocks);
+  parts.disk.corrupt(INDEX_PATH, 100);
+  return parts;
+}
+
+test('a damaged block of the active segment is rebuilt while appends continue', async () => {
+  const { log, blocks } = await damagedLog();
+  const lookUp = () => log.ask(() => log.offsetAtIndex(8));
+  const [, ...offsets] = await Promise.all([append(log, ENTRIES_PER_BLOCK), lookUp(), lookUp()]);
+  assert.equal(offsets, [14, 14]);
+  assert.is(log.durableIndex, COUNT + ENTRIES_PER_BLOCK);
   evictAll(blocks);
-  disk.corrupt(INDEX_PATH, 100);
-  const failure = await log.ask(() => log.offsetAtIndex(8)).catch((error: unknown) => error);
-  assert.instance(failure, DiskError);
-  log.completeSegment();
-  await append(log, 1);
-  assert.is(await log.ask(() => log.offsetAtIndex(8)), 14);
+  await checkLookups(log);
+  await log.close();
+  assert.is(blocks.bytes, 0);
+});
+
+test('a log can be truncated inside a damaged block', async () => {
+  const { log } = await damagedLog();
+  await log.truncateSuffix(9);
+  await append(log, 2000);
+  assert.is(log.durableIndex, 2008);
+  await checkLookups(log);
+});
+
+test('a rebuild works while the segment is sealed or truncated', async () => {
+  const seal = (log: SegmentedLog) => {
+    log.completeSegment();
+    return append(log, 1);
+  };
+  for (const change of [seal, (log: SegmentedLog) => log.truncateSuffix(COUNT - 5)]) {
+    for (const isChangeFirst of [true, false]) {
+      const { log, blocks } = await damagedLog();
+      const changed = isChangeFirst ? change(log) : null;
+      const offset = log.ask(() => log.offsetAtIndex(8));
+      await (changed ?? change(log));
+      assert.is(await offset, 14);
+      evictAll(blocks);
+      await checkLookups(log);
+    }
+  }
+});
+
+test('a failed rebuild fails only its lookup, and the next lookup tries again', async () => {
+  const { disk, log } = await damagedLog();
+  const { open } = disk;
+  disk.open = (path) => Promise.reject(new DiskError('ENOSPC', 'open', path));
+  assert.instance(await log.ask(() => log.offsetAtIndex(8)).catch((error: unknown) => error), DiskError);
+  disk.open = open;
+  await append(log, 10);
+  assert.is(log.durableIndex, COUNT + 10);
+  await checkLookups(log);
 });
 
 test.run();
