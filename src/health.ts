@@ -9,6 +9,7 @@ import { join } from 'node:path';
 declare const __dirname: string;
 
 const TIMEOUT_MS = 5000;
+const flags = process.argv.includes('--or-standby') ? ['--or-standby'] : [];
 
 /** Sends `request`, and resolves with all that the peer sends before it closes the connection. */
 function exchange(target: NetConnectOpts, request: string): Promise<string> {
@@ -37,7 +38,7 @@ async function findServer(dataDir: string): Promise<URL | null> {
 
 function runFullCheck(): void {
   const program = ['sidelog.cjs', 'sidelog'].map((name) => join(__dirname, name)).find(existsSync)!;
-  process.argv.splice(1, Infinity, program, 'ready');
+  process.argv.splice(1, Infinity, program, 'ready', ...flags);
   runMain(program);
 }
 
@@ -46,9 +47,11 @@ async function check(): Promise<void> {
   const server = dataDir ? await findServer(dataDir) : null;
   if (server === null) return runFullCheck();
   const target = { host: server.hostname.replace(/^\[|\]$/g, ''), port: Number(server.port) };
-  const request = `GET /readyz HTTP/1.1\r\nHost: ${server.host}\r\nConnection: close\r\n\r\n`;
-  const status = (await exchange(target, request)).split(' ', 2)[1];
-  if (status !== '200') throw new Error(`${server.host} is not ready; see: sidelog status`);
+  const probe = (path: string): Promise<string> =>
+    exchange(target, `GET ${path} HTTP/1.1\r\nHost: ${server.host}\r\nConnection: close\r\n\r\n`);
+  if ((await probe('/readyz')).split(' ', 2)[1] === '200') return;
+  if (flags.length > 0 && /^Sidelog-Standby: true/m.test(await probe('/livez'))) return;
+  throw new Error(`${server.host} is not ready; see: sidelog status`);
 }
 
 check().catch((error: Error) => {

@@ -19,6 +19,7 @@ import { ProbePort } from './http/probe-port.ts';
 import { checkAddresses } from './start/addresses.ts';
 import type { BucketParts, SidecarBucket, Tenure } from './wiring/bucket.ts';
 import type { Pushes } from './wiring/push/pushes.ts';
+import type { OnStandby } from './wiring/standby/sidecar.ts';
 import { within } from './wiring/within.ts';
 import { refuseWithoutBucket } from './node/bucket-note.ts';
 import type { Gossiping } from './wiring/gossiping.ts';
@@ -56,10 +57,10 @@ export type { PoolSeat, ReadyInfo, Sidecar } from './wiring/running.ts';
 const FORWARDS_BEGIN_MS = 5_000;
 
 /** Starts a sidecar. Rejects with an error whose message is for the operator. */
-export async function startSidecar(given: Settings, logger: Logger, seat?: PoolSeat): Promise<Sidecar> {
+export async function startSidecar(given: Settings, logger: Logger, seat?: PoolSeat, onStandby?: OnStandby): Promise<Sidecar> {
   if (given.bucket === null || seat !== undefined) return startNode(given, logger, seat);
   const { startWithStandby } = await import('./wiring/standby/sidecar.ts');
-  return startWithStandby(given, logger, (settings, tenure) => startNode(settings, logger, undefined, tenure));
+  return startWithStandby(given, logger, (settings, tenure) => startNode(settings, logger, undefined, tenure), onStandby);
 }
 
 async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenure?: Tenure): Promise<RunningSidecar> {
@@ -84,7 +85,7 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
     const effect = 'no record is taken any more, and the node is not ready: see to the directory, then start it again';
     logger.log('error', 'data directory lost', { dataDir: settings.dataDir, reason, effect });
   });
-  const probes = tenure?.probes ?? new ProbePort();
+  const probes = tenure?.state.probes ?? new ProbePort();
   try {
     await openProbes(probes, settings);
     return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes }, bucket, seat);
@@ -141,7 +142,7 @@ async function bringUp(
   const room = shareDescriptors(settings, logger);
   const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.listener.connectionCount ?? 0));
   const disk = new OwnedDisk(nodeDisk, watch);
-  await bucketStart.open({ settings, logger, trust, access, probes, disk, forwards: configuredForwards });
+  await bucketStart.open({ settings, logger, trust, access, probes, lock, disk, forwards: configuredForwards });
   const bucket = bucketStart.opened;
   await seat?.join(bucket!);
   const { opened, isCounted } = await countStart(settings, logger, disk);

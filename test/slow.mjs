@@ -7,6 +7,7 @@ export const SLOW = [
   'test/access/undelete',
   'test/features/bucket/away',
   'test/features/bucket/serve',
+  'test/features/bucket/standby-process',
   'test/cli/backup',
   'test/cli/cluster-status',
   'test/cli/completion',

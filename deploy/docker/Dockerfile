@@ -27,6 +27,6 @@ ENV SIDELOG_DATA_DIR=/data NODE_COMPILE_CACHE=/var/cache/sidelog container=oci
 RUN sidelog --version
 VOLUME /data
 EXPOSE 8400/tcp 8400/udp
-HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog-health"]
+HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog-health", "--or-standby"]
 ENTRYPOINT ["sidelog"]
 CMD ["serve"]

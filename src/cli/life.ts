@@ -13,26 +13,37 @@ const LEFT_IN_POOL = {
   remedy: 'if no other instance runs, run "sidelog bucket drain"',
 };
 
+/** Read at launch, because the parent may end during a long startup. */
+const parent = process.ppid;
+
 /** Calls `end` with the reason when nobody needs the sidecar any more, as the settings say. */
-export function watchForEnd(sidecar: Sidecar, { exitWhenIdleAfter, exitWithParent }: Settings, end: (reason: string) => void): void {
+export function watchForEnd(sidecar: Sidecar, settings: Settings, end: (reason: string) => void): void {
   if (sidecar.bucket !== null) sidecar.bucket.onGiveUp = end;
-  if (exitWhenIdleAfter === null && !exitWithParent) return;
-  const parent = process.ppid;
   let requests = -1;
-  let usedMs = 0;
+  const isInUse = (): boolean => {
+    // A client may come and go between two looks.
+    const before = requests;
+    requests = sidecar.node.counters.requests.reduce((sum, count) => sum + count, 0);
+    return sidecar.clientCount > 0 || requests !== before;
+  };
+  watchExitSettings(settings, isInUse, end);
+}
+
+/** Applies --exit-with-parent and --exit-when-idle-after. Returns a function that stops watching. */
+export function watchExitSettings({ exitWhenIdleAfter, exitWithParent }: Settings, isInUse: () => boolean, end: (reason: string) => void): () => void {
+  if (exitWhenIdleAfter === null && !exitWithParent) return () => {};
+  let usedMs = performance.now();
   const done = (reason: string): void => {
     clearInterval(timer);
     end(reason);
   };
   const timer = setInterval(() => {
     if (exitWithParent && process.ppid !== parent) return done('the process that started this one has ended');
-    // A client may come and go between two looks.
-    const asked = sidecar.node.counters.requests.reduce((sum, count) => sum + count, 0);
-    if (sidecar.clientCount > 0 || asked !== requests) usedMs = performance.now();
-    requests = asked;
+    if (isInUse()) usedMs = performance.now();
     if (exitWhenIdleAfter !== null && performance.now() - usedMs >= exitWhenIdleAfter) done('no client was there for --exit-when-idle-after');
   }, LOOK_MS);
   timer.unref();
+  return () => clearInterval(timer);
 }
 
 /** Stops it, and says what it has done and which readers have not seen all of it. Ends the process if the disk hangs. */

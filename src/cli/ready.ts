@@ -1,6 +1,6 @@
 // `sidelog ready`: a container health check. It requests /readyz, which needs no certificate, token or
 // permission, and it locates the server from the server's own settings.
-import { get } from 'node:http';
+import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { parseAddress } from '../client/address.ts';
 import { askSocket } from '../segment/lock-holds.ts';
@@ -24,6 +24,7 @@ export const readyCommand: Command = {
       type: 'boolean',
       help: 'check only that the server responds; for checks that replace a container',
     },
+    'or-standby': { type: 'boolean', help: "also exit 0 when the server is a bucket's standby" },
   },
   details:
     'Needs no certificate or token. Without --to it asks the server of SIDELOG_DATA_DIR, else at ' +
@@ -32,7 +33,11 @@ export const readyCommand: Command = {
     const own = values.to === undefined ? await ownAddress() : null;
     const address = own ?? connectOptions(values).address[0]!;
     const [path, state] = values.live === true ? ['/livez', 'live'] : ['/readyz', 'ready'];
-    const status = await probeStatus(address, path);
+    const { statusCode: status } = await probe(address, path);
+    if (status === 503 && values['or-standby'] === true && (await isStandby(address))) {
+      void writeStdout(`${address} is a standby\n`);
+      return Exit.ok;
+    }
     if (status === 503) throw new CliError(`${address} is not ${state}; see: sidelog status`);
     if (status !== 200) throw new CliError(`${address} is no sidelog server: ${path} answered ${status}`);
     void writeStdout(`${address} is ${state}\n`);
@@ -76,18 +81,22 @@ function serverSettings(): Pick<Settings, 'dataDir' | 'listen'> {
   }
 }
 
+async function isStandby(address: string): Promise<boolean> {
+  return (await probe(address, '/livez')).headers['sidelog-standby'] === 'true';
+}
+
 /**
- * Returns the HTTP status of a probe. Docker accepts only exit codes 0 and 1, so an unreachable server is an
+ * Returns the response to a probe. Docker accepts only exit codes 0 and 1, so an unreachable server is an
  * ordinary failure.
  */
-function probeStatus(address: string, path: string): Promise<number> {
+function probe(address: string, path: string): Promise<IncomingMessage> {
   const target = parseAddress(address);
   const where =
     target.kind === 'tcp' ? { host: target.host, port: target.port } : { socketPath: target.path };
   return new Promise((resolve, reject) => {
     const request = get({ ...where, path, agent: false, timeout: TIMEOUT_MS }, (response) => {
       response.destroy();
-      resolve(response.statusCode ?? 0);
+      resolve(response);
     });
     request.on('timeout', () => request.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)));
     request.on('error', (error) => reject(new CliError(unreachable(address, false, error).message)));

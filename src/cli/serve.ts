@@ -20,12 +20,14 @@ import { processMemoryLimit } from '../start/memory-limit.ts';
 import { StartError } from '../start/start-checks.ts';
 import { tuneEngine } from '../start/v8-flags.ts';
 import { parseAddress } from '../text/units.ts';
+import type { OnStandby } from '../wiring/standby/sidecar.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
 import { drain } from './forwards/drain.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { didYouMean } from '../text/nearest.ts';
+import { debugToggle, type EarlyExit, superviseStartup } from './startup.ts';
 import { printJson, waitForReadersAtMost } from './stdout.ts';
 
 /** Signals so close together count as one: the terminal sends Ctrl-C to npm and its child, and npm passes it on. */
@@ -67,15 +69,10 @@ function isList(kind: string): boolean {
 }
 
 async function serve({ values }: CommandInput): Promise<ExitCode> {
-  // A start may wait for other nodes. It can be broken off anywhere, as by a crash; a second signal does so if the disk hangs.
-  const breakOff = (): void => process.exit(Exit.ok);
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, breakOff);
-  const { sidecar, settings, logger } = await begin(values);
+  const { sidecar, settings, logger } = await begin(values, () => process.exit(Exit.ok));
   explainLoopbackInContainer(settings, logger);
   // Before the ready line, because a signal may follow it at once.
   const ended = run(sidecar, settings, logger);
-  // Only now: with the last listener of a signal, Node drops one that has arrived and is not handled yet.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.off(signal, breakOff);
   printJson(sidecar.ready);
   if (process.stderr.isTTY === true) process.stderr.write(welcome(sidecar.ready));
   return ended;
@@ -89,8 +86,7 @@ export interface Begun {
 }
 
 /** Starts a sidecar with these options. Throws CliError. */
-export async function begin(values: OptionValues): Promise<Begun> {
-  leaveSignals();
+export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): Promise<Begun> {
   waitForReadersAtMost(LOG_PATIENCE_MS);
   let settings: Settings;
   const doubts: string[] = [];
@@ -113,15 +109,17 @@ export async function begin(values: OptionValues): Promise<Begun> {
   controlGarbage(planMemory(processMemoryLimit(settings)));
   // Until run() listens, SIGHUP would end the process. The certificate it asks for is read now anyway.
   if (process.stderr.isTTY !== true) process.on('SIGHUP', () => undefined);
-  const sidecar = await start(settings, logger);
+  const starting = superviseStartup(settings, logger, exit, (onStandby) => start(settings, logger, onStandby));
+  leaveSignals();
+  const sidecar = await starting;
   const { address, node, version, dataDir } = sidecar.ready;
   logger.log('info', 'started', { address, node, version, dataDir });
   return { sidecar, settings, logger };
 }
 
-async function start(settings: Settings, logger: Logger): Promise<Sidecar> {
+async function start(settings: Settings, logger: Logger, onStandby: OnStandby): Promise<Sidecar> {
   try {
-    if (settings.bucketPool === null) return await startSidecar(settings, logger);
+    if (settings.bucketPool === null) return await startSidecar(settings, logger, undefined, onStandby);
     return await (await import('../pooled.ts')).startPooledSidecar(settings, logger);
   } catch (error) {
     if (error instanceof SettingError) throw new CliError(error.message, Exit.usage);
@@ -154,8 +152,7 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
     watchForEnd(sidecar, settings, (reason) => {
       if (stoppingSinceMs === null) stop({ reason });
     });
-    const usual = settings.logLevel === 'debug' ? 'info' : settings.logLevel;
-    process.on('SIGUSR2', (signal) => logger.setLevel(logger.level === 'debug' ? usual : 'debug', signal));
+    process.on('SIGUSR2', debugToggle(settings, logger));
     process.on('SIGINT', onSignal);
     process.on('SIGTERM', onSignal);
     // At a terminal SIGHUP means that it was closed; to a service, that it should read its files again.

@@ -49,6 +49,8 @@ export interface HttpPorts extends AccessRules, ProbePorts {
   status(): unknown;
   /** The time that a record would get now, in Unix ms; missing before there is a node. */
   timeMs?(): number;
+  /** Whether the process is a standby of its bucket. */
+  isStandby?(): boolean;
   /** For `sidelog cluster status`; null where there is no cluster. */
   readonly cluster: ClusterPages | null;
   /** For `sidelog members` and `sidelog keyring`; null where there is no cluster. */
@@ -84,6 +86,7 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     if (isSqsRequest(request)) return handleSqs(ports, request, response);
     // For `consume --since`, whose user may lack the right to see /status.
     if (path === '/livez' && ports.timeMs) response.setHeader('Sidelog-Time', ports.timeMs());
+    if (path === '/livez' && ports.isStandby?.()) response.setHeader('Sidelog-Standby', 'true');
     if (isProbe(ports, path, request, response)) return;
     // The page itself tells nothing, and is where a browser is given its token.
     const judge = (): PageRefusal | null => {

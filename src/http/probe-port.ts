@@ -14,10 +14,14 @@ export class ProbePort {
   /** What is answered; until it is set, that the node is not ready. */
   ports = STARTING;
   readonly #server: Server;
-  /** While this is true, `close` leaves the port open for the node's next startup in this process. */
-  isKeptOpen = false;
+  readonly #keepOpenUntil: AbortSignal | null;
 
-  constructor() {
+  /** @param keepOpenUntil `close` leaves the port open for the node's next startup until this signal is aborted */
+  constructor(keepOpenUntil: AbortSignal | null = null) {
+    this.#keepOpenUntil = keepOpenUntil;
+    keepOpenUntil?.addEventListener('abort', () => {
+      if (this.ports === STARTING) this.close();
+    });
     const handler = createProbeHandler({ notReady: () => this.ports.notReady(), metrics: () => this.ports.metrics() });
     const limits = { headersTimeout: HTTP_STEP_MS, requestTimeout: HTTP_STEP_MS, connectionsCheckingInterval: 1000 };
     this.#server = createHttpServer(handler, limits);
@@ -35,7 +39,7 @@ export class ProbePort {
 
   close(): void {
     this.ports = STARTING;
-    if (this.isKeptOpen) return;
+    if (this.#keepOpenUntil?.aborted === false) return;
     this.#server.close();
     this.#server.closeAllConnections();
   }

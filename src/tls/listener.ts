@@ -7,8 +7,7 @@
 // `connections`.
 import { constants } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
-import { createServer } from 'node:net';
-import type { Server, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { SecureContextOptions, Server as TlsServer, TLSSocket } from 'node:tls';
 import { isLoopback } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
@@ -16,10 +15,9 @@ import { ErrorCode } from '../wire/errors.ts';
 import type { ConnectedSession } from '../wire/session/ports.ts';
 import { Connection } from './connection.ts';
 import { nodeTls } from './node-tls.ts';
-import { TcpPort } from './tcp-port.ts';
+import { MainPort } from './main-port.ts';
 import type { Trust } from './trust.ts';
 import type { Turn } from './turn.ts';
-import { listenUnix } from './unix-socket.ts';
 
 /** From the connection's beginning to the end of its preface, TLS handshake included. */
 export const UNDECIDED_MS = 5_000;
@@ -74,7 +72,7 @@ export interface ListenerOptions {
   /** Fewer spare sockets than usual, where file descriptors are scarce. */
   readonly spareSocketsMax?: number;
   /** A port that earlier and later listeners use too. By default the listener has its own. */
-  readonly tcpPort?: TcpPort | undefined;
+  readonly mainPort?: MainPort | undefined;
 }
 
 export class Listener {
@@ -89,8 +87,7 @@ export class Listener {
   /** TLS handshakes that have not begun, and the host of the last one that has. */
   readonly #greeted: { readonly socket: Socket; readonly tls: TlsServer }[] = [];
   #lastHost: string | undefined;
-  readonly #tcp: TcpPort;
-  #unix: Server | null = null;
+  readonly #port: MainPort;
   readonly #tcpTls: TlsServer | null;
   readonly #unixTls: TlsServer | null;
   #paused = false;
@@ -102,7 +99,7 @@ export class Listener {
   constructor(options: ListenerOptions, ports: ListenerPorts) {
     this.#options = options;
     this.#ports = ports;
-    this.#tcp = options.tcpPort ?? new TcpPort();
+    this.#port = options.mainPort ?? new MainPort();
     const { tls, unixSocket } = options;
     this.#tcpTls = tls === null ? null : this.#createTls(tls, (socket) => isLoopback(socket.remoteAddress ?? ''));
     this.#unixTls = tls === null || unixSocket === null ? null : this.#createTls(tls, () => true);
@@ -122,19 +119,11 @@ export class Listener {
   async start(): Promise<Address> {
     const { address, unixSocket } = this.#options;
     const acceptFailed = (error: Error): void => this.#ports.acceptFailed(error);
-    const accept = (socket: Socket): void => this.#accept(socket, isLoopback(socket.remoteAddress ?? ''), this.#tcpTls);
-    const bound = await this.#tcp.attach(address, { accept, acceptFailed });
-    if (unixSocket !== null) {
-      const unix = createServer({ allowHalfOpen: true }, (socket) => this.#accept(socket, true, this.#unixTls));
-      try {
-        await listenUnix(unix, unixSocket);
-      } catch (error) {
-        this.#tcp.detach();
-        throw error;
-      }
-      this.#unix = unix.on('error', acceptFailed);
-    }
-    return bound;
+    const accept = (socket: Socket, isUnix: boolean): void => {
+      if (isUnix) this.#accept(socket, true, this.#unixTls);
+      else this.#accept(socket, isLoopback(socket.remoteAddress ?? ''), this.#tcpTls);
+    };
+    return this.#port.attach(address, unixSocket, { accept, acceptFailed });
   }
 
   /** Stops or resumes reading from all clients, to bound the node's memory. HTTP is still answered. */
@@ -169,8 +158,7 @@ export class Listener {
 
   /** Accepts no new connections, and closes the open ones. */
   close(): void {
-    this.#tcp.detach();
-    this.#unix?.close();
+    this.#port.detach();
     this.#undecided.destroyAll();
     for (const connection of this.#connections) connection.destroy();
     for (const stream of this.#httpStreams) stream.destroy();

@@ -14,11 +14,10 @@ import { StartError } from '../start/start-checks.ts';
 import type { Logger } from '../text/logger.ts';
 import type { Forward } from '../features/forwards/upstream.ts';
 import { warnOfPool } from '../features/pool/mixed-prefix.ts';
-import type { ProbePort } from '../http/probe-port.ts';
 import type { Status } from '../http/status.ts';
-import type { TcpPort } from '../tls/tcp-port.ts';
 import { bucketLimitsOf, downloadsMaxOf } from './bucket-memory.ts';
 import { preflightOf } from './bucket-preflight.ts';
+import type { StandbyState } from './standby/state.ts';
 import type { WaitingRoom, WaitingRoomParts } from './standby/waiting-room.ts';
 import { within } from './within.ts';
 
@@ -64,14 +63,13 @@ export async function storeAt(url: string): Promise<ClosableStore> {
 export interface Tenure {
   readonly startsAsStandby: boolean;
   readonly lastStatus: Status | null;
-  readonly tcpPort: TcpPort;
-  readonly probes: ProbePort;
+  readonly state: StandbyState;
   /** Called before the takeover begins. */
   onCreated(bucket: SidecarBucket): void;
 }
 
 export interface BucketParts
-  extends Pick<WaitingRoomParts, 'settings' | 'logger' | 'trust' | 'access' | 'probes'> {
+  extends Pick<WaitingRoomParts, 'settings' | 'logger' | 'trust' | 'access' | 'probes' | 'lock'> {
   readonly disk: Disk;
   readonly forwards: readonly Forward[];
   /** State from the node's previous startup in this process. Undefined for a pool instance. */
@@ -80,8 +78,8 @@ export interface BucketParts
 
 export class SidecarBucket {
   readonly owner: BucketOwner;
-  /** The port that stays open across takeovers. Undefined for a pool instance. */
-  readonly tcpPort: TcpPort | undefined;
+  /** Undefined for a pool instance. */
+  readonly standbyState: StandbyState | undefined;
   /** Resolves when the node is fenced, or should hand the prefix over to a standby. */
   readonly lost: Promise<void>;
   readonly #store: ClosableStore;
@@ -91,7 +89,7 @@ export class SidecarBucket {
 
   private constructor(owner: BucketOwner, store: ClosableStore, { logger, tenure }: BucketParts) {
     this.owner = owner;
-    this.tcpPort = tenure?.tcpPort;
+    this.standbyState = tenure?.state;
     this.#store = store;
     this.#logger = logger;
     this.lost = new Promise((resolve) => {
@@ -202,7 +200,7 @@ export class SidecarBucket {
     const { WaitingRoom } = await import('./standby/waiting-room.ts');
     const room = new WaitingRoom({
       ...parts,
-      tcpPort: this.tcpPort,
+      state: this.standbyState,
       lastStatus: parts.tenure?.lastStatus ?? null,
       bucket: () => this.owner.status,
       onClient: () => this.owner.noteClient(),

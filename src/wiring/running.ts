@@ -211,6 +211,7 @@ export class RunningSidecar implements Sidecar {
         {
           ...probes,
           status: () => this.#status(),
+          isStandby: () => parts.bucket?.standbyState?.isStandby === true,
           timeMs: () => parts.node.context.clock.appendTimeMs(),
           may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
           judge: (request, action) => access.judgePage(request, transportOf(request.socket), action),
@@ -256,7 +257,7 @@ export class RunningSidecar implements Sidecar {
         tls: parts.trust.tls?.value ?? null,
         connectionsMax: parts.room.connections,
         spareSocketsMax: parts.room.spareSockets,
-        tcpPort: parts.bucket?.tcpPort,
+        mainPort: parts.bucket?.standbyState?.mainPort,
       },
       {
         turn,

@@ -53,6 +53,8 @@ export class BucketOwner {
   onFenced: (reason: string) => void = () => {};
   /** Called when a standby needs the prefix more than this node. The caller shuts the node down. */
   onHandOver: () => void = () => {};
+  /** Called when `start` begins to wait as a standby. */
+  onStandby: () => void = () => {};
   /** The next owner on this directory must start as a standby. */
   mustStandBy = false;
   /** The reason why this node no longer owns the bucket, or null if it still does as far as it knows. */
@@ -230,6 +232,7 @@ export class BucketOwner {
       isForced: async () => this.#isMarked && !(await disk.exists(STANDBY_FILE)),
     });
     this.#standby = standby;
+    this.onStandby();
     logEvent('info', 'standing by', { bucket: store.url });
     for (;;) {
       const afterPack = await standby.wait();

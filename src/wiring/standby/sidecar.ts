@@ -1,17 +1,19 @@
 // A sidecar with `--bucket` across takeovers. When its node is fenced or hands the prefix over, it shuts the node
 // down and starts it again in the same process, on the same port and directory. That startup stands by until the
 // prefix is free.
-import { ProbePort } from '../../http/probe-port.ts';
 import type { Status } from '../../http/status.ts';
 import type { Settings } from '../../start/config.ts';
 import type { Logger } from '../../text/logger.ts';
 import { parseAddress } from '../../text/units.ts';
-import { TcpPort } from '../../tls/tcp-port.ts';
 import type { SidecarBucket, Tenure } from '../bucket.ts';
 import type { RunningSidecar, Sidecar } from '../running.ts';
 import { within } from '../within.ts';
+import { StandbyState } from './state.ts';
 
 export type StartNode = (settings: Settings, tenure: Tenure) => Promise<RunningSidecar>;
+
+/** Called whenever the process begins to wait as a standby, which can be long before its startup resolves. */
+export type OnStandby = (standby: Pick<Sidecar, 'stop'>) => void;
 
 /** The minimum time that a canceled startup gets to finish. */
 const CANCEL_MS_MIN = 1_000;
@@ -21,38 +23,37 @@ export async function startWithStandby(
   settings: Settings,
   logger: Logger,
   startNode: StartNode,
+  onStandby: OnStandby = () => {},
 ): Promise<Sidecar> {
-  const sidecar = new StandbySidecar(settings, logger, startNode);
-  await sidecar.start(false, null).catch((error: unknown) => {
-    sidecar.closePorts();
-    throw error;
-  });
+  const sidecar = new StandbySidecar(settings, logger, startNode, onStandby);
+  await sidecar.start();
   return sidecar;
 }
 
 class StandbySidecar implements Sidecar {
   readonly peers = null;
   readonly bucket = { isComplete: true, onGiveUp: (_reason: string): void => {} };
-  isStandby = false;
   readonly #settings: Settings;
   readonly #logger: Logger;
   readonly #startNode: StartNode;
-  readonly #tcpPort = new TcpPort();
-  readonly #probes = new ProbePort();
+  readonly #onStandby: OnStandby;
+  readonly #state = new StandbyState();
   /** The newest node that has started. In a standby it has been shut down. */
   #current: RunningSidecar | undefined;
   /** The bucket of the newest startup. */
   #bucket: SidecarBucket | undefined;
-  #restarting: Promise<void> = Promise.resolve();
-  #isStopping = false;
+  #starting: Promise<void> = Promise.resolve();
   #isDiskStuck = false;
 
-  constructor(settings: Settings, logger: Logger, startNode: StartNode) {
+  constructor(settings: Settings, logger: Logger, startNode: StartNode, onStandby: OnStandby) {
     this.#settings = settings;
     this.#logger = logger;
     this.#startNode = startNode;
-    this.#tcpPort.keepOpen(true);
-    this.#probes.isKeptOpen = true;
+    this.#onStandby = onStandby;
+  }
+
+  get isStandby(): boolean {
+    return this.#state.isStandby;
   }
 
   get ready(): Sidecar['ready'] {
@@ -84,45 +85,46 @@ class StandbySidecar implements Sidecar {
     if (!this.isStandby) await this.#current!.reload();
   }
 
-  async start(startsAsStandby: boolean, lastStatus: Status | null): Promise<void> {
+  start(): Promise<void> {
+    const started = this.#start(false, null);
+    this.#starting = started.catch(() => this.#state.stop());
+    return started;
+  }
+
+  async #start(startsAsStandby: boolean, lastStatus: Status | null): Promise<void> {
     // A port that the system has chosen is kept.
     const listen = this.#current === undefined ? this.#settings.listen : parseAddress(this.ready.address);
     const onCreated = (bucket: SidecarBucket): void => {
       this.#bucket = bucket;
-      if (this.#isStopping) bucket.cancelTakeover();
+      bucket.owner.onStandby = () => {
+        this.#state.isStandby = true;
+        this.#onStandby(this);
+      };
+      if (this.#state.isStopping) bucket.cancelTakeover();
     };
     this.#bucket = undefined;
     try {
       this.#current = await this.#startNode(
         { ...this.#settings, listen },
-        { startsAsStandby, lastStatus, onCreated, tcpPort: this.#tcpPort, probes: this.#probes },
+        { startsAsStandby, lastStatus, onCreated, state: this.#state },
       );
     } catch (error) {
-      if (this.#isStopping || !this.#wasFenced) throw error;
-      return this.start(true, lastStatus);
+      if (this.#state.isStopping || !this.#wasFenced) throw error;
+      return this.#start(true, lastStatus);
     }
-    this.isStandby = false;
+    this.#state.isStandby = false;
     void this.#bucket!.lost.then(() => {
-      if (!this.#isStopping) this.#restarting = this.#restart();
+      if (!this.#state.isStopping) this.#starting = this.#restart();
     });
   }
 
   async stop(): Promise<boolean> {
-    this.#isStopping = true;
+    this.#state.stop();
     this.#bucket?.cancelTakeover();
-    this.#tcpPort.keepOpen(false);
     const waitMs = 2 * Math.max(this.#settings.shutdownGrace, CANCEL_MS_MIN);
-    const hasRestartEnded = await within(waitMs, this.#restarting);
-    if (hasRestartEnded && !this.isStandby) await this.#stopNode();
-    this.closePorts();
-    return hasRestartEnded && !this.#isDiskStuck;
-  }
-
-  /** Closes the ports that were kept open between startups. */
-  closePorts(): void {
-    this.#tcpPort.keepOpen(false);
-    this.#probes.isKeptOpen = false;
-    this.#probes.close();
+    const hasStartupEnded = await within(waitMs, this.#starting);
+    if (hasStartupEnded && !this.isStandby) await this.#stopNode();
+    return hasStartupEnded && !this.#isDiskStuck;
   }
 
   get #wasFenced(): boolean {
@@ -135,17 +137,17 @@ class StandbySidecar implements Sidecar {
   }
 
   async #restart(): Promise<void> {
-    this.isStandby = true;
+    this.#state.isStandby = true;
     const { owner } = this.#bucket!;
     const lastStatus = this.#current!.statusNow();
     await this.#stopNode();
-    if (this.#isStopping) return;
+    if (this.#state.isStopping) return;
     try {
       if (this.#isDiskStuck) throw new Error('the disk did not answer in time');
-      await this.start(owner.mustStandBy, lastStatus);
+      await this.#start(owner.mustStandBy, lastStatus);
       this.#logger.log('info', 'serving again', { address: this.ready.address });
     } catch (error) {
-      if (!this.#isStopping) this.#giveUp(error as Error);
+      if (!this.#state.isStopping) this.#giveUp(error as Error);
     }
   }
 
@@ -155,7 +157,7 @@ class StandbySidecar implements Sidecar {
       effect: 'this process exits',
       remedy: 'fix the cause, and start sidelog again',
     });
-    this.closePorts();
+    this.#state.stop();
     this.bucket.isComplete = false;
     this.bucket.onGiveUp(reason);
   }

@@ -11,14 +11,15 @@ import type { Status } from '../../http/status.ts';
 import type { Settings } from '../../start/config.ts';
 import { listenError } from '../../start/start-checks.ts';
 import type { Logger } from '../../text/logger.ts';
+import { formatAddress } from '../../text/units.ts';
 import { Listener } from '../../tls/listener.ts';
-import type { TcpPort } from '../../tls/tcp-port.ts';
 import { Turn } from '../../tls/turn.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { Session } from '../../wire/session/session.ts';
 import { httpPorts, sessionConfig, transportOf } from '../from-settings.ts';
 import type { PeerTrust } from '../peering.ts';
-import { createHttp, isClientRequest, monotonicMs } from '../running.ts';
+import { createHttp, isClientRequest, type Lock, monotonicMs } from '../running.ts';
+import type { StandbyState } from './state.ts';
 
 const TICK_MS = 250;
 const ANONYMOUS = { name: '', mechanism: 'anonymous', admin: false } as const;
@@ -40,7 +41,9 @@ export interface WaitingRoomParts {
   readonly trust: PeerTrust;
   readonly access: Access;
   readonly probes: ProbePort;
-  readonly tcpPort: TcpPort | undefined;
+  readonly lock: Lock;
+  /** Undefined for a pool instance, which never becomes a standby. */
+  readonly state: StandbyState | undefined;
   /** The status at the time the node was fenced, or null if this process has not served yet. */
   readonly lastStatus: Status | null;
   bucket(): BucketStatus;
@@ -55,12 +58,12 @@ export class WaitingRoom {
 
   constructor(parts: WaitingRoomParts) {
     this.#parts = parts;
-    const { settings, logger, trust, tcpPort, onClient } = parts;
+    const { settings, logger, trust, state, onClient } = parts;
     const http = this.#createHttp();
     this.#deadlines = new HttpDeadlines(http, monotonicMs);
     const { listen: address, unixSocket, maxConnections: connectionsMax, nodeName } = settings;
     this.#listener = new Listener(
-      { address, unixSocket, tls: trust.tls?.value ?? null, connectionsMax, tcpPort },
+      { address, unixSocket, tls: trust.tls?.value ?? null, connectionsMax, mainPort: state?.mainPort },
       {
         turn: new Turn(),
         monotonicMs,
@@ -80,10 +83,12 @@ export class WaitingRoom {
    * Starts listening. Rejects with StartError if the port or socket is in use, often by the bucket's owner.
    */
   async open(): Promise<void> {
-    const { settings, access, trust } = this.#parts;
-    await this.#listener.start().catch((error: NodeJS.ErrnoException) => {
+    const { settings, access, trust, lock } = this.#parts;
+    const bound = await this.#listener.start().catch((error: NodeJS.ErrnoException) => {
       throw listenError(settings, error);
     });
+    // Health checks find the port through the lock.
+    lock.describe(settings.nodeName, formatAddress(bound));
     if (trust.tls !== null) trust.tls.onChange = (files) => this.#listener.renewTls(files);
     this.#ticking = setInterval(() => {
       const nowMs = monotonicMs();
@@ -97,7 +102,7 @@ export class WaitingRoom {
   }
 
   #createHttp(): HttpServer {
-    const { settings, trust, access, probes, lastStatus, bucket, onClient } = this.#parts;
+    const { settings, trust, access, probes, state, lastStatus, bucket, onClient } = this.#parts;
     const notReady = (): string => notReadyReason(bucket());
     probes.ports = { notReady, metrics: () => metricsOf(bucket()) };
     const status = (): Status | null =>
@@ -113,6 +118,7 @@ export class WaitingRoom {
       {
         ...probes.ports,
         status,
+        isStandby: () => state?.isStandby === true,
         may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
         cluster: null,
         gossip: null,

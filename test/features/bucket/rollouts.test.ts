@@ -12,7 +12,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { S3Mock } from '../../support/s3-mock.ts';
-import { endAll, exitOf, freeAddress, type Server, spawnSidelog, until } from '../../support/sidecar.ts';
+import {
+  endAll,
+  exitOf,
+  freeAddress,
+  type Server,
+  spawnSidelog,
+  temporaryFolder,
+  until,
+} from '../../support/sidecar.ts';
 import { Prefix, post, valuesOf } from './processes.ts';
 
 const test = suite('features/bucket/rollouts');
@@ -127,13 +135,16 @@ test('a restarted standby prints no ready line, and exits on SIGTERM without a f
 
 test('a node refuses no connection while it becomes a standby and takes over again', async () => {
   const probes = await freeAddress();
-  const owner = await bucket.serve([...FLAGS, '--metrics-listen', probes]);
+  const path = join(temporaryFolder(), 'socket');
+  const owner = await bucket.serve([...FLAGS, '--metrics-listen', probes, '--unix-socket', path]);
   const refused = new Set<string>();
   const dialing = setInterval(() => {
     for (const address of [owner.address, probes]) {
       const socket = connect(Number(address.split(':')[1]), '127.0.0.1', () => socket.destroy());
       socket.on('error', ({ code }) => code === 'ECONNREFUSED' && refused.add(address));
     }
+    const unix = connect(path, () => unix.destroy());
+    unix.on('error', ({ code }) => ['ECONNREFUSED', 'ENOENT'].includes(code) && refused.add(path));
   }, 3);
   try {
     const clients = new Clients();
