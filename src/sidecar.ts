@@ -76,7 +76,7 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
   checkAddresses(settings, takesPeers(settings, trust), logger);
   const forwards = settings.forward.length === 0 ? [] : (await import('./wiring/forwards/build.ts')).forwardsOf(settings);
   const pushes = settings.push.length === 0 ? null : new (await import('./wiring/push/pushes.ts')).Pushes(settings);
-  const bucket = await prepareBucket(settings, tenure);
+  const bucket = await prepareBucket(settings, logger, tenure);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
@@ -111,14 +111,14 @@ interface BucketStart {
   open(parts: Omit<BucketParts, 'tenure'>): Promise<void>;
 }
 
-async function prepareBucket(settings: Settings, tenure: Tenure | undefined): Promise<BucketStart> {
+async function prepareBucket(settings: Settings, logger: Logger, tenure: Tenure | undefined): Promise<BucketStart> {
   if (settings.bucket === null) return { opened: null, open: ({ disk }) => refuseWithoutBucket(disk) };
   const { insecurePeers, clusterSecretFile, clusterCa, join, bootstrapExpect } = settings;
   if (insecurePeers || clusterSecretFile !== null || clusterCa !== null || join.length > 0 || (bootstrapExpect ?? 1) > 1) {
     throw new SettingError('--bucket is for a single node: leave out --join, --cluster-secret-file, --cluster-ca and --insecure-peers');
   }
   const { SidecarBucket, storeAt } = await import('./wiring/bucket.ts');
-  const store = await storeAt(settings.bucket);
+  const store = await storeAt(settings.bucket, (reason) => logger.log('warn', 'check this setting', { reason }));
   const start: BucketStart = {
     opened: null,
     open: async (parts) => void (start.opened = await SidecarBucket.open(store, { ...parts, tenure })),

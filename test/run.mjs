@@ -7,6 +7,7 @@
 //   --built                       run what the last call built (to test another Node version)
 import { spawn, spawnSync } from 'node:child_process';
 import { countsOf } from './runner/counts.mjs';
+import { commandFor } from './runner/isolation.mjs';
 import { runAll } from './runner/pool.mjs';
 import { endedChildrenMs } from './runner/processor-time.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
@@ -80,7 +81,7 @@ async function runAndCount(path) {
 /** Runs one built test file; resolves with its exit code and everything it printed. */
 function run(path) {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, [path], {
+    const child = spawn(...commandFor(path), {
       stdio: ['ignore', 'pipe', 'pipe'],
       // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
       // Only npm gets them, for a registry that needs them.

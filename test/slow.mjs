@@ -8,6 +8,7 @@ export const SLOW = [
   'test/features/bucket/away',
   'test/features/bucket/serve',
   'test/features/bucket/standby-process',
+  'test/features/bucket/stores/identity-commands',
   'test/cli/backup',
   'test/cli/cluster-status',
   'test/cli/completion',

@@ -8,6 +8,7 @@ import type { ObjectStore } from '../features/bucket/store.ts';
 import type { Disk } from '../index/disk.ts';
 import { openStore } from '../features/bucket/stores/open.ts';
 import { StoreSettingError } from '../features/bucket/stores/http/settings.ts';
+import type { ClosableStore } from '../features/bucket/stores/http/store.ts';
 import { SettingError } from '../start/config.ts';
 import { noteActivity } from '../start/garbage.ts';
 import { StartError } from '../start/start-checks.ts';
@@ -26,7 +27,7 @@ const MONTH_MS = 30 * 24 * 3600 * 1000;
 /** How long a node whose startup has failed tries to hand the bucket over to a standby. */
 const ABANDON_MS = 2_000;
 
-export type ClosableStore = ObjectStore & { close(): void };
+export type { ClosableStore };
 
 export function storePorts(store: ObjectStore, logEvent: StorePorts['logEvent']): StorePorts {
   return {
@@ -51,9 +52,9 @@ export function bucketPorts(store: ObjectStore, disk: Disk, logEvent: StorePorts
 }
 
 /** Rejects with SettingError. */
-export async function storeAt(url: string): Promise<ClosableStore> {
+export async function storeAt(url: string, warn?: (message: string) => void): Promise<ClosableStore> {
   try {
-    return await openStore(url, process.env);
+    return await openStore(url, process.env, { warn });
   } catch (error) {
     throw error instanceof StoreSettingError ? new SettingError(error.message) : error;
   }

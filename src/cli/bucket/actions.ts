@@ -8,14 +8,14 @@ import { checkStore } from '../../features/bucket/start/store-check.ts';
 import { deletePermissionOf, type ObjectStore, StoreError } from '../../features/bucket/store.ts';
 import type { Disk } from '../../index/disk.ts';
 import { type InstanceView, listInstances, storeOf } from '../../features/pool/markers.ts';
-import { SettingError } from '../../start/config.ts';
 import { formatSize } from '../../text/units.ts';
-import { bucketPorts, type ClosableStore, storeAt, storePorts } from '../../wiring/bucket.ts';
+import { bucketPorts, type ClosableStore, storePorts } from '../../wiring/bucket.ts';
 import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { dataDirOf } from '../offline/data-directory.ts';
 import { counted, printResult, tableOf, wantsJson } from '../output.ts';
 import { printJson, writeStdout } from '../stdout.ts';
 import { formatTable } from '../terminal.ts';
+import { openCommandStore } from './open-store.ts';
 
 type Instance = Pick<InstanceView, 'instance' | 'state'>;
 
@@ -108,12 +108,7 @@ async function withBucket<T>(
   url: string,
   use: (requests: Requests, store: ClosableStore) => Promise<T>,
 ): Promise<T> {
-  let store: ClosableStore;
-  try {
-    store = await storeAt(url);
-  } catch (error) {
-    throw error instanceof SettingError ? new CliError(error.message, Exit.usage) : error;
-  }
+  const store = await openCommandStore(url);
   const traffic = new Traffic(storePorts(store, QUIET));
   try {
     return await use(new Requests(traffic, RETRY_BRIEFLY), store);

@@ -11,13 +11,14 @@ import { loadSettings, SettingError, type Settings } from '../../start/config.ts
 import { forwardsOf } from '../../wiring/forwards/build.ts';
 import { createLogger } from '../../text/logger.ts';
 import { printable } from '../../text/printable.ts';
-import { type ClosableStore, storeAt } from '../../wiring/bucket.ts';
+import type { ClosableStore } from '../../wiring/bucket.ts';
 import { poolPorts } from '../../wiring/pool/ports.ts';
 import { durationOption } from '../amounts.ts';
 import { CliError, type CommandInput, Exit, type ExitCode, type OptionValues } from '../command.ts';
 import { leaveSignals } from '../interrupt.ts';
 import { counted, printResult, wantsJson } from '../output.ts';
 import { writeStdout } from '../stdout.ts';
+import { openCommandStore } from './open-store.ts';
 
 const STALL_TIMEOUT_MS_DEFAULT = 60_000;
 
@@ -58,7 +59,7 @@ async function prepare(
     if (forwardsOf(settings).length === 0) {
       throw new SettingError("give the pool's forwards, with --config or --forward as for sidelog serve");
     }
-    return { settings, store: await storeAt(url) };
+    return { settings, store: await openCommandStore(url) };
   } catch (error) {
     throw error instanceof SettingError ? new CliError(error.message, Exit.usage) : error;
   }

@@ -174,6 +174,73 @@ test("Azure: a workload identity's file is exchanged for a token", async () => {
   });
 });
 
+const PRINCIPAL = { AZURE_TENANT_ID: 'tenant', AZURE_CLIENT_ID: 'id', AZURE_CLIENT_SECRET: 'dummy~s+cret=&' };
+
+test("Azure: a service principal's secret is exchanged for a token, and is hidden in errors", async () => {
+  const [store, authority] = [await mock(EMPTY_AZURE), await mock(TOKEN)];
+  await (await openAzure(store.url, { ...PRINCIPAL, AZURE_AUTHORITY_HOST: authority.url })).list('');
+  assert.is(store.requests[0]!.headers.authorization, 'Bearer issued-token');
+  assert.is(authority.requests[0]!.url, '/tenant/oauth2/v2.0/token');
+  assert.equal(authority.requests[0]!.form, {
+    grant_type: 'client_credentials',
+    client_id: 'id',
+    client_secret: PRINCIPAL.AZURE_CLIENT_SECRET,
+    scope: 'https://storage.azure.com/.default',
+  });
+  const refusing = await mock(({ form }) => [401, { error: 'invalid_client', message: form.client_secret }]);
+  const refused = await openAzure(store.url, { ...PRINCIPAL, AZURE_AUTHORITY_HOST: refusing.url });
+  const { message } = await refused.list('').catch((error) => error);
+  assert.match(message, '401 invalid_client');
+  assert.not.match(message, 'dummy');
+});
+
+test('Azure: a managed identity takes precedence over a service principal', async () => {
+  const [store, identity, authority] = [await mock(EMPTY_AZURE), await mock(TOKEN), await mock(TOKEN)];
+  const env = { ...PRINCIPAL, AZURE_AUTHORITY_HOST: authority.url, IDENTITY_ENDPOINT: identity.url };
+  await (await openAzure(store.url, env)).list('');
+  assert.equal([identity.requests.length, authority.requests.length], [1, 0]);
+});
+
+test('unsupported or incomplete credentials are refused with an alternative', async () => {
+  const federation = { GOOGLE_APPLICATION_CREDENTIALS: fileWith('{"type":"external_account"}') };
+  for (const [openWith, env, expected] of [
+    [openGcs, federation, /not support external_account.*GCE_METADATA_HOST/],
+    [openAzure, { AZURE_CLIENT_SECRET: 'dummy' }, /needs AZURE_CLIENT_ID and AZURE_TENANT_ID/],
+    [openAzure, { AZURE_CLIENT_CERTIFICATE_PATH: 'app.pem' }, /not support.*AZURE_CLIENT_SECRET/],
+  ]) {
+    assert.match((await openWith('http://127.0.0.1:9', env).catch((error) => error)).message, expected);
+  }
+});
+
+test('Amazon: an ignored endpoint setting causes a warning until the endpoint is explicit', async () => {
+  const warningsOf = async (env) => {
+    const warnings = [];
+    const all = { ...KEYS, AWS_REGION: 'us-east-1', ...env };
+    (await openStore('s3://acme/x', all, { warn: (message) => warnings.push(message) })).close();
+    return warnings.join('\n');
+  };
+  const explicit = { AWS_ENDPOINT_URL_S3: 'http://127.0.0.1:9' };
+  const fips = { AWS_CONFIG_FILE: fileWith('[default]\nuse_fips_endpoint = true\n') };
+  for (const [env, named] of [
+    [{ AWS_USE_FIPS_ENDPOINT: 'true' }, 'AWS_USE_FIPS_ENDPOINT'],
+    [{ AWS_USE_DUALSTACK_ENDPOINT: 'True' }, 'AWS_USE_DUALSTACK_ENDPOINT'],
+    [fips, 'use_fips_endpoint'],
+    [{ AWS_REGION: 'eusc-de-east-1' }, 'eusc-de-east-1'],
+    [{ AWS_REGION: 'us-isob-east-1' }, 'us-isob-east-1'],
+  ]) {
+    assert.match(await warningsOf(env), new RegExp(`${named}.*set AWS_ENDPOINT_URL_S3`));
+    assert.is(await warningsOf({ ...env, ...explicit }), '');
+  }
+  assert.is(await warningsOf({ ...fips, AWS_USE_FIPS_ENDPOINT: 'false', AWS_REGION: 'us-gov-west-1' }), '');
+  const role = {
+    AWS_ACCESS_KEY_ID: '',
+    AWS_SECRET_ACCESS_KEY: '',
+    AWS_WEB_IDENTITY_TOKEN_FILE: 'token',
+    AWS_ROLE_ARN: 'arn',
+  };
+  assert.match(await warningsOf({ ...fips, ...explicit, ...role }), 'set AWS_ENDPOINT_URL_STS');
+});
+
 test("Amazon: an EC2 instance's role is requested with a session token", async () => {
   const role = {
     Code: 'Success',

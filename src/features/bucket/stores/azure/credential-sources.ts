@@ -1,7 +1,7 @@
-// Gets credentials for Azure Blob Storage: an account key, a workload identity or a managed identity, in that
-// order. Only the first source that is configured is used.
+// Gets credentials for Azure Blob Storage: an account key, a workload identity, a managed identity or a service
+// principal, in that order. Only the first source that is configured is used.
 //
-// Invariant: the identity service has no default address. It is contacted only if IDENTITY_ENDPOINT names it.
+// Invariant: no host is contacted unless a variable leads to it. The managed identity service has no default address.
 import type { CredentialSource, Expiring } from '../http/credentials.ts';
 import {
   type Environment,
@@ -29,6 +29,8 @@ interface AccountKey extends Expiring {
 export type Credentials = AccountKey | AccessToken;
 
 const RESOURCE = 'https://storage.azure.com/';
+const PUBLIC_AUTHORITY = 'login.microsoftonline.com';
+const ASSERTION_TYPE = 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer';
 
 /** Throws StoreSettingError. */
 export function chooseSource(
@@ -39,34 +41,66 @@ export function chooseSource(
   if (key !== undefined) return async () => ({ key });
   if (env.AZURE_FEDERATED_TOKEN_FILE) return workloadIdentity(env, routes.remote);
   if (env.IDENTITY_ENDPOINT) return managedIdentity(env, routes.local);
+  // Azure's SDKs try this first, but the secret may be the app's, and must not change a node's existing identity.
+  if (env.AZURE_CLIENT_SECRET) return servicePrincipal(env, routes.remote);
+  if (env.AZURE_CLIENT_CERTIFICATE_PATH) {
+    throw new StoreSettingError(
+      'sidelog does not support AZURE_CLIENT_CERTIFICATE_PATH; set AZURE_CLIENT_SECRET instead',
+    );
+  }
   throw new StoreSettingError(
     'no credentials for the container: set AZURE_STORAGE_KEY or AZURE_STORAGE_CONNECTION_STRING, or give the ' +
-      'app a managed identity (IDENTITY_ENDPOINT) or a workload identity (AZURE_FEDERATED_TOKEN_FILE)',
+      'app a managed identity (IDENTITY_ENDPOINT), a workload identity (AZURE_FEDERATED_TOKEN_FILE) or a ' +
+      'service principal (AZURE_CLIENT_SECRET)',
   );
 }
 
 /** AKS sets all four variables. */
 function workloadIdentity(env: Environment, send: Send): CredentialSource<AccessToken> {
-  const { AZURE_CLIENT_ID: clientId, AZURE_TENANT_ID: tenant, AZURE_AUTHORITY_HOST: host } = env;
-  if (!clientId || !tenant || !host) {
+  if (!env.AZURE_CLIENT_ID || !env.AZURE_TENANT_ID || !env.AZURE_AUTHORITY_HOST) {
     throw new StoreSettingError(
       'AZURE_FEDERATED_TOKEN_FILE needs AZURE_CLIENT_ID, AZURE_TENANT_ID and AZURE_AUTHORITY_HOST',
     );
   }
-  const authority = parseEndpoint('AZURE_AUTHORITY_HOST', host, env);
-  const path = `${basePathOf(authority)}/${encodeComponent(tenant)}/oauth2/v2.0/token`;
-  const what = 'exchanging the workload identity for a token';
-  return async (nowMs) => {
+  return clientCredentials('exchanging the workload identity for a token', env, send, () => {
     // The platform replaces the file before its token expires.
-    const assertion = readNamedFile('AZURE_FEDERATED_TOKEN_FILE', env.AZURE_FEDERATED_TOKEN_FILE!).trim();
+    const secret = readNamedFile('AZURE_FEDERATED_TOKEN_FILE', env.AZURE_FEDERATED_TOKEN_FILE!).trim();
+    return { secret, form: { client_assertion_type: ASSERTION_TYPE, client_assertion: secret } };
+  });
+}
+
+function servicePrincipal(env: Environment, send: Send): CredentialSource<AccessToken> {
+  if (!env.AZURE_CLIENT_ID || !env.AZURE_TENANT_ID) {
+    throw new StoreSettingError('AZURE_CLIENT_SECRET needs AZURE_CLIENT_ID and AZURE_TENANT_ID');
+  }
+  const secret = env.AZURE_CLIENT_SECRET!.trim();
+  const proof = { secret, form: { client_secret: secret } };
+  return clientCredentials('requesting a token for the service principal', env, send, () => proof);
+}
+
+/** The OAuth 2.0 client credentials grant. `prove` returns the form fields that authenticate the client. */
+function clientCredentials(
+  what: string,
+  env: Environment,
+  send: Send,
+  prove: () => { readonly secret: string; readonly form: Readonly<Record<string, string>> },
+): CredentialSource<AccessToken> {
+  const host = env.AZURE_AUTHORITY_HOST || PUBLIC_AUTHORITY;
+  const authority = parseEndpoint(
+    'AZURE_AUTHORITY_HOST',
+    host.includes(':/') ? host : `https://${host}`,
+    env,
+  );
+  const path = `${basePathOf(authority)}/${encodeComponent(env.AZURE_TENANT_ID!.trim())}/oauth2/v2.0/token`;
+  return async (nowMs) => {
+    const { secret, form } = prove();
     const request = formRequest(path, {
       grant_type: 'client_credentials',
-      client_id: clientId,
-      client_assertion_type: 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer',
-      client_assertion: assertion,
+      client_id: env.AZURE_CLIENT_ID!.trim(),
+      ...form,
       scope: `${RESOURCE}.default`,
     });
-    return accessTokenOf(what, jsonOf(what, await send(what, authority, request), [assertion]), nowMs);
+    return accessTokenOf(what, jsonOf(what, await send(what, authority, request), [secret]), nowMs);
   };
 }
 

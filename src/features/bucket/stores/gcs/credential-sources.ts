@@ -19,6 +19,12 @@ const SCOPE = 'https://www.googleapis.com/auth/devstorage.read_write';
 const TOKEN_ENDPOINT = 'https://oauth2.googleapis.com/token';
 const METADATA_TOKEN_PATH = '/computeMetadata/v1/instance/service-accounts/default/token';
 const ASSERTION_SECONDS = 3600;
+/** Identity federation and impersonation. */
+const UNSUPPORTED_TYPES: readonly unknown[] = [
+  'external_account',
+  'external_account_authorized_user',
+  'impersonated_service_account',
+];
 
 /** A request for an access token, as described by a credentials file. */
 interface Grant {
@@ -75,6 +81,12 @@ function readGrant(env: Environment, nowMs: number): Grant {
     const fields = Object.fromEntries(names.map((name) => [name, required(file, name)]));
     const form = { grant_type: 'refresh_token', ...fields };
     return { endpoint, form, secrets: [fields.client_secret!, fields.refresh_token!] };
+  }
+  if (UNSUPPORTED_TYPES.includes(file.type)) {
+    throw new StoreSettingError(
+      `${FILE_VARIABLE}: sidelog does not support ${file.type} credentials; use a service account's key file, or on ` +
+        'Google Cloud unset this variable and set GCE_METADATA_HOST=metadata.google.internal',
+    );
   }
   throw new StoreSettingError(
     `${FILE_VARIABLE}: expected a JSON file whose type is service_account or authorized_user`,

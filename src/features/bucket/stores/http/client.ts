@@ -57,6 +57,7 @@ export interface Provider<Credentials extends Expiring> {
 export interface Client {
   /** Rejects with StoreError if no response arrives. */
   send(call: Call, request: StoreRequest): Promise<StoreResponse>;
+  loadCredentials(): Promise<void>;
   dateMs(): number | null;
   close(): void;
 }
@@ -77,6 +78,10 @@ export class StoreClient<Credentials extends Expiring> implements Client {
     this.#network = network;
     this.#transport = network.transportTo(provider.origin);
     this.#credentials = new CredentialCache(provider.credentials, () => this.#nowMs());
+  }
+
+  async loadCredentials(): Promise<void> {
+    await this.#credentials.get();
   }
 
   dateMs(): number | null {

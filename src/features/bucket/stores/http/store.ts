@@ -25,6 +25,8 @@ const OPERATIONS = {
 export interface ClosableStore extends ObjectStore {
   /** Aborts the requests in flight. Later calls fail. */
   readonly close: () => void;
+  /** Gets credentials now instead of at the first request. Rejects with StoreError. */
+  loadCredentials(): Promise<void>;
 }
 
 export interface PageRequest {
@@ -65,6 +67,10 @@ export class HttpStore implements ClosableStore {
   }
 
   readonly close = (): void => this.#api.client.close();
+
+  loadCredentials(): Promise<void> {
+    return this.#api.client.loadCredentials();
+  }
 
   create(key: string, bytes: Uint8Array): Promise<CreateOutcome> {
     const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -30,8 +30,10 @@ const ADVICE: Advice = [
   [/^(ECONNREFUSED|ENOTFOUND)$/, 'check the endpoint, and that the store runs'],
 ];
 
-/** Overrides for tests. */
 export interface StoreOptions {
+  /** Receives one sentence for each standard setting that sidelog ignores. */
+  readonly warn?: ((message: string) => void) | undefined;
+  // The other options are overrides for tests.
   readonly timeoutMs?: number;
   readonly hedgeAfterMs?: number;
   readonly throttleRetryMs?: number;

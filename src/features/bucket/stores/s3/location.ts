@@ -47,7 +47,7 @@ export function stsEndpoint(env: Environment, profile: Profile): URL {
   return ownEndpoint('sts', env, profile) ?? amazonEndpoint('sts', env, profile);
 }
 
-function ownEndpoint(service: 's3' | 'sts', env: Environment, profile: Profile): URL | null {
+export function ownEndpoint(service: 's3' | 'sts', env: Environment, profile: Profile): URL | null {
   const variable = `AWS_ENDPOINT_URL_${service.toUpperCase()}`;
   const inProfile = profile.get(`${service}.endpoint_url`) ?? profile.get('endpoint_url');
   const sources = [
@@ -69,7 +69,7 @@ function amazonEndpoint(service: 's3' | 'sts', env: Environment, profile: Profil
   return new URL(`https://${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`);
 }
 
-function regionOf(env: Environment, profile: Profile): string | undefined {
+export function regionOf(env: Environment, profile: Profile): string | undefined {
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || profile.get('region');
   if (region === undefined || /^[a-z][\w-]{0,62}$/i.test(region)) return region;
   throw new StoreSettingError(`${printable(region.slice(0, 64))} is no region; expected one like eu-west-1`);

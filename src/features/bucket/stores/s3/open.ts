@@ -10,6 +10,7 @@ import { Network, type StoreOptions } from '../http/transport.ts';
 import { encodeQuery, parseBucketUrl } from '../http/url.ts';
 import { S3Api } from './api.ts';
 import { chooseSource } from './credential-sources.ts';
+import { ignoredSettings } from './ignored-settings.ts';
 import { type Location, locate } from './location.ts';
 import { readProfile } from './profile.ts';
 import { remedyFor } from './remedies.ts';
@@ -27,6 +28,7 @@ export function openStore(url: string, env: Environment, options: StoreOptions =
   const bucket = parseBucketUrl(url, 's3');
   const profile = readProfile(env);
   const location = locate(bucket, env, profile);
+  for (const warning of ignoredSettings(env, profile)) options.warn?.(warning);
   const bundle = env.AWS_CA_BUNDLE || profile.get('ca_bundle');
   const tls = bundle === undefined ? {} : { ca: readNamedFile('AWS_CA_BUNDLE', bundle, FILE_SIZE_MAX.pem) };
   const network = new Network(env, { ...options, tls, advice: ADVICE });
