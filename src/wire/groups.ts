@@ -360,8 +360,8 @@ export const claimRequest = layout(
 );
 
 /**
- * Flag: an earlier lease on the record expired, so the record may have crashed a worker. It is the only
- * record of its claim.
+ * Flag: an earlier lease on the record expired, or a push of it was interrupted, so the record may have crashed a
+ * worker. It is the only record of its claim.
  */
 export const CLAIMED_ALONE = 1;
 /** Flag: the record was retried from the dead-letter log. */
@@ -519,13 +519,19 @@ const settlement: Codec<Settlement> = {
   }),
 };
 
+/**
+ * Private: the attempts that are settled with AGAIN failed together, as when a push's application crashes. From
+ * active version 5, each job gets one such attempt back, and its later claims have CLAIMED_ALONE.
+ */
+const interruptedTlv = marker(0x70, false);
+
 export type SettleRequest = Values<typeof settleRequest>;
 /**
  * The request is safe to repeat. A SETTLE and a CLAIM that are sent together share one entry and one sync.
  */
 export const settleRequest = layout(
   { log: name, group: name, settlements: boundedList(list(settlement)) },
-  { logUid: logUidTlv },
+  { logUid: logUidTlv, isInterrupted: interruptedTlv },
 );
 
 /** A new lease length for this and later extensions. 0 ends the attempt as failed. Needs active version 3. */

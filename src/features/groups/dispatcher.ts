@@ -18,6 +18,7 @@ import {
 import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DeadLetters } from './dead-letters.ts';
+import { mayCrashWorker } from './isolation.ts';
 import { type Leader, roomUnder } from './leader.ts';
 import { READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
@@ -442,7 +443,7 @@ function sizeOf({ start, end }: StoredRecord): number {
 }
 
 function claimedRecord({ row, record }: Picked, token: Buffer, isolation: boolean): ClaimedRecord {
-  const isAlone = row.isSuspect && isolation;
+  const isAlone = mayCrashWorker(row) && isolation;
   const flags = (isAlone ? CLAIMED_ALONE : 0) | (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED);
   const { appendTime, term } = record;
   return {

@@ -3,6 +3,7 @@
 //
 // Invariant: only a worker that holds an isolated record, and the worker being drained, are denied other
 // records.
+import type { Row } from '../../replica/modules/group-rows.ts';
 import type { GroupConfig } from '../../wire/group-settings.ts';
 import { NONE } from '../../wire/limits.ts';
 import { UNKNOWN_WORKER } from './workers.ts';
@@ -11,7 +12,12 @@ import { UNKNOWN_WORKER } from './workers.ts';
 const ISOLATED_FROM_ATTEMPT = 3;
 export const DRAIN_AFTER_MS = 60_000;
 
-/** Whether an attempt that follows an expired lease must run in isolation. */
+/** Whether the row's last lease expired, or one of its attempts failed together with other jobs. */
+export function mayCrashWorker({ isSuspect, wasInterrupted }: Row): boolean {
+  return isSuspect || wasInterrupted;
+}
+
+/** Whether this attempt of a record that may crash its worker must run in isolation. */
 export function needsIsolation({ settings, controls }: GroupConfig, attempt: number): boolean {
   return controls.isolation && attempt >= Math.min(ISOLATED_FROM_ATTEMPT, settings.maxAttempts);
 }

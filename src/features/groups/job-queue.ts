@@ -15,7 +15,7 @@ import type { TokenParts } from '../../wire/groups.ts';
 import { ATTEMPTS_MAX, LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { backoffMs, keptError } from './failures.ts';
-import { needsIsolation } from './isolation.ts';
+import { mayCrashWorker, needsIsolation } from './isolation.ts';
 import type { Slot } from './slots.ts';
 import { Slots } from './slots.ts';
 import { isNamedWorker, UNKNOWN_WORKER } from './workers.ts';
@@ -39,6 +39,8 @@ export interface SettleRequest {
   /** NONE selects the group's default delay. */
   readonly delayMs: number;
   readonly error: string;
+  /** With AGAIN: the attempt failed together with other jobs, so any of them may be the cause. */
+  readonly isInterrupted?: boolean | undefined;
 }
 
 /** The status of a row, for display. */
@@ -317,7 +319,7 @@ export class JobQueue {
 
   alter(config: GroupConfig): void {
     this.#stage({ type: GroupChangeType.ALTER, groupId: this.group.id, config });
-    for (const slot of this.slots.all()) if (slot.isDue && slot.row.isSuspect) this.slots.makeDue(slot);
+    for (const slot of this.slots.all()) if (slot.isDue && mayCrashWorker(slot.row)) this.slots.makeDue(slot);
   }
 
   /** Ends the delay of a row, if it has one. */
@@ -393,7 +395,7 @@ export class JobQueue {
     this.#fail(slot, !isByWorker, isByWorker ? 'its worker ended the lease' : expiry, NONE, nowMs);
   }
 
-  #giveBack(slot: Slot, { action, delayMs, error }: SettleRequest, nowMs: number): Outcome {
+  #giveBack(slot: Slot, { action, delayMs, error, isInterrupted }: SettleRequest, nowMs: number): Outcome {
     const { id: groupId, settings } = this.group;
     const { offset, ending, isGivenBack } = slot.row;
     if (ending !== Ending.NONE) {
@@ -403,7 +405,9 @@ export class JobQueue {
     } else if (isGivenBack) {
       return Outcome.ALREADY_SETTLED;
     } else if (action === Settle.AGAIN) {
-      this.#fail(slot, false, error, delayMs, nowMs);
+      const isRefunded = isInterrupted && this.#table.isV5 && !slot.row.wasInterrupted;
+      if (isRefunded) this.#interrupt(slot, error, delayMs, nowMs);
+      else this.#fail(slot, false, error, delayMs, nowMs);
     } else if (action === Settle.SNOOZE) {
       const delay = this.#delayOf(delayMs === NONE ? settings.delayMs : delayMs, nowMs);
       this.#stage({ type: GroupChangeType.SNOOZE, groupId, offset, ...delay });
@@ -429,6 +433,14 @@ export class JobQueue {
       this.#stage({ type, groupId, ...failure, ...delay });
       this.#rest(slot, delay.delayMs, nowMs);
     }
+  }
+
+  #interrupt(slot: Slot, error: string, askedMs: number, nowMs: number): void {
+    const { id: groupId, settings } = this.group;
+    const failure = { offset: slot.row.offset, error: keptError(this.#table, error, false) };
+    const delay = this.#delayOf(askedMs === NONE ? backoffMs(settings, slot.row) : askedMs, nowMs);
+    this.#stage({ type: GroupChangeType.INTERRUPT, groupId, ...failure, ...delay });
+    this.#rest(slot, delay.delayMs, nowMs);
   }
 
   #die(slot: Slot, isExpiry: boolean, error: string): void {
@@ -462,7 +474,11 @@ export class JobQueue {
     const { slots } = this;
     const slot = slots.add(row);
     if (row.state === RowState.HELD) {
-      slots.hold(slot, UNKNOWN_WORKER, row.isSuspect && needsIsolation(this.group.config, row.attempts));
+      slots.hold(
+        slot,
+        UNKNOWN_WORKER,
+        mayCrashWorker(row) && needsIsolation(this.group.config, row.attempts),
+      );
       slot.heldSinceMs = nowMs;
       slots.startLease(slot, nowMs + row.ms);
     } else if (row.state === RowState.DELAYED && row.ms > 0) {

@@ -1,5 +1,5 @@
 // State and helpers shared by all groups of a log while this node leads the log.
-import { JOBS_VERSION, OUTCOMES_VERSION } from '../../node/active-version.ts';
+import { JOBS_VERSION, OUTCOMES_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { GroupChange } from '../../replica/modules/group-changes.ts';
@@ -45,17 +45,19 @@ export async function refuseByState(
   throw refusal;
 }
 
-/** Stages a change. The first change under active version 3 or 4 also upgrades the log's groups. */
+/** Stages a change. The first change under a new active version also upgrades the log's groups. */
 export function stageChange(service: NodeService, replica: LogReplica, change: GroupChange): void {
   upgrade(service, replica);
   replica.modules.stage(GROUPS, change);
 }
 
 function upgrade(service: NodeService, { modules }: LogReplica): void {
-  const { isUpgraded, isV4 } = modules.view(GROUPS);
-  if (isV4 || lacksVersion(service, JOBS_VERSION)) return;
+  const { isUpgraded, isV4, isV5 } = modules.view(GROUPS);
+  if (isV5 || lacksVersion(service, JOBS_VERSION)) return;
   if (!isUpgraded) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });
-  if (!lacksVersion(service, OUTCOMES_VERSION)) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V4 });
+  if (lacksVersion(service, OUTCOMES_VERSION)) return;
+  if (!isV4) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V4 });
+  if (!lacksVersion(service, TASKS_VERSION)) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V5 });
 }
 
 /** A limit on rows, with the counts that it applies to. */

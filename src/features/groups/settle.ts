@@ -12,7 +12,7 @@ import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupRequest, RequestOf } from './requests.ts';
 
 type Response = { outcomes: Outcome[] };
-type Request = GroupRequest<{ log: string; group: string }, Response>;
+type Request = GroupRequest<{ log: string; group: string; isInterrupted?: boolean | undefined }, Response>;
 
 export function settle(request: RequestOf<typeof SETTLE>): void {
   handle(request, request.fields.settlements);
@@ -29,7 +29,7 @@ function handle(request: Request, settlements: readonly Settlement[]): void {
   request.atGroup(request.fields.group, RoomFor.MAINTENANCE, (led, log) =>
     led.dispatcher.group.resultsMs > 0
       ? storeAndApply(request, led, log, settlements)
-      : apply(led, log, settlements),
+      : apply(request, led, log, settlements),
   );
 }
 
@@ -44,16 +44,17 @@ async function storeAndApply(
     const parts = action === Settle.DONE ? readToken(token, leader.replica.uid) : null;
     return parts === null ? [] : { token: parts, ...result };
   });
-  if (completions.length === 0) return apply(led, log, settlements);
+  if (completions.length === 0) return apply(request, led, log, settlements);
   await led.jobs.results.store(completions, request.client.deadlines);
   if (!leader.mayStage) throw leader.refusal;
   if (!leader.has(led.dispatcher.group))
     return leader.refuseByState(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
   led.dispatcher.catchUp();
-  return apply(led, log, settlements);
+  return apply(request, led, log, settlements);
 }
 
 async function apply(
+  { fields: { isInterrupted } }: Request,
   { dispatcher, jobs }: LedGroup,
   log: LogGroups,
   settlements: readonly Settlement[],
@@ -62,7 +63,7 @@ async function apply(
   // Request the dispatch first, so that claims unblocked by these settlements share their log entry.
   log.dispatchSoon();
   const requests = settlements.map(({ token, action, delayMs, error }) => {
-    return { token: readToken(token, replica.uid), action, delayMs, error };
+    return { token: readToken(token, replica.uid), action, delayMs, error, isInterrupted };
   });
   const hasOldRules = dispatcher.group.name === QUEUE_GROUP && !dispatcher.schedule.slots.hasQueueRules;
   const outcomes = dispatcher.schedule.settle(requests, nowMs);

@@ -9,7 +9,7 @@ import { OffsetList } from '../../replica/modules/offset-list.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { HeapItem } from './heap.ts';
 import { Heap } from './heap.ts';
-import { Holdings, needsIsolation } from './isolation.ts';
+import { Holdings, mayCrashWorker, needsIsolation } from './isolation.ts';
 
 /** In an SQS queue, a message that has been received this often lets other messages go first. */
 const REPEATED_FROM_ATTEMPT = 3;
@@ -56,7 +56,7 @@ export class Slots {
   readonly ready = new Heap<Slot>();
   /** Claimable slots of an SQS queue that have had several attempts, least recently claimed first. */
   readonly repeated = new Heap<Slot>();
-  /** Claimable slots that each need their own claim, because their last lease expired. */
+  /** Claimable slots that each need their own claim, because they may crash their worker. */
   readonly suspects = new Heap<Slot>();
   /** Claimable slots that may go only to a worker that holds nothing else. */
   readonly isolated = new Heap<Slot>();
@@ -207,9 +207,10 @@ export class Slots {
     this.#move(slot, heap, heap === this.repeated ? row.claim : row.offset);
   }
 
-  #queueFor({ isSuspect, attempts }: Row): Heap<Slot> {
+  #queueFor(row: Row): Heap<Slot> {
+    const { attempts } = row;
     const { config } = this.#group;
-    if (!isSuspect || !config.controls.isolation) {
+    if (!mayCrashWorker(row) || !config.controls.isolation) {
       return this.hasQueueRules && attempts >= REPEATED_FROM_ATTEMPT ? this.repeated : this.ready;
     }
     return needsIsolation(config, attempts + 1) ? this.isolated : this.suspects;

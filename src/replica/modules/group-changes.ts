@@ -39,6 +39,9 @@ export const GroupChangeType = {
   LEASE_UNTIL: 25,
   MOVE_TASK: 26,
   SET_RESULTS: 27,
+  // These types need active version 5.
+  UPGRADE_V5: 28,
+  INTERRUPT: 29,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -145,6 +148,10 @@ const CODECS = {
   [GroupChangeType.MOVE_TASK]: struct({ groupId: u32, task: nested(moveTask) }),
   /** `isFirst` is true if the change is part of the group's creation. */
   [GroupChangeType.SET_RESULTS]: struct({ groupId: u32, resultsMs: u32, isFirst: bool }),
+  /** Occurs once, before any other change of active version 5. See `GroupTable.isV5`. */
+  [GroupChangeType.UPGRADE_V5]: struct({}),
+  /** Delays a row without counting its attempt, and sets `wasInterrupted`. */
+  [GroupChangeType.INTERRUPT]: struct({ ...ofRow, error: str, ...delay }),
 };
 type Codecs = typeof CODECS;
 

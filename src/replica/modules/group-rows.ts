@@ -25,7 +25,7 @@ export const NO_KEY = 0;
 export const Ending = { NONE: 0, TRIMMED: 1, CANCELED: 2 } as const;
 export type Ending = (typeof Ending)[keyof typeof Ending];
 
-export type Row = Values<typeof rowCodec> & Values<typeof laterRowCodec>;
+export type Row = Values<typeof rowCodec> & Values<typeof laterRowCodec> & Values<typeof v5RowCodec>;
 const rowCodec = struct({
   offset: u64,
   key: u64,
@@ -49,6 +49,12 @@ const laterRowCodec = struct({
   /** When the row's delay or, in a queue, its lease ends, in Unix milliseconds, or 0 if unknown. */
   dueAt: u64,
   ending: oneOf(...Object.values(Ending)),
+});
+
+const v5RowCodec = struct({
+  offset: u64,
+  /** True if the row got an attempt back because that attempt failed together with other jobs. */
+  wasInterrupted: bool,
 });
 
 const totalsCodec = struct({
@@ -255,6 +261,14 @@ export class GroupRows {
     row.dueAt = dueAt;
   }
 
+  interrupt(offset: number, error: string, delayMs: number, dueAt: number): void {
+    const row = this.#living(offset);
+    if (row.attempts === 0 || row.wasInterrupted) throw this.#misfit(offset);
+    this.delay({ offset, isExpiry: false, error }, delayMs, dueAt);
+    row.attempts--;
+    row.wasInterrupted = true;
+  }
+
   wake(offset: number): void {
     const row = this.#living(offset);
     if (row.state !== RowState.DELAYED) throw this.#misfit(offset);
@@ -405,6 +419,22 @@ export class GroupRows {
     }
   }
 
+  /** Writes the group's part of the snapshot section for active version 5. */
+  writeV5(w: Writer): void {
+    const rows = [...this.rows()].filter(({ wasInterrupted }) => wasInterrupted);
+    w.u32(rows.length);
+    for (const row of rows) v5RowCodec.write(w, row);
+  }
+
+  readV5(r: Reader): void {
+    for (let left = r.u32('rows'); left > 0; left--) {
+      const fields = v5RowCodec.read(r);
+      const row = this.get(fields.offset);
+      if (row === undefined) throw this.#misfit(fields.offset);
+      Object.assign(row, fields);
+    }
+  }
+
   #rowsWithLaterFields(): Row[] {
     return [...this.rows()].filter(({ dueAt, ending }) => dueAt !== 0 || ending !== Ending.NONE);
   }
@@ -516,5 +546,6 @@ function newRow(offset: number, key: number, letterOffset: number): Row {
     error: '',
     dueAt: 0,
     ending: Ending.NONE,
+    wasInterrupted: false,
   };
 }

@@ -3,7 +3,7 @@
 //
 //   u32 last group id  u64 last claim  u16 n  n groups, by id
 //   once upgraded, for each of them in turn: what active version 3 adds
-//   once upgraded to active version 4, for each of them in turn: what that version adds
+//   once upgraded to active version 4, and then to 5, for each of them in turn: what that version adds
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
 import type { Reader, Writer } from '../../wire/bytes.ts';
@@ -21,6 +21,7 @@ type OfRows = Exclude<OfOneGroup, { type: (typeof GroupChangeType)['DELETE' | 'C
 /** The first byte of an added snapshot section is the active version that introduced it. */
 const V3_SECTION = 3;
 const V4_SECTION = 4;
+const V5_SECTION = 5;
 
 export class GroupTable implements ModuleState<GroupChange> {
   lastClaim = 0;
@@ -34,6 +35,8 @@ export class GroupTable implements ModuleState<GroupChange> {
    * recorded in the log, so that a leader that has not learned of the version yet never returns to the old rules.
    */
   isV4 = false;
+  /** True once the changes and the snapshot section of active version 5 apply. */
+  isV5 = false;
   #lastGroupId = 0;
   readonly #byId = new Map<number, GroupRows>();
   readonly #byName = new Map<string, GroupRows>();
@@ -92,7 +95,8 @@ export class GroupTable implements ModuleState<GroupChange> {
 
   apply(change: GroupChange): void {
     const lacksV4 = change.type > GroupChangeType.UPGRADE_V4 && !this.isV4;
-    if (lacksV4 || (change.type > GroupChangeType.UPGRADE && !this.isUpgraded)) {
+    const lacksV5 = change.type > GroupChangeType.UPGRADE_V5 && !this.isV5;
+    if (lacksV4 || lacksV5 || (change.type > GroupChangeType.UPGRADE && !this.isUpgraded)) {
       throw new StateError('BAD_ENTRY', `change ${change.type} of groups comes before their upgrade`);
     }
     if (change.type === GroupChangeType.UPGRADE) {
@@ -100,6 +104,8 @@ export class GroupTable implements ModuleState<GroupChange> {
     } else if (change.type === GroupChangeType.UPGRADE_V4) {
       this.isV4 = true;
       for (const group of this.groups()) group.trackOutcomes();
+    } else if (change.type === GroupChangeType.UPGRADE_V5) {
+      this.isV5 = true;
     } else if (change.type === GroupChangeType.CREATE || change.type === GroupChangeType.DEFINE) {
       const { name, series, next } = change;
       if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
@@ -151,6 +157,9 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (!this.isV4) return;
     w.u8(V4_SECTION);
     for (const group of this.groups()) group.writeV4(w);
+    if (!this.isV5) return;
+    w.u8(V5_SECTION);
+    for (const group of this.groups()) group.writeV5(w);
   }
 
   read(r: Reader): void {
@@ -161,6 +170,8 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (this.isUpgraded) for (const group of this.groups()) group.readV3(r);
     this.isV4 = beginsSection(r, V4_SECTION);
     if (this.isV4) for (const group of this.groups()) group.readV4(r);
+    this.isV5 = beginsSection(r, V5_SECTION);
+    if (this.isV5) for (const group of this.groups()) group.readV5(r);
   }
 
   #add(group: GroupRows): void {
@@ -195,6 +206,9 @@ function applyToRows(group: GroupRows, change: OfRows): void {
       break;
     case GroupChangeType.SNOOZE:
       group.snooze(change.offset, change.delayMs, change.dueAt);
+      break;
+    case GroupChangeType.INTERRUPT:
+      group.interrupt(change.offset, change.error, change.delayMs, change.dueAt);
       break;
     case GroupChangeType.WAKE:
       group.wake(change.offset);

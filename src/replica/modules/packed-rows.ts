@@ -14,6 +14,7 @@ const AT_CLAIM = 16;
 const AT_DUE_AT = 24;
 const AT_MS = 32;
 const AT_ATTEMPTS = 36;
+const AT_INTERRUPTED = 38;
 const AT_STATE = 40;
 const AT_ENDING = 41;
 const AT_GIVEN_BACK = 42;
@@ -82,6 +83,7 @@ class PackedRow implements Row {
     this.ending = fields.ending;
     this.isGivenBack = fields.isGivenBack;
     this.isSuspect = fields.isSuspect;
+    this.wasInterrupted = fields.wasInterrupted;
   }
 
   moveTo(view: DataView, start: number): void {
@@ -135,11 +137,11 @@ class PackedRow implements Row {
   }
 
   get attempts(): number {
-    return this.#view.getUint32(this.#start + AT_ATTEMPTS);
+    return this.#view.getUint16(this.#start + AT_ATTEMPTS);
   }
 
   set attempts(value: number) {
-    this.#view.setUint32(this.#start + AT_ATTEMPTS, value);
+    this.#view.setUint16(this.#start + AT_ATTEMPTS, value);
   }
 
   get state(): Row['state'] {
@@ -172,5 +174,13 @@ class PackedRow implements Row {
 
   set isSuspect(value: boolean) {
     this.#view.setUint8(this.#start + AT_SUSPECT, Number(value));
+  }
+
+  get wasInterrupted(): boolean {
+    return this.#view.getUint8(this.#start + AT_INTERRUPTED) !== 0;
+  }
+
+  set wasInterrupted(value: boolean) {
+    this.#view.setUint8(this.#start + AT_INTERRUPTED, Number(value));
   }
 }

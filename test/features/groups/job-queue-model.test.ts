@@ -77,7 +77,10 @@ class Life {
   }
 
   upgrade() {
-    if (!this.table.isUpgraded) this.stage({ type: GroupChangeType.UPGRADE });
+    const { UPGRADE, UPGRADE_V4, UPGRADE_V5 } = GroupChangeType;
+    if (!this.table.isUpgraded) this.stage({ type: UPGRADE });
+    if (this.table.isV5 || this.prng.chance(0.3)) return;
+    for (const type of [UPGRADE_V4, UPGRADE_V5]) this.stage({ type });
   }
 
   scan() {
@@ -104,8 +107,8 @@ class Life {
     return isDue && (record.key === 0 || !mustWait);
   }
 
-  queueOf({ isSuspect, attempts }) {
-    if (!isSuspect || !this.isolation) return 'ready';
+  queueOf({ isSuspect, wasInterrupted, attempts }) {
+    if (!(isSuspect || wasInterrupted) || !this.isolation) return 'ready';
     return attempts + 1 >= Math.min(3, this.maxAttempts) ? 'isolated' : 'suspects';
   }
 
@@ -149,17 +152,24 @@ class Life {
     const record = this.records[token.offset];
     const isRepeated = record.isGivenBack && action !== Settle.DONE && action !== Settle.DEAD;
     const expected = this.obstacleOf(token) ?? (isRepeated ? Outcome.ALREADY_SETTLED : Outcome.OK);
-    assert.equal(this.schedule.settle([{ token, action, delayMs: NONE, error: 'e' }], this.nowMs), [
-      expected,
-    ]);
+    const isInterrupted = this.prng.chance(0.4);
+    const isRefunded = isInterrupted && action === Settle.AGAIN && this.table.isV5 && !record.wasInterrupted;
+    const request = { token, action, delayMs: isRefunded ? 500 : NONE, error: 'e', isInterrupted };
+    assert.equal(this.schedule.settle([request], this.nowMs), [expected]);
     if (expected !== Outcome.OK) return;
     record.isGivenBack = true;
     if (action === Settle.DONE) record.fate = 'done';
     else if (record.ending !== null) record.fate = record.ending;
     else if (action === Settle.RELEASE) record.state = 'waiting';
     else if (action === Settle.SNOOZE) this.delay(record, SETTINGS.delayMs);
+    else if (isRefunded) this.interrupt(record);
     else this.fail(record, false, action === Settle.DEAD);
     if (action === Settle.RELEASE || action === Settle.SNOOZE) record.attempts--;
+  }
+
+  interrupt(record) {
+    Object.assign(record, { wasInterrupted: true, isSuspect: false, attempts: record.attempts - 1 });
+    this.delay(record, 500);
   }
 
   fail(record, isSuspect, isFinal) {
@@ -297,6 +307,7 @@ const FRESH = {
   claim: 0,
   isSuspect: false,
   isGivenBack: false,
+  wasInterrupted: false,
   ending: null,
 };
 

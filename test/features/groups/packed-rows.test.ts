@@ -20,6 +20,7 @@ function randomFields(prng, offset) {
     isSuspect: prng.chance(0.5),
     error: `error ${offset}`,
     dueAt: Date.UTC(2027, 0, 1) + prng.next(1000),
+    wasInterrupted: prng.chance(0.5),
     ending: prng.next(3),
   };
 }
