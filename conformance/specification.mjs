@@ -13,6 +13,7 @@ const PAGES = [
   'docs/protocol-schedules.md',
   'docs/protocol-schedule-ids.md',
   'docs/protocol-cron.md',
+  'docs/protocol-budget.md',
   'docs/protocol-clients.md',
 ];
 

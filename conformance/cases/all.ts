@@ -25,6 +25,7 @@ import { pressureCases } from './pressure.ts';
 import { produceCases } from './produce.ts';
 import { readCases } from './read.ts';
 import { requestCases } from './requests.ts';
+import { budgetCases } from './budget.ts';
 import { cronCases } from './cron.ts';
 import { scheduleIdCases } from './schedule-ids.ts';
 import { scheduleCases } from './schedules.ts';
@@ -41,7 +42,7 @@ export const allCases: readonly Case[] = [
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases, ...jobCases, ...outcomeCases,
-  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases,
+  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases, ...budgetCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

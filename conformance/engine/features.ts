@@ -21,6 +21,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   cron: ['LIST_CRONS', {}],
   idempotency: ['APPEND_ONCE', { idempotency_key: Buffer.from('k') }],
   keys: ['DESCRIBE_KEY_INDEX', {}],
+  budget: ['DESCRIBE_BUDGET', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';
 

@@ -127,6 +127,9 @@ LAYOUTS = {
                   "base_offset:u64n next_offset:u64n append_time:u64 term:u64 durability:u8 copies:u8 flags:u8 0 ext:ext()"),
     "SET_KEY_INDEX": (43, "log:name enabled:u8=0,1 " + UID, "ext:ext()"),
     "DESCRIBE_KEY_INDEX": (44, NAMED, "enabled:u8 indexed_end:u64 committed_end:u64 records:u64 disk_bytes:u64 ext:ext()"),
+    "SET_BUDGET": (45, "log:name budget_bytes:u64n drop_read:u8=0,1,2 " + UID, "ext:ext()"),
+    "DESCRIBE_BUDGET": (46, NAMED, "budget_bytes:u64 drop_read:u8 bytes:u64 idempotency_window_ms:u64 key_index:u8 "
+                        "log_uid:id16 ext:ext()"),
     "FETCH_KEY": (57, "log:name key:bytes<65535 flags:u8&3 from:u64n max_records:u16 max_bytes:u32 "
                   "ext:ext(1=after.u64,2=log_uid.id16)", "next_offset:u64 log_start:u64 committed_end:u64 "
                   "records:[offset:u64,append_time:u64,term:u64,record:bytes] ext:ext()"),

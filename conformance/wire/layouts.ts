@@ -17,7 +17,7 @@ export type Profile =
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
@@ -234,6 +234,11 @@ export const LAYOUTS = {
     request: [LOG, ['append_id', 'u64'], ['fence', 'u64'], ['conditions', 'conditions'], EXT, ['batch', 'batch']],
     response: [['base_offset', 'u64n'], ['next_offset', 'u64n'], ['append_time', 'u64'], ['term', 'u64'],
       ['durability', 'u8'], ['copies', 'u8'], ['flags', 'u8'], ['reserved', 'reserved'], EXT],
+  },
+  SET_BUDGET: { op: 0x2d, profile: 'budget', tlvs: UID, request: [LOG, ['budget_bytes', 'u64n'], ['drop_read', 'u8'], EXT], response: [EXT] },
+  DESCRIBE_BUDGET: {
+    op: 0x2e, profile: 'budget', tlvs: UID, request: [LOG, EXT],
+    response: [['budget_bytes', 'u64'], ['drop_read', 'u8'], ['bytes', 'u64'], ['idempotency_window_ms', 'u64'], ['key_index', 'u8'], ['log_uid', 'id16'], EXT],
   },
   SET_KEY_INDEX: { op: 0x2b, profile: 'keys', tlvs: UID, request: [LOG, ['enabled', 'u8'], EXT], response: [EXT] },
   DESCRIBE_KEY_INDEX: {

@@ -21,6 +21,7 @@ import type { Logs, LogService } from '../wire/session/logs.ts';
 import type { Identity, Service, Session } from '../wire/session/ports.ts';
 import { ADMIN } from './admin.ts';
 import type { ClusterView } from './admin.ts';
+import { BUDGET_HANDLERS } from './budget.ts';
 import { Caller } from './caller.ts';
 import { Client, Errand, LogUse } from './client.ts';
 import type { Held } from './client.ts';
@@ -44,7 +45,7 @@ import { WRITES } from './writes.ts';
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...KEY_HANDLERS };
+const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...KEY_HANDLERS, ...BUDGET_HANDLERS };
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;

@@ -34,7 +34,7 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
 
 function alterBuffer(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = alterBufferRequest.read(payload);
-  service.withLog(client, Op.ALTER_BUFFER, id, request.log, undefined, 'manage', (log, { deadlineMs }) => {
+  service.withLog(client, Op.ALTER_BUFFER, id, request.log, request.logUid, 'manage', (log, { deadlineMs }) => {
     log.writes.alterBuffer(client.session, id, request, deadlineMs);
   });
 }

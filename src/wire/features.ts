@@ -10,6 +10,8 @@ export const FEATURE_KEYS = 32;
 export const FEATURE_OUTCOMES = 128;
 export const FEATURE_CRON = 64;
 export const FEATURE_SCHEDULE_IDS = 256;
+export const FEATURE_BUDGET = 512;
+export const FEATURE_APPEND_ID_CHECK = 1024;
 
 /** All feature bits that this build supports. */
 export const FEATURES_KNOWN =
@@ -21,7 +23,8 @@ export const FEATURES_KNOWN =
   FEATURE_KEYS |
   FEATURE_OUTCOMES |
   FEATURE_CRON |
-  FEATURE_SCHEDULE_IDS;
+  FEATURE_SCHEDULE_IDS |
+  FEATURE_BUDGET;
 
 /**
  * The minor protocol version that introduced feature bits. They are ignored for clients of minor version 0.

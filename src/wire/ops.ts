@@ -1,6 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
-import { FEATURE_CRON, FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_KEYS, FEATURE_ORIGIN, FEATURE_OUTCOMES, FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from './features.ts';
+import { FEATURE_BUDGET, FEATURE_CRON, FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_KEYS, FEATURE_ORIGIN, FEATURE_OUTCOMES, FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -77,6 +77,9 @@ const OPS = {
   APPEND_IF: { code: 0x2a, kind: REQUEST, feature: FEATURE_KEYS, route: 'leader', effect: 'append' },
   SET_KEY_INDEX: { code: 0x2b, kind: REQUEST, feature: FEATURE_KEYS, route: 'leader', effect: 'change' },
   DESCRIBE_KEY_INDEX: { code: 0x2c, kind: REQUEST, feature: FEATURE_KEYS, route: 'leader-state', effect: 'none' },
+  /** The receiving node translates these two into private ops (serve/budget.ts). */
+  SET_BUDGET: { code: 0x2d, kind: REQUEST, feature: FEATURE_BUDGET, route: 'here', effect: 'change' },
+  DESCRIBE_BUDGET: { code: 0x2e, kind: REQUEST, feature: FEATURE_BUDGET, route: 'here', effect: 'none' },
   FETCH: { code: 0x30, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   SUBSCRIBE: { code: 0x31, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   CREDIT: { code: 0x32, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },

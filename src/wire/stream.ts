@@ -176,8 +176,8 @@ export const bufferRules: Codec<BufferRules> = {
   read: (r) => ({ budgetBytes: r.u64('budget_bytes'), dropRead: r.u8('drop_read') !== 0 }),
 };
 
-/** NONE = it stays as it is. The answer is empty. */
-export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone });
+/** NONE = it stays as it is. The answer is empty. `logUid` is not critical, because releases up to 0.5 lack it. */
+export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone }, { logUid: tlv(2, false, id16) });
 export type AlterBufferRequest = Values<typeof alterBufferRequest>;
 
 /** In an answer, with the value 1: the node is not in touch with the leader, so the log may be longer. */

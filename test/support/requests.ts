@@ -1,5 +1,6 @@
 // A request of each op that concerns a log or a node, with the right that it needs.
 import type { Codec } from '../../src/wire/bytes.ts';
+import * as budget from '../../src/wire/budget.ts';
 import * as cron from '../../src/wire/cron.ts';
 import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
 import * as groups from '../../src/wire/groups.ts';
@@ -68,6 +69,8 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   APPEND_ORIGIN: ask('produce', appendOriginRequest, { ...move, batch: records('a') }),
   APPEND_ONCE: ask('produce', appendOnceRequest, { ...once, batch: records('a') }),
   SET_KEY_WINDOW: ask('admin', setKeyWindowRequest, { windowMs: 60_000 }),
+  SET_BUDGET: ask('admin', budget.setBudgetRequest, { budgetBytes: 0, dropRead: 0 }),
+  DESCRIBE_BUDGET: ask('any', budget.describeBudgetRequest, {}),
   SET_KEY_INDEX: ask('admin', keys.setKeyIndexRequest, { enabled: 0 }),
   DESCRIBE_KEY_INDEX: ask('any', keys.describeKeyIndexRequest, {}),
   FETCH_KEY: ask('consume', keys.fetchKeyRequest, { key, flags: 0, from: NONE, maxRecords: 0, maxBytes: 0 }),

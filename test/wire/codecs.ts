@@ -1,5 +1,6 @@
 // Which codec reads the payload of which frame: for tests that go over every op.
 import type { Reader } from '../../src/wire/bytes.ts';
+import * as budget from '../../src/wire/budget.ts';
 import * as cron from '../../src/wire/cron.ts';
 import { goAway } from '../../src/wire/error-body.ts';
 import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
@@ -64,6 +65,8 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.APPEND_ONCE]: appendOnceRequest,
   [Op.SET_KEY_WINDOW]: setKeyWindowRequest,
   [Op.APPEND_IF]: keys.appendIfRequest,
+  [Op.SET_BUDGET]: budget.setBudgetRequest,
+  [Op.DESCRIBE_BUDGET]: budget.describeBudgetRequest,
   [Op.SET_KEY_INDEX]: keys.setKeyIndexRequest,
   [Op.DESCRIBE_KEY_INDEX]: keys.describeKeyIndexRequest,
   [Op.FETCH_KEY]: keys.fetchKeyRequest,
@@ -123,6 +126,8 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.APPEND_ONCE]: wire.produceResponse,
   [Op.SET_KEY_WINDOW]: wire.emptyResponse,
   [Op.APPEND_IF]: wire.produceResponse,
+  [Op.SET_BUDGET]: wire.emptyResponse,
+  [Op.DESCRIBE_BUDGET]: budget.describeBudgetResponse,
   [Op.SET_KEY_INDEX]: wire.emptyResponse,
   [Op.DESCRIBE_KEY_INDEX]: keys.describeKeyIndexResponse,
   [Op.FETCH_KEY]: keys.fetchKeyResponse,

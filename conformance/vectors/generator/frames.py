@@ -4,6 +4,7 @@ from .batch import APPEND_TIME, GZIP, IDEMPOTENT, NEXT, PRODUCER, STAMPED
 from .features import rows_features
 from .idempotency import rows_idempotency
 from .keys import rows_keys
+from .budget import rows_budget
 from .cron import rows_cron
 from .schedule_ids import rows_schedule_ids
 from .schedules import rows_schedules
@@ -184,3 +185,4 @@ def rows_frames():
     yield from rows_schedules()
     yield from rows_cron()
     yield from rows_schedule_ids()
+    yield from rows_budget()

@@ -1,0 +1,54 @@
+// SET_BUDGET and DESCRIBE_BUDGET. The receiving node translates them into the private ops of the HTTP API,
+// so they also work when the log's leader runs a release that lacks the public ops.
+import { type BudgetDescription, DropRead, type SetBudgetRequest } from '../wire/budget.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
+import { NONE } from '../wire/limits.ts';
+import type { LogFields, LogOperation } from '../wire/operation.ts';
+import { DESCRIBE_BUDGET, SET_BUDGET } from '../wire/operations/budget.ts';
+import { Op } from '../wire/ops.ts';
+import { alterBufferRequest, describeStreamRequest, describeStreamResponse } from '../wire/stream.ts';
+import { Errand } from './client.ts';
+import { LogRequest } from './request.ts';
+import type { Handlers } from './service.ts';
+
+export const BUDGET_HANDLERS: Handlers = {
+  ...translated(SET_BUDGET, setBudget),
+  ...translated(DESCRIBE_BUDGET, describeBudget),
+};
+
+function translated<Fields extends LogFields, Response>(
+  operation: LogOperation<Fields, Response>,
+  work: (errand: Errand, fields: Fields) => Promise<Response>,
+): Handlers {
+  const handle: Handlers[Op] = (service, client, id, payload) => {
+    const request = new LogRequest({ service, client, id, payload }, operation);
+    if (!request.allow(request.fields.log)) return;
+    const errand = new Errand(service, client.session.identity);
+    request.respond(work(errand, request.fields).finally(() => errand.end()));
+  };
+  return { [operation.op]: handle };
+}
+
+async function setBudget(errand: Errand, fields: SetBudgetRequest): Promise<object> {
+  // A leader of release 0.5 or earlier ignores the log_uid of ALTER_BUFFER.
+  if (fields.logUid !== undefined) await describeBudget(errand, fields);
+  const dropRead = fields.dropRead === DropRead.UNCHANGED ? NONE : fields.dropRead;
+  await errand.ask(Op.ALTER_BUFFER, (w) => alterBufferRequest.write(w, { ...fields, dropRead }));
+  return {};
+}
+
+async function describeBudget(errand: Errand, { log, logUid }: LogFields): Promise<BudgetDescription> {
+  const request = { log, logUid, confirm: 1 };
+  const { payload } = await errand.ask(Op.DESCRIBE_STREAM, (w) => describeStreamRequest.write(w, request));
+  const state = describeStreamResponse.read(payload);
+  if (state.unconfirmed === 1) throw new ProtocolError(ErrorCode.NO_LEADER);
+  return {
+    budgetBytes: state.rules.budgetBytes,
+    dropRead: Number(state.rules.dropRead),
+    bytes: state.bytes,
+    idempotencyWindowMs: state.idempotencyWindowMs ?? KEY_WINDOW_MS_DEFAULT,
+    keyIndex: state.keyIndex ?? 0,
+    logUid: state.logUid,
+  };
+}

@@ -1,0 +1,34 @@
+// A log's budget and drop-read setting (docs/protocol-budget.md).
+import { answer, checked, id16, layout, name, oneOf, u8, u64, u64OrNone, type Values } from './layout.ts';
+import { NONE } from './limits.ts';
+import { logUidTlv } from './messages.ts';
+import { BUDGET_BYTES_MIN } from './stream.ts';
+
+export const DropRead = { OFF: 0, ON: 1, UNCHANGED: 2 } as const;
+export type DropRead = (typeof DropRead)[keyof typeof DropRead];
+
+/** NONE leaves the budget unchanged, and 0 removes it. */
+const budgetBytes = checked(u64OrNone, (bytes) => {
+  if (bytes === NONE || bytes === 0 || bytes >= BUDGET_BYTES_MIN) return null;
+  return { message: `the budget must be 0 (none) or at least ${BUDGET_BYTES_MIN} bytes, not ${bytes}` };
+});
+
+/** The response is empty. */
+export const setBudgetRequest = layout(
+  { log: name, budgetBytes, dropRead: oneOf(DropRead.OFF, DropRead.ON, DropRead.UNCHANGED) },
+  { logUid: logUidTlv },
+);
+export type SetBudgetRequest = Values<typeof setBudgetRequest>;
+
+export const describeBudgetRequest = layout({ log: name }, { logUid: logUidTlv });
+
+/** The response also has the other settings that DESCRIBE_LOG lacks. */
+export const describeBudgetResponse = answer({
+  budgetBytes: u64,
+  dropRead: u8,
+  bytes: u64,
+  idempotencyWindowMs: u64,
+  keyIndex: u8,
+  logUid: id16,
+});
+export type BudgetDescription = Values<typeof describeBudgetResponse>;
