@@ -49,9 +49,11 @@ fetch_gocache() {
 
 # What builds the Python library for `pip install`, and its type checker, linter and test runner.
 fetch_pythontools() {
-  [[ -x $python_tools/bin/mypy && -x $python_tools/bin/ruff && -x $python_tools/bin/pytest ]] && return
+  [[ -x $python_tools/bin/mypy && -x $python_tools/bin/ruff && -x $python_tools/bin/pytest ]] &&
+    "$python_tools/bin/python" -c 'import django, gevent' 2> /dev/null && return
   python3 -m venv "$python_tools" &&
-    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 ruff==0.17.8
+    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 ruff==0.17.8 \
+      django==5.2.20 gevent==26.9.0 greenlet==3.5.6
 }
 
 # An independent implementation of Debian's cron, for test/features/cron/cronsim.test.ts.

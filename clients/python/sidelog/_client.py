@@ -56,7 +56,7 @@ class _ProcessState:
         with self._lock:
             if self._io is None:
                 self._io = (
-                    LoopThread("sidelog-connection", asyncio.SelectorEventLoop()),
+                    LoopThread("sidelog-connection", asyncio.SelectorEventLoop),
                     Session(self._dialer),
                 )
                 self._finalizer = weakref.finalize(self, _stop_io, self.pid, *self._io)

@@ -100,7 +100,7 @@ class Worker:
     def _handler_loop(self) -> asyncio.AbstractEventLoop:
         """Handlers get their own loop, so that one which blocks cannot delay lease extensions."""
         if self._handlers is None:
-            self._handlers = LoopThread("sidelog-handlers", asyncio.new_event_loop())
+            self._handlers = LoopThread("sidelog-handlers", asyncio.new_event_loop)
         return self._handlers.loop
 
 

@@ -7,9 +7,10 @@ import contextlib
 import queue
 import threading
 from concurrent.futures import Future, wait
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable
 
-T = TypeVar("T")
+from .._core.request import T
+from .green import GreenLoop, has_green_threads, new_thread_queue
 
 
 def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
@@ -38,8 +39,8 @@ def result_of(future: Future[T]) -> T:
 class LoopThread:
     """An event loop in its own thread."""
 
-    def __init__(self, name: str, loop: asyncio.AbstractEventLoop):
-        self.loop = loop
+    def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
+        self.loop = GreenLoop() if has_green_threads() else new_loop()
         self.thread = threading.Thread(target=self._run, name=name, daemon=True)
         self.thread.start()
 
@@ -49,6 +50,8 @@ class LoopThread:
         call_on(self.loop, self.loop.stop)
 
     def _run(self) -> None:
+        if isinstance(self.loop, GreenLoop):
+            self.loop.adopt_greenlet()
         self.loop.run_forever()
         while tasks := asyncio.all_tasks(self.loop):
             self.loop.run_until_complete(asyncio.wait(tasks))
@@ -63,7 +66,7 @@ class ThreadPool:
     def __init__(self, name: str, size: float = float("inf")):
         self._name, self._size, self._count = name, size, 0
         self._idle = threading.Semaphore(0)
-        self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = queue.SimpleQueue()
+        self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
 
     def submit(self, function: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
