@@ -10,8 +10,9 @@ from ._core.wire import Duration
 from ._io.process import stop_on_signal
 from ._io.session import Session
 from ._io.threads import call_on
+from ._replacement import logger
 from ._work.engine import Engine
-from ._work.state import WorkerOptions, logger, seconds_or_none
+from ._work.state import WorkerOptions, seconds_or_none
 
 
 class AsyncWorker:

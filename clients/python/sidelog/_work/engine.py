@@ -12,6 +12,7 @@ from .._core.results import ResultKind
 from .._core.wire import NONE
 from .._io.session import Session
 from .._io.threads import ThreadPool
+from .blocking import BLOCKING_ADVICE, BlockingDetector
 from .claimer import Claimer
 from .handlers import Attempt
 from .source import Source
@@ -37,6 +38,7 @@ class Engine:
         self._sources = [Source(session, group, self._state, self._on_lost) for group in options.groups]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
         self._threads = ThreadPool("sidelog-worker")
+        self._detector = BlockingDetector()
         self._attempts: dict[Lease, Attempt] = {}
         self._deadlines: list[asyncio.TimerHandle] = []
 
@@ -81,7 +83,7 @@ class Engine:
             return
         on_end = functools.partial(self._finish, source, lease)
         self._attempts[lease] = Attempt(
-            self._options.handler, lease, self._threads, self._handler_loop, on_end
+            self._options.handler, lease, self._threads, self._handler_loop, on_end, self._detector
         )
         source.held.add(lease)
 
@@ -113,6 +115,8 @@ class Engine:
         """An unreachable server can give a job to another worker without telling this one."""
         while True:
             now = time.monotonic()
+            if self._detector.has_blocked(now):
+                self._state.warn_once(self._options.groups[0].label, BLOCKING_ADVICE)
             times = [
                 self._check(source, lease, now) for source in self._sources for lease in list(source.held)
             ]

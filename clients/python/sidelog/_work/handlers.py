@@ -11,6 +11,7 @@ from .._core.job import Handler
 from .._core.leases import Ending, Lease
 from .._core.results import Result, encode_result
 from .._io.threads import ThreadPool, call_from_loop, call_on
+from .blocking import BlockingDetector
 
 
 class Attempt:
@@ -23,9 +24,10 @@ class Attempt:
         threads: ThreadPool,
         handler_loop: Callable[[], asyncio.AbstractEventLoop],
         on_end: Callable[[Ending], None],
+        detector: BlockingDetector,
     ):
         self._worker_loop = asyncio.get_running_loop()
-        self._handler_loop, self._on_end = handler_loop, on_end
+        self._handler_loop, self._on_end, self._detector = handler_loop, on_end, detector
         self._result_size_max = lease.result_size_max
         self._task: asyncio.Task[Ending] | None = None
         self._is_awaiting = self._is_canceled = False
@@ -82,7 +84,9 @@ class Attempt:
 
     async def _ending_of(self, start: Callable[[], Awaitable[object]]) -> Ending:
         try:
-            return encode_result(await start(), self._result_size_max)
+            work = start()
+            value = await (self._detector.timed(work) if inspect.iscoroutine(work) else work)
+            return encode_result(value, self._result_size_max)
         except (GeneratorExit, KeyboardInterrupt):
             raise  # these are meant for the program, and do not come from the job
         except BaseException as error:  # a SystemExit that left the task would stop the loop

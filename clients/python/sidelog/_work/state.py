@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import logging
 import math
 import os
 import socket
@@ -16,8 +15,8 @@ from .._core.job import Handler
 from .._core.leases import GroupRequests
 from .._core.wire import Duration, milliseconds, ranged
 from .._io.session import sleep_unless
+from .._replacement import logger
 
-logger = logging.getLogger("sidelog")
 _WARNING_INTERVAL = 30.0  # seconds between warnings about an unreachable server
 
 
@@ -61,6 +60,7 @@ class WorkerState:
         self._changed: asyncio.Future[None] = self._loop.create_future()
         self._run_logging = run_logging
         self._warned_at = -math.inf
+        self._warnings: set[tuple[str, str]] = set()
 
     def notify(self) -> None:
         self._changed.set_result(None)
@@ -84,6 +84,11 @@ class WorkerState:
 
     def warn(self, label: str, message: object, error: BaseException | None = None) -> None:
         self._run_logging(functools.partial(logger.warning, "%s: %s", label, message, exc_info=error))
+
+    def warn_once(self, label: str, message: str) -> None:
+        if (label, message) not in self._warnings:
+            self._warnings.add((label, message))
+            self.warn(label, message)
 
     async def back_off(self, label: str, error: Error) -> None:
         if not self.stopping.done() and time.monotonic() >= self._warned_at + _WARNING_INTERVAL:
