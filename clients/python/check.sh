@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks the Python library with ruff, mypy and its tests. The tests need dist/sidelog.cjs (node build.mjs).
 # Usage: check.sh [FOLDER], where FOLDER contains the three tools. By default they come from PATH.
+# The environment of pytest also needs gevent, Django and hatchling.
 set -uo pipefail
 tools=${1:+$(realpath "$1")/}
 cd "$(dirname "$0")" || exit 1
@@ -9,9 +10,11 @@ passed=0 failed=0
 
 check() { if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi; }
 
-check "${tools}ruff" format --no-cache --diff sidelog tests
-check "${tools}ruff" check --no-cache sidelog tests
+check "${tools}ruff" format --no-cache --diff sidelog tests bundle.py
+check "${tools}ruff" check --no-cache sidelog tests bundle.py
+check python3 bundle.py --check
 check "${tools}mypy" --strict --cache-dir=/dev/null
+check "${tools}mypy" --strict --cache-dir=/dev/null ../../examples/clients/sidelog.py
 output=$(timeout 180 "${tools}pytest" -q -rpfE 2>&1)
 status=$?
 echo "$output"

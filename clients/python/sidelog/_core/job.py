@@ -14,7 +14,8 @@ from .wire import Duration, milliseconds
 
 ERROR_SIZE_MAX = 1024  # bytes of error text that the server keeps
 _CAUSES_MAX = 10
-_PACKAGE_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
+# The package's folder, or this file in the single-file build.
+_LIBRARY_PATH = os.path.dirname(os.path.dirname(__file__)) + os.sep if "._core." in __name__ else __file__
 
 
 class _Delayed(Exception):
@@ -91,5 +92,5 @@ def _frames(error: BaseException) -> list[bytes]:
     return [
         f"\n  at {frame.f_code.co_name} ({frame.f_code.co_filename}:{line})".encode(errors="replace")
         for frame, line in reversed(list(traceback.walk_tb(error.__traceback__)))
-        if not frame.f_code.co_filename.startswith(_PACKAGE_FOLDER)
+        if not frame.f_code.co_filename.startswith(_LIBRARY_PATH)
     ]

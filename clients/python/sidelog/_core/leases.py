@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import enum
 import math
+import typing
 from dataclasses import dataclass
 from struct import pack, unpack_from
-from typing import NamedTuple, Protocol, Union
+from typing import NamedTuple, Union
 
 from .job import Dead, Job, Retry, Snooze, error_text
 from .protocol import SILENCE
@@ -54,7 +55,7 @@ class Action(enum.IntEnum):
     SNOOZE = 5
 
 
-class Link(Protocol):
+class Link(typing.Protocol):
     """The connection that renewed a lease."""
 
     ended_at: float | None
