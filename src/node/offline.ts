@@ -31,6 +31,8 @@ import type { FoundLog } from './files.ts';
 import { RestoreError } from './restore.ts';
 import { isUnbegun } from './unbegun.ts';
 
+const OFFLINE_SEGMENT_BYTES = 64 * 1024 * 1024;
+
 export interface OfflineOptions {
   readonly disk: Disk;
   readonly yieldTurn: () => Promise<void>;
@@ -250,6 +252,12 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
 export async function beginLog(disk: Disk, directory: string, uid: Buffer, yieldTurn: () => Promise<void>): Promise<void> {
   const log = await SegmentedLog.create(offlineOptions(disk, directory, uid, yieldTurn));
   await log.close();
+}
+
+/** Opens a log that ends at `lastIndex` for appending. The caller must close it. */
+export function openOffline(disk: Disk, directory: string, uid: Buffer, lastIndex: number, yieldTurn: () => Promise<void>): Promise<SegmentedLog> {
+  const options = { ...offlineOptions(disk, directory, uid, yieldTurn), segmentBytes: OFFLINE_SEGMENT_BYTES };
+  return SegmentedLog.open(options, () => {}, lastIndex);
 }
 
 function offlineOptions(disk: Disk, directory: string, logUid: Buffer, yieldTurn: () => Promise<void>): LogOptions {

@@ -52,7 +52,7 @@ export const backupCommands: readonly Command[] = [
     summary: 'copy the logs of a data directory into a new folder; the server may be running',
     options: { 'data-dir': DATA_DIR_OPTION, ...JSON_OPTION },
     details: `Each log is copied as a consistent snapshot, with its positions, producers and settings, and every checksum of the copy is checked.
-A log is copied before the logs that it feeds, so a record that becomes a dead letter meanwhile is kept.
+A record that moves between logs during the backup, as a dead letter or in a redrive, is kept, possibly twice.
 Exits 1 if a log is damaged or stored only on other nodes; the backup then contains all other logs.`,
   },
   {

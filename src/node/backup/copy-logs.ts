@@ -2,11 +2,13 @@
 // log to another during the backup ends up in at least one of the two copies.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
+import { StateError } from '../../replica/control.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import { type FoundLog, LOGS, LogFiles } from '../files.ts';
 import { RestoreError } from '../restore.ts';
 import { isUnbegun } from '../unbegun.ts';
 import { CopyOrder } from './copy-order.ts';
+import { extendCopy } from './extend-copy.ts';
 import { linksOf } from './feeds.ts';
 import { copyLog, type LogCopy } from './log-copy.ts';
 
@@ -53,6 +55,14 @@ export async function copyLogs(ports: CopyPorts, exceptUid?: string): Promise<Co
     order.add(here.map((found) => ({ ...found, name: nameOf(found) })));
     mayLackLogs = false;
     for (let found = order.next(); found !== null; found = order.next()) {
+      const earlier = results.get(found.uid);
+      const mayExtend = earlier?.faults.length === 0 && order.hasHandedOff(found);
+      const extended = mayExtend ? await tryExtend(ports, found, earlier.logs[0]!) : null;
+      if (extended !== null) {
+        results.set(found.uid, { logs: [extended.extent], faults: [] });
+        order.extended(found, extended.incoming);
+        continue;
+      }
       const faults: string[] = [];
       const state = (await tryCopy(ports, found, faults, ATTEMPTS))?.state;
       const isKept = state !== undefined && !state.isSealed;
@@ -62,7 +72,7 @@ export async function copyLogs(ports: CopyPorts, exceptUid?: string): Promise<Co
     }
   }
   const circling = order.unfinished().map(({ name }) => {
-    return `log "${name}" may lack records: it and another log keep feeding each other`;
+    return `log "${name}" may lack records: it exchanges records with another log, and both were trimmed faster than they were copied`;
   });
   const all = [...results.values()];
   return {
@@ -70,6 +80,28 @@ export async function copyLogs(ports: CopyPorts, exceptUid?: string): Promise<Co
     uids: new Set(results.keys()),
     faults: [...all.flatMap(({ faults }) => faults), ...circling],
   };
+}
+
+/** Resolves with null if the log must be copied again, which also reports any error that persists. */
+async function tryExtend(
+  { source, target, yieldTurn }: CopyPorts,
+  found: FoundLog,
+  extent: CopiedLog,
+): Promise<{ extent: CopiedLog; incoming: readonly string[] } | null> {
+  if (typeof found.descriptor === 'string') return null;
+  try {
+    const copy = await extendCopy(source, target, found.descriptor, extent.lastIndex, yieldTurn);
+    if (copy === 'unchanged') return { extent, incoming: [] };
+    if (copy === null || copy.state.isSealed) return null;
+    return { extent: extentOf(found, copy.state), incoming: linksOf(extent.log, copy.state).incoming };
+  } catch (error) {
+    if (isFileError(error) || error instanceof StateError) return null;
+    throw error;
+  }
+}
+
+function isFileError(error: unknown): boolean {
+  return error instanceof DiskError || error instanceof DamageError || error instanceof RestoreError;
 }
 
 /**
@@ -114,9 +146,7 @@ export async function tryCopy(
     copy = await copyLog(source, target, descriptor, ports.yieldTurn);
     fault = copy.fault;
   } catch (error) {
-    const isOfFiles =
-      error instanceof DiskError || error instanceof DamageError || error instanceof RestoreError;
-    if (!isOfFiles || isShortage(error)) throw error;
+    if (!isFileError(error) || isShortage(error)) throw error;
     await new LogFiles(target).discard(uid);
     const isRestoring = folder !== `${LOGS}/${uid}`;
     if (!isRestoring && !(await source.exists(folder))) return null;

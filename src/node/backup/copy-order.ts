@@ -1,13 +1,14 @@
 // Decides the order in which a backup copies logs. Which logs a log feeds (feeds.ts) is known only after it
-// has been copied, so a log is copied again if it turns out to be fed by a log that was copied later.
+// has been copied, so a log is copied again if it turns out to be fed by a log that was copied later. If that
+// log hands off records itself, its copy is extended instead (extend-copy.ts), which ends any cycle.
 //
-// Invariant: when nothing is left to copy, each log was copied after every handoff that the copies of its
-// feeders record. A record that moved during the backup is therefore in at least one of the two copies.
+// Invariant: when nothing is left to copy, each log was copied or extended after every handoff that the
+// copies of its feeders record. A record that moved during the backup is therefore in at least one copy.
 import { type Links, linkTo } from './feeds.ts';
 
 /**
  * The most times that a backup copies one log. Two logs that keep moving records to each other would
- * otherwise be copied forever.
+ * otherwise be copied forever if trims prevent every extension.
  */
 const COPIES_MAX = 8;
 
@@ -71,6 +72,19 @@ export class CopyOrder<Log extends NamedLog> {
       if (other !== entry && other.links.incoming.some((link) => outgoing.has(link))) other.isDue = true;
     }
     return true;
+  }
+
+  /** Returns true if the log's latest copy shows that it may have handed off records. */
+  hasHandedOff({ uid }: Log): boolean {
+    return this.#entries.get(uid)!.links.progress > 0;
+  }
+
+  /** Records that a copy was extended. An extension can reveal more feeders, but it adds no handoff. */
+  extended({ uid }: Log, incoming: readonly string[]): void {
+    const entry = this.#entries.get(uid)!;
+    entry.links = { ...entry.links, incoming: [...new Set([...entry.links.incoming, ...incoming])] };
+    entry.copies++;
+    entry.isDue = false;
   }
 
   /**

@@ -6,6 +6,7 @@ import { FORWARDS } from '../../replica/modules/forwards.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
 import { ORIGINS } from '../../replica/modules/origins.ts';
 import type { ReplicaState } from '../../replica/state.ts';
+import { QUEUE_GROUP } from '../../wire/groups.ts';
 import { resultsLogOf } from '../../wire/job-outcomes.ts';
 import { isScheduleLog, targetOf } from '../../wire/schedule-log.ts';
 
@@ -26,9 +27,11 @@ const NO_LINKS: Links = { outgoing: [], incoming: [], progress: 0 };
 export const linkTo = (target: string): string => `to ${target}`;
 /** Builds the key that matches the log `source` with the dead-letter logs that receive its records. */
 const linkFrom = (source: string): string => `from ${source}`;
+/** The key that matches every SQS queue. */
+const ANY_QUEUE = 'queues';
 
 /** One function for each way in which a log can move records to another log. */
-const FEEDS: readonly Feed[] = [deadLetters, jobResults, scheduledRecords];
+const FEEDS: readonly Feed[] = [deadLetters, redrives, jobResults, scheduledRecords];
 
 export function linksOf(log: string, state: ReplicaState): Links {
   const all = FEEDS.map((feed) => feed(log, state));
@@ -53,6 +56,22 @@ function deadLetters(log: string, { modules }: ReplicaState): Links {
     outgoing: [linkFrom(log), ...groups.map(({ settings }) => linkTo(settings.deadLog))],
     incoming: [...modules.of(ORIGINS).sources].map(linkFrom),
     progress: letters.reduce((sum, count) => sum + count, Number(modules.has(GROUPS))),
+  };
+}
+
+/**
+ * Returns the links for move tasks and for `retry-dead` of SQS queues. A move task can have any queue as its
+ * destination, and the state lists only the most recent tasks. The known destinations are linked by name as
+ * well, because a log may have become a queue after it was copied.
+ */
+function redrives(_log: string, { modules, appliedIndex }: ReplicaState): Links {
+  const queue = modules.has(GROUPS) ? modules.of(GROUPS).get(QUEUE_GROUP) : undefined;
+  if (queue === undefined) return NO_LINKS;
+  const known = [...modules.of(ORIGINS).sources, ...queue.moveTasks.map(({ destination }) => destination)];
+  return {
+    outgoing: [ANY_QUEUE, ...known.map(linkTo)],
+    incoming: [ANY_QUEUE],
+    progress: known.length > 0 ? appliedIndex : 0,
   };
 }
 

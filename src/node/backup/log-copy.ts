@@ -32,7 +32,7 @@ export async function copyLog(
   descriptor: LogDescriptor,
   yieldTurn: () => Promise<void>,
 ): Promise<LogCopy> {
-  const { uid, name } = descriptor;
+  const { uid } = descriptor;
   const folder = `${LOGS}/${uid}`;
   const files = new LogFiles(target);
   await files.discard(uid);
@@ -57,6 +57,19 @@ export async function copyLog(
   if (mayBeUnbegun && (await isUnbegun(source, { folder, uid, descriptor }))) {
     await beginLog(target, to, Buffer.from(uid, 'hex'), yieldTurn);
   }
+  return verifyCopy(target, descriptor, yieldTurn);
+}
+
+/** Checks every byte of a copy, and rebuilds its state. Rejects like `copyLog`. */
+export async function verifyCopy(
+  target: Disk,
+  descriptor: LogDescriptor,
+  yieldTurn: () => Promise<void>,
+): Promise<LogCopy> {
+  const { uid, name } = descriptor;
+  const folder = `${LOGS}/${uid}`;
+  const files = new LogFiles(target);
+  const to = await files.generationFolder(folder);
   const { faults, report } = await checkLog(
     { folder, uid, descriptor },
     { disk: target, yieldTurn, repairIndex: true, progress: () => {} },
