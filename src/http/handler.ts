@@ -45,8 +45,8 @@ export interface ProbePorts {
 }
 
 export interface HttpPorts extends AccessRules, ProbePorts {
-  /** What `sidelog status` shows: one JSON object; null before there is a node. */
-  status(): unknown;
+  /** What `sidelog status` shows: one JSON object; null before there is a node. `request` is given if its transport is trusted. */
+  status(request?: IncomingMessage): unknown;
   /** The time that a record would get now, in Unix ms; missing before there is a node. */
   timeMs?(): number;
   /** Whether the process is a standby of its bucket. */
@@ -102,7 +102,10 @@ export function createHttpHandler(ports: HttpPorts): RequestListener {
     if (path === '/events') return void handleEvents(ports, request, response, () => judge() === null);
     if (path === '/cluster') return answerPage(response, ports, ports.cluster?.status() ?? null);
     if (path === '/members') return answerPage(response, ports, ports.gossip && { members: ports.gossip.members() });
-    if (path === '/status') return answerPage(response, ports, ports.status());
+    if (path === '/status') {
+      const isTrusted = ports.allowPlaintext || ports.isTrustedTransport(request);
+      return answerPage(response, ports, ports.status(isTrusted ? request : undefined));
+    }
     if (path === '/metrics') return answerMetrics(response, ports);
     return answer(response, 404, `not found; there are ${PATHS}\n`);
   };
