@@ -3,12 +3,13 @@ import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';
 import { buildBatch, encodeRecord } from '../wire/batch.ts';
-import { type InputOf, NONE } from '../wire/layouts.ts';
+import { FEATURE_BITS, type InputOf, NONE } from '../wire/layouts.ts';
 import { featured } from './featured.ts';
 import { committedEnd, put } from './help.ts';
 import { playFeatureRows } from './vectors.ts';
 
 const define = area('keys', 'keys');
+const defineIdCheck = area('append-id-check', 'append-id-check', ['feature:keys']);
 const UNCOMPRESSED_ONLY = 1;
 const LAST = 2;
 
@@ -121,6 +122,26 @@ const retries = define(
   },
 );
 
+const reusedId = defineIdCheck(
+  'reused',
+  'With the feature bit, a reused append_id is a retry only if the keys and the record count match.',
+  'REUSE-1 REUSE-2 INDEX-11',
+  { kills: ['accept:IDEMPOTENCY_KEY_REUSED'] },
+  async (t) => {
+    const { client, log } = await indexedLog(t);
+    const request = appendIf(log, { a: 0, b: 0 }, 7);
+    await client.ok('APPEND_IF', request);
+    const older = await t.ready({ hello: { minor: 1, features: FEATURE_BITS.keys } });
+    for (const batch of [keyedBatch('b'), keyedBatch('a', 'a')]) {
+      await client.refused('APPEND_IF', { ...request, batch }, 'IDEMPOTENCY_KEY_REUSED');
+      t.equal((await older.ok('APPEND_IF', { ...request, batch })).flags, 1, 'flags without the bit');
+    }
+    const batch = buildBatch({ records: [{ key: Buffer.from('a'), value: Buffer.from('another value') }] });
+    t.equal((await client.ok('APPEND_IF', { ...request, batch })).flags, 1, 'flags of the retry');
+    t.equal(await committedEnd(client, log), 1n, 'committed_end');
+  },
+);
+
 const trimmed = define(
   'trimmed',
   'Offsets outside the log are out of range, so a trimmed key never passes for a new one.',
@@ -140,4 +161,4 @@ const trimmed = define(
   },
 );
 
-export const keyIndexCases = [setting, reads, conditions, retries, trimmed];
+export const keyIndexCases = [setting, reads, conditions, retries, reusedId, trimmed];

@@ -4,7 +4,7 @@ import type { Need } from './case.ts';
 import { Context } from './context.ts';
 import type { RunState } from './context.ts';
 import type { Client } from '../net/client.ts';
-import { CRITICAL, FEATURE_BITS, FEATURES } from '../wire/layouts.ts';
+import { CRITICAL, FEATURE_BITS, featureBitOf, FEATURES } from '../wire/layouts.ts';
 import type { Feature, OpName } from '../wire/layouts.ts';
 import { Prng } from './prng.ts';
 
@@ -21,6 +21,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   cron: ['LIST_CRONS', {}],
   idempotency: ['APPEND_ONCE', { idempotency_key: Buffer.from('k') }],
   keys: ['DESCRIBE_KEY_INDEX', {}],
+  'append-id-check': ['DESCRIBE_KEY_INDEX', {}],
   budget: ['DESCRIBE_BUDGET', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';
@@ -53,9 +54,10 @@ async function offered(client: Client, op: OpName): Promise<boolean> {
 
 /** A server that has not switched the feature on yet counts as one without it. */
 async function hasFeatureBit(t: Context, feature: Feature): Promise<boolean> {
-  const client = await t.ready({ label: feature, hello: { minor: 1, features: FEATURE_BITS[feature] } });
-  if (client.hello.features !== FEATURE_BITS[feature]) return false;
   const [op, fields] = FEATURE_PROBES[feature];
+  const features = FEATURE_BITS[feature] | featureBitOf(op);
+  const client = await t.ready({ label: feature, hello: { minor: 1, features } });
+  if (client.hello.features !== features) return false;
   return (await client.call(op, { log: NO_LOG, ...fields } as never)).status !== 'UNSUPPORTED_FEATURE';
 }
 

@@ -24,7 +24,8 @@ export const FEATURES_KNOWN =
   FEATURE_OUTCOMES |
   FEATURE_CRON |
   FEATURE_SCHEDULE_IDS |
-  FEATURE_BUDGET;
+  FEATURE_BUDGET |
+  FEATURE_APPEND_ID_CHECK;
 
 /**
  * The minor protocol version that introduced feature bits. They are ignored for clients of minor version 0.

@@ -19,6 +19,11 @@ import { INDEX_WAIT_MS } from './limits.ts';
 import { keyedRecordAt } from './records.ts';
 import { IndexNotReadyError, KeySearch, type Match } from './search.ts';
 
+export interface ConditionalRequest extends AppendIfRequest {
+  /** False for a client without FEATURE_APPEND_ID_CHECK, whose retries are recognized by their id alone. */
+  readonly checksAppendId: boolean;
+}
+
 /** The earliest record that violates a condition. */
 interface Conflict extends Match {
   readonly condition: number;
@@ -29,7 +34,7 @@ type Placement = Pick<ProduceResponse, 'baseOffset' | 'nextOffset' | 'appendTime
 export class ConditionalAppend {
   readonly #replica: LogReplica;
   readonly #indexOf: () => KeyIndex | null;
-  readonly #request: AppendIfRequest;
+  readonly #request: ConditionalRequest;
   readonly #deadlineMs: number;
   readonly #term: number;
   readonly #generation: number;
@@ -40,7 +45,7 @@ export class ConditionalAppend {
   constructor(
     replica: LogReplica,
     indexOf: () => KeyIndex | null,
-    request: AppendIfRequest,
+    request: ConditionalRequest,
     deadlineMs: number,
   ) {
     this.#replica = replica;
@@ -176,8 +181,11 @@ export class ConditionalAppend {
     const isConditional = batches.producerId(batch, 0) === batches.CONDITIONAL_PRODUCER;
     const isRetry = appendId !== 0 && isConditional && batches.producerSeq(batch, 0) === appendId;
     if (!isRetry) return this.#refuse(keyChanged(conditions[condition]!, condition, record.offset));
-    await this.#replica.modules.confirmed(this.#deadlineMs);
     const baseOffset = batches.baseOffset(batch, 0);
+    if (this.#request.checksAppendId && !haveSameKeys(batch, this.#request.batch)) {
+      return this.#refuse(appendIdReused(appendId, baseOffset));
+    }
+    await this.#replica.modules.confirmed(this.#deadlineMs);
     const nextOffset = baseOffset + batches.batchCount(batch, 0);
     return this.#receipt({ baseOffset, nextOffset, appendTime: record.appendTime, flags: PRODUCE_DUPLICATE });
   }
@@ -206,6 +214,28 @@ function keyChanged({ key, since }: KeyCondition, condition: number, offset: num
   const problem = `key ${quoteKey(key)} has a record at offset ${offset}, so it has changed since offset ${since}`;
   const message = `${problem}: nothing was appended; read the key again and retry`;
   return new ProtocolError(ErrorCode.KEY_CHANGED, { message, conflict: { condition, offset } });
+}
+
+function appendIdReused(appendId: number, offset: number): ProtocolError {
+  const message =
+    `append id ${appendId} was already used at offset ${offset}, with different keys or a different number of ` +
+    'records: nothing was appended; use a new random id for each append';
+  return new ProtocolError(ErrorCode.IDEMPOTENCY_KEY_REUSED, { message });
+}
+
+/**
+ * Whether two uncompressed batches have the same keys in the same order. Values and headers are not compared,
+ * because an application that rebuilds its records for a retry may give them new timestamps or trace ids.
+ */
+function haveSameKeys(first: Buffer, second: Buffer): boolean {
+  if (batches.batchCount(first, 0) !== batches.batchCount(second, 0)) return false;
+  const [a, b] = [unpack(first, 0), unpack(second, 0)];
+  for (let atA = 0, atB = 0; atA < a.length; atA = recordEnd(a, atA), atB = recordEnd(b, atB)) {
+    const keyA = keyedRecordAt(a, atA)?.key() ?? null;
+    const keyB = keyedRecordAt(b, atB)?.key() ?? null;
+    if (keyA === null || keyB === null ? keyA !== keyB : !keyA.equals(keyB)) return false;
+  }
+  return true;
 }
 
 /**

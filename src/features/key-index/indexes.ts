@@ -5,9 +5,9 @@ import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { Client } from '../../serve/client.ts';
-import type { AppendIfRequest, FetchKeyRequest, KeyIndexDescription } from '../../wire/keys.ts';
+import type { FetchKeyRequest, KeyIndexDescription } from '../../wire/keys.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
-import { ConditionalAppend } from './append.ts';
+import { ConditionalAppend, type ConditionalRequest } from './append.ts';
 import { IndexMemory } from './budget.ts';
 import type { OpenFiles } from './files.ts';
 import { indexFolderOf, KeyIndex, type SharedResources } from './key-index.ts';
@@ -69,7 +69,7 @@ export class KeyIndexes implements SharedResources {
     else if (!this.#cleaned.has(replica)) this.#delete(replica);
   }
 
-  append(replica: LogReplica, request: AppendIfRequest, deadlineMs: number): Promise<ProduceResponse> {
+  append(replica: LogReplica, request: ConditionalRequest, deadlineMs: number): Promise<ProduceResponse> {
     return new ConditionalAppend(replica, () => this.indexOf(replica), request, deadlineMs).run();
   }
 

@@ -10,6 +10,7 @@ import { handler, type Incoming, LogRequest, type RequestFor } from '../../serve
 import type { NodeService } from '../../serve/service.ts';
 import { sourcesOf } from '../../serve/sources.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { FEATURE_APPEND_ID_CHECK } from '../../wire/features.ts';
 import { KEY_PAGE_BYTES_MAX, type KeyIndexDescription } from '../../wire/keys.ts';
 import * as ops from '../../wire/operations/keys.ts';
 import { Compression, Op } from '../../wire/ops.ts';
@@ -77,7 +78,8 @@ export class KeyIndexService implements LeaderService {
     if (!request.allow(fields.log) || !mayConsume(fields.log) || !request.checkVersion()) return;
     request.atReplica((replica, deadlineMs) => {
       if (!sourcesOf(replica).every(mayConsume)) return undefined;
-      return this.#withIndexes(replica, (indexes) => indexes.append(replica, fields, deadlineMs));
+      const append = { ...fields, checksAppendId: !client.session.lacksFeature?.(FEATURE_APPEND_ID_CHECK) };
+      return this.#withIndexes(replica, (indexes) => indexes.append(replica, append, deadlineMs));
     });
   }
 

@@ -15,7 +15,7 @@ export const ERRORS: Readonly<Record<number, string>> = {
   413: 'The body is too large, or has too many records.',
   415: 'Content-Type or Content-Encoding is not accepted.',
   421: 'The server does not know this Host name.',
-  422: 'The Idempotency-Key came with another request before.',
+  422: 'The Idempotency-Key or appendId was already used for a different request.',
   500: 'Records are damaged, or the disk has failed.',
   503: 'The server is temporarily unavailable, and nothing has changed. Try again after Retry-After seconds.',
   504: 'The request may have had its effect.',

@@ -41,12 +41,18 @@ export class Exchange implements Session {
   readonly wantsData = true;
   readonly #service: Service;
   readonly #calls = new Map<number, Call>();
+  readonly #missingFeatures: number;
   #lastId = 0;
 
-  constructor(service: Service, identity: Identity, isForwarded = false) {
+  constructor(service: Service, identity: Identity, isForwarded = false, missingFeatures = 0) {
+    this.#missingFeatures = missingFeatures;
     this.#service = service;
     this.identity = identity;
     this.isForwarded = isForwarded;
+  }
+
+  lacksFeature(feature: number): boolean {
+    return (feature & this.#missingFeatures) !== 0;
   }
 
   /** Makes a request whose payload `write` appends. Rejects with the ProtocolError that was answered. */

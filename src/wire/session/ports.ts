@@ -127,7 +127,7 @@ export interface Session {
   readonly identity: Identity;
   /** Another node has passed its requests on; they go no further. */
   readonly isForwarded: boolean;
-  /** Only a connection of the binary protocol can lack a feature bit. */
+  /** Only a connection of the binary protocol, or a forwarded request, can lack a feature bit. */
   lacksFeature?(feature: number): boolean;
   /** Largest frame length that the client takes, in bytes. */
   readonly peerMaxFrame: number;
