@@ -19,6 +19,7 @@ const ROUTER = new Router([
   ['/v1/logs/{log}/positions/{position}', POSITION],
   ['/v1/admin/level', LEVEL],
   ['/v1/openapi.json', OPENAPI],
+  ['/v1/openapi-codegen.json', { GET: openApiForCodegen, HEAD: openApiForCodegen }],
 ]);
 
 let featureRouter: Router | null = null;
@@ -65,4 +66,9 @@ function level({ request, response, ports, identity, query }: Call): void {
 async function openApi({ response }: Call): Promise<void> {
   const { openApiDocument } = await import('./openapi/document.ts');
   answerJson(response, 200, openApiDocument());
+}
+
+async function openApiForCodegen({ response }: Call): Promise<void> {
+  const { codegenDocument } = await import('./openapi/codegen.ts');
+  answerJson(response, 200, codegenDocument());
 }

@@ -4,6 +4,7 @@
 import { STREAM_TEXT_SIZE_MAX } from '../../wire/stream.ts';
 import { ROUTE_TABLES } from '../features.ts';
 import { LIST_QUERY, LOG_QUERY } from '../logs/log-routes.ts';
+import { withInt64 } from './int64.ts';
 import {
   bodyOf,
   ERRORS,
@@ -170,12 +171,14 @@ const DOCUMENT = {
 export function openApiDocument(): object {
   const refusals = Object.entries(ERRORS).map(([status, description]) => [status, ok(description, 'Error')]);
   const routes = ROUTE_TABLES.flatMap((table) => Object.entries(table.routes));
-  return {
+  return withInt64({
     openapi: '3.1.0',
     info: {
       title: 'sidelog',
       version: '1',
-      description: 'Logs, records and positions. The same logs are Durable Streams at /v1/stream/{log}.',
+      description:
+        'Logs, records and positions. The same logs are Durable Streams at /v1/stream/{log}. ' +
+        'To generate a client, use /v1/openapi-codegen.json.',
     },
     servers: [{ url: '/' }],
     // Loopback and client certificates need no token.
@@ -196,5 +199,5 @@ export function openApiDocument(): object {
       responses: Object.fromEntries(refusals),
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
     },
-  };
+  });
 }
