@@ -167,6 +167,7 @@ export interface JobDescription {
    * `unknown`: the job is older than the group, or than what the group remembers.
    */
   readonly outcome: (typeof OUTCOME_OF_JOB_NAMES)[JobOutcome];
+  /** For a finished job, 0 means unknown. The count of a done job is stored with its result. */
   readonly attempts: number;
   /** The time until the job's lease or delay ends. */
   readonly leftMs: number;

@@ -24,14 +24,29 @@ export interface StatusFacts extends JobDescription {
    */
   readonly resultState: (typeof RESULT_STATE_NAMES)[ResultKind];
   readonly resultError: string | null;
+  /**
+   * When the attempt that succeeded was claimed, in Unix milliseconds. Null unless the job is done and its result
+   * is stored, and null if the leader changed or the lease expired during that attempt.
+   */
+  readonly claimedAt: number | null;
+  /** When the worker settled the job, in Unix milliseconds. Null unless the job is done and its result is stored. */
+  readonly settledAt: number | null;
 }
 
-export function statusFactsOf({ job, outcome, resultKind, result }: JobStatusResponse): StatusFacts {
+export function statusFactsOf({
+  job,
+  outcome,
+  resultKind,
+  result,
+  completion,
+}: JobStatusResponse): StatusFacts {
   return {
     ...jobOf(job),
     outcome: OUTCOME_OF_JOB_NAMES[outcome],
     resultState: RESULT_STATE_NAMES[resultKind],
     resultError: resultKind === ResultKind.MISSING ? result.toString() : null,
+    claimedAt: completion?.claimedAt || null,
+    settledAt: completion?.settledAt || null,
   };
 }
 

@@ -3,7 +3,7 @@ import { boundedList, type Settlement, token } from './groups.ts';
 import { JobOutcome, type JobResult, ResultKind } from './job-outcomes.ts';
 import { jobInfo, oneJob } from './jobs.ts';
 import type { Values } from './layout.ts';
-import { answer, bytes, layout, list, name, oneOf, struct, u32 } from './layout.ts';
+import { answer, bytes, layout, list, name, oneOf, struct, tlv, u16, u32, u64 } from './layout.ts';
 import { logUidTlv } from './messages.ts';
 
 /** The server responds after this time even if the request allows more. The client then asks again. */
@@ -12,13 +12,20 @@ export const STATUS_WAIT_MS_MAX = 5_000;
 export type JobStatusRequest = Values<typeof jobStatusRequest>;
 export const jobStatusRequest = layout({ ...oneJob, waitMs: u32 }, { logUid: logUidTlv });
 
+export type JobCompletion = Values<typeof jobCompletion>;
+/** The attempt that succeeded. Times are Unix milliseconds, or 0 if unknown. */
+const jobCompletion = struct({ attempts: u16, claimedAt: u64, settledAt: u64 });
+
 export type JobStatusResponse = Values<typeof jobStatusResponse>;
-export const jobStatusResponse = answer({
-  job: jobInfo,
-  outcome: oneOf(...Object.values(JobOutcome)),
-  resultKind: oneOf(...Object.values(ResultKind)),
-  result: bytes,
-});
+export const jobStatusResponse = answer(
+  {
+    job: jobInfo,
+    outcome: oneOf(...Object.values(JobOutcome)),
+    resultKind: oneOf(...Object.values(ResultKind)),
+    result: bytes,
+  },
+  { completion: tlv(0x10, false, jobCompletion) },
+);
 
 const completion = struct({
   token,

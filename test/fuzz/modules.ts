@@ -184,6 +184,17 @@ const CHANGES = [
   [GROUPS, { type: 7, ...failure, offset: 1, delayMs: 5 }],
   [GROUPS, { type: 8, ...failure, offset: 2 }],
   [GROUPS, { type: 9, groupId: 1, count: 1, lost: 0 }],
+  [GROUPS, { type: 11 }],
+  [GROUPS, { type: 24 }],
+  [GROUPS, { type: 28 }],
+  [GROUPS, { type: 27, groupId: 1, resultsMs: 1_000, isFirst: false }],
+  [GROUPS, { type: 3, groupId: 1, count: 3, keys: [4, 5, 6] }],
+  [GROUPS, { type: 4, groupId: 1, leaseMs: 100, offsets: [3, 4, 5] }],
+  [GROUPS, { type: 29, groupId: 1, offset: 3, error: 'reset', delayMs: 5, dueAt: 9 }],
+  [GROUPS, { type: 30, groupId: 1, offsets: [4] }],
+  [GROUPS, { type: 5, groupId: 1, offsets: [5] }],
+  [GROUPS, { type: 8, ...failure, offset: 1 }],
+  [GROUPS, { type: 31, groupId: 1, jobs: [{ offset: 5, claim: 6 }] }],
 ].map(([module, change]) => ({ moduleId: module.id, data: encode(module.codec, change) }));
 
 function statesAfter(count) {
@@ -196,7 +207,7 @@ function statesAfter(count) {
 export const modules = {
   name: 'modules',
   make(mutator) {
-    const which = mutator.prng.next(CHANGES.length + 3);
+    const which = mutator.prng.next(CHANGES.length + 7);
     const right = CHANGES[which]?.data ?? statesAfter(CHANGES.length - 1).encode();
     return Buffer.concat([Buffer.from([which]), mutator.spoil(right)]);
   },

@@ -164,6 +164,8 @@ export function describeJob(log: string, group: string, job: JobStatus): string 
     ['outcome', state === 'finished' && OUTCOME_SENTENCES[job.outcome!]],
     ['result', job.resultState !== null && resultText(job)],
     ['attempts', attempts > 0 && number(attempts)],
+    ['started', time(job.claimedAt)],
+    ['finished', time(job.settledAt)],
     ['worker', job.worker ?? false],
     ['since', time(job.heldSince)],
     ['lease ends', state === 'held' && `in ${formatAge(job.leftMs)}`],

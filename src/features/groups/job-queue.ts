@@ -31,6 +31,8 @@ const CLOCK_STEP_MS = 1_000;
 const EXHAUSTED_MS = 5_000;
 /** While other messages are waiting, repeatedly received messages get one delivery after this many others. */
 const PICKS_BEFORE_REPEATED = 9;
+/** How long a reservation postpones the end of a lease or delay. It gives a worker time to retry its request. */
+const RESERVED_MS = 5_000;
 
 export interface SettleRequest {
   /** Null if the token does not belong to this log. */
@@ -67,6 +69,8 @@ export class JobQueue {
   readonly #inheritedClaim: number;
   readonly #table: GroupTable;
   readonly #stage: (change: GroupChange) => void;
+  /** For each reserved claim, the number of its settlements that are waiting. See `reserve`. */
+  readonly #reserved = new Map<number, number>();
   #sweeps: number;
   /** How far the wall clock used for due times is ahead of `nowMs`, or null if that clock is not set. */
   #wallAheadMs: number | null = null;
@@ -112,7 +116,7 @@ export class JobQueue {
       if (slot.row.dueAt === 0 || endMs >= slot.rank) continue;
       if (slot.heap === slots.leases) slots.startLease(slot, endMs);
       if (slot.heap !== slots.delays) continue;
-      if (endMs <= nowMs) slots.makeDue(slot);
+      if (endMs <= nowMs) this.#endDelay(slot, nowMs);
       else slots.delay(slot, endMs);
     }
   }
@@ -226,18 +230,48 @@ export class JobQueue {
 
   // Settlements
 
-  settle(requests: readonly SettleRequest[], nowMs: number): Outcome[] {
+  /** Returns the row if the token is its latest claim and can still settle it. */
+  rowOf(token: TokenParts): Row | null {
+    const slot = this.#slotOf(token);
+    return typeof slot === 'number' ? null : slot.row;
+  }
+
+  /**
+   * Keeps jobs from expiring or being claimed while their settlement waits for the results log. Returns the
+   * function that ends the reservation.
+   */
+  reserve(tokens: readonly (TokenParts | null)[], nowMs: number): (nowMs: number) => void {
+    const valid = tokens.flatMap((token) => (token !== null && this.rowOf(token) !== null ? token : []));
+    const count = (change: number, atMs: number): void => {
+      for (const token of valid) {
+        const waiting = (this.#reserved.get(token.claim) ?? 0) + change;
+        if (waiting > 0) this.#reserved.set(token.claim, waiting);
+        else this.#reserved.delete(token.claim);
+        const slot = this.#slotOf(token);
+        if (typeof slot !== 'number') this.#prolong(slot, atMs);
+      }
+    };
+    count(1, nowMs);
+    return (endMs) => count(-1, endMs);
+  }
+
+  /** `storedClaims` are the claims whose results are in the results log. */
+  settle(requests: readonly SettleRequest[], nowMs: number, storedClaims?: ReadonlySet<number>): Outcome[] {
     const done: number[] = [];
+    const withResult: number[] = [];
     const outcomes = requests.map((request) => {
       const slot =
         request.action === Settle.DONE ? this.#slotToFinish(request.token) : this.#slotOf(request.token);
       if (typeof slot === 'number') return slot;
       if (request.action !== Settle.DONE) return this.#giveBack(slot, request, nowMs);
-      done.push(slot.row.offset);
+      (storedClaims?.has(slot.row.claim) && this.#table.isV5 ? withResult : done).push(slot.row.offset);
       this.slots.drop(slot);
       return Outcome.OK;
     });
     if (done.length > 0) this.#stage({ type: GroupChangeType.DONE, groupId: this.group.id, offsets: done });
+    if (withResult.length > 0) {
+      this.#stage({ type: GroupChangeType.DONE_WITH_RESULT, groupId: this.group.id, offsets: withResult });
+    }
     return outcomes;
   }
 
@@ -286,10 +320,12 @@ export class JobQueue {
     const { slots } = this;
     const { leases, delays } = slots;
     for (let left = EXPIRIES_MAX; left > 0 && (leases.first?.rank ?? Infinity) <= nowMs; left--) {
-      this.#endLease(leases.first!, nowMs, leases.first!.row.ms === 0);
+      const slot = leases.first!;
+      if (this.#reserved.has(slot.row.claim)) this.#prolong(slot, nowMs);
+      else this.#endLease(slot, nowMs, slot.row.ms === 0);
     }
     this.failExhausted(nowMs, nowMs);
-    while ((delays.first?.rank ?? Infinity) <= nowMs) slots.makeDue(delays.first!);
+    while ((delays.first?.rank ?? Infinity) <= nowMs) this.#endDelay(delays.first!, nowMs);
     slots.holdings.tick(slots.isolated.size > 0, nowMs);
   }
 
@@ -374,6 +410,20 @@ export class JobQueue {
     if (this.group.settings.byKey) return Outcome.EXPIRED;
     const slot = this.slots.get(token!.offset)!;
     return slot.row.state === RowState.DYING ? Outcome.ALREADY_SETTLED : slot;
+  }
+
+  /** Keeps a slot from expiring or being claimed for at least RESERVED_MS. */
+  #prolong(slot: Slot, nowMs: number): void {
+    const { slots } = this;
+    const untilMs = nowMs + RESERVED_MS;
+    if ((slot.heap === slots.leases || slot.heap === slots.delays) && slot.rank >= untilMs) return;
+    if (slot.worker === NONE) slots.delay(slot, untilMs);
+    else slots.startLease(slot, untilMs);
+  }
+
+  #endDelay(slot: Slot, nowMs: number): void {
+    if (this.#reserved.has(slot.row.claim)) this.#prolong(slot, nowMs);
+    else this.slots.makeDue(slot);
   }
 
   #storeLease(offsets: number[], leaseMs: number, endMs: number): void {

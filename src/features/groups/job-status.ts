@@ -8,6 +8,7 @@ import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import type { Leader } from './leader.ts';
 import type { LedGroup } from './log-groups.ts';
 import type { RequestOf } from './requests.ts';
+import { readResult } from './result-reader.ts';
 import { StatusWait } from './status-wait.ts';
 
 type Request = RequestOf<typeof JOB_STATUS>;
@@ -70,15 +71,31 @@ async function statusOf(request: Request, led: LedGroup, leader: Leader): Promis
   if (!leader.has(led.dispatcher.group))
     return leader.refuseByState(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
   await replica.modules.confirmed(service.deadline());
-  const hasResult = outcome === JobOutcome.DONE && led.dispatcher.group.resultsMs > 0;
-  if (request.mayRead(replica)) {
-    return fitted(request, {
-      job,
-      outcome,
-      ...(hasResult ? await led.jobs.results.read(offset) : NO_RESULT),
-    });
-  }
-  return { job: { ...job, error: '' }, outcome, ...(hasResult ? FORBIDDEN_RESULT : NO_RESULT) };
+  const status = await withResult(request, led, leader, { job, outcome, ...NO_RESULT });
+  // The permission is checked last, because the policy may have changed during the reads.
+  if (request.mayRead(replica)) return fitted(request, status);
+  const hasResult = status.outcome === JobOutcome.DONE && led.dispatcher.group.resultsMs > 0;
+  return { ...status, job: { ...status.job, error: '' }, ...(hasResult ? FORBIDDEN_RESULT : NO_RESULT) };
+}
+
+/** Adds what the results log knows about the job. A result can show that a forgotten job is done. */
+async function withResult(
+  request: Request,
+  { dispatcher: { group } }: LedGroup,
+  leader: Leader,
+  status: JobStatusResponse,
+): Promise<JobStatusResponse> {
+  if (group.resultsMs === 0) return status;
+  const { job, outcome } = status;
+  const done = await readResult(leader, group, job.offset, outcome).catch((error: unknown) => {
+    // A client that may not see the result can still learn that the job is done.
+    const isOptional = outcome === JobOutcome.DONE && !request.mayRead(leader.replica);
+    if (error instanceof ProtocolError && isOptional) return null;
+    throw error;
+  });
+  // A forgotten dead job may have been retried during the read. The result of a running attempt proves nothing.
+  if (done === null || group.get(job.offset) !== undefined) return status;
+  return { job: { ...job, attempts: done.completion?.attempts ?? 0 }, outcome: JobOutcome.DONE, ...done };
 }
 
 /** Replaces a result that does not fit the client's frame. */

@@ -92,10 +92,11 @@ export class LogGroups implements LeaderTask {
 
   tick(nowMs: number): void {
     let isBusy = false;
-    for (const { dispatcher, moves } of this.#groups.values()) {
-      if (!dispatcher.isBusy && !moves.isRunning) continue;
+    for (const { dispatcher, moves, jobs } of this.#groups.values()) {
+      if (!dispatcher.isBusy && !moves.isRunning && !jobs.results.hasVoids) continue;
       isBusy = true;
       moves.tick();
+      jobs.results.tick();
       dispatcher.tick(nowMs);
     }
     this.#setPinned(isBusy);

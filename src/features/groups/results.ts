@@ -1,183 +1,134 @@
-// Writes the results of one group's jobs to its results log, which another node may lead, and reads them back.
+// Stores the results of one group's jobs, and voids the results of attempts that did not finish their job.
 //
 // Invariant: a result that cannot be stored never fails its settlement, because the job would then run again.
+import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { Row } from '../../replica/modules/group-rows.ts';
-import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { type DeadlineQueue, NOT_QUEUED } from '../../serve/tasks.ts';
-import { BatchBuilder } from '../../wire/batch.ts';
 import { sizeAlone } from '../../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { RowState, type TokenParts } from '../../wire/groups.ts';
-import { type JobResult, limitedResult, missingResult, resultsLogOf } from '../../wire/job-outcomes.ts';
-import { NONE } from '../../wire/limits.ts';
+import type { TokenParts } from '../../wire/groups.ts';
+import { type JobResult, limitedResult, missingResult } from '../../wire/job-outcomes.ts';
+import type { JobCompletion } from '../../wire/job-status.ts';
 import type { RecordInput } from '../../wire/record.ts';
-import { readRetained } from '../../wire/session/keyed-logs.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import { NO_NOTE, Outcome } from '../../wire/stream.ts';
-import { useOf } from './dead-log.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
-import { resultKey, resultRecord, selectResult } from './result-records.ts';
+import { resultRecord, voidOf } from './result-records.ts';
+import { ResultWriter } from './result-writer.ts';
 
-/** The timeout for storing job results. It outlasts an election, but not a disconnected worker's lease. */
-const STORE_MS_MAX = 4_000;
-const RETRY_MS = 100;
+const VOIDS_AT_ONCE = 1_000;
+const VOID_RETRY_MS = 1_000;
 
 export interface Completion extends JobResult {
   readonly token: TokenParts;
 }
 
+interface Accepted {
+  readonly row: Row;
+  readonly given: Completion;
+  readonly completion: JobCompletion;
+}
+
 export class Results {
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
-  /** The uid of the results log, once it is known to belong to this log. */
-  #logUid: Buffer | null = null;
-  #isFailing = false;
+  readonly #writer: ResultWriter;
+  /** The writes in progress, by claim. Each resolves with the claims whose results it has stored. */
+  readonly #writes = new Map<number, Promise<number[]>>();
+  /** The earliest time of the next write of voids, or Infinity during a write. */
+  #voidAtMs = 0;
 
   constructor(leader: Leader, dispatcher: Dispatcher) {
     this.#leader = leader;
     this.#dispatcher = dispatcher;
+    this.#writer = new ResultWriter(leader, dispatcher.group.name);
   }
 
-  get #log(): string {
-    return resultsLogOf(this.#leader.replica.name, this.#dispatcher.group.name);
+  get hasVoids(): boolean {
+    const { resultsMs, voids } = this.#dispatcher.group;
+    return resultsMs > 0 && voids !== null && voids.size > 0;
   }
 
-  /** Appends the results whose tokens are valid. Never rejects with ProtocolError. */
-  async store(completions: readonly Completion[], deadlines: DeadlineQueue): Promise<void> {
-    const { service, nowMs } = this.#leader;
-    const untilMs = nowMs + STORE_MS_MAX;
-    const valid = completions.flatMap((completion) => {
-      const row = this.#hold(completion.token, untilMs + 1_000);
-      return row === null ? [] : { row, completion };
-    });
-    if (valid.length === 0) return;
-    const logs = service.open(SERVER_IDENTITY);
-    const timeout = { bucket: NOT_QUEUED, deadlineMs: untilMs, expire: () => logs.end() };
-    deadlines.add(timeout);
-    try {
+  /**
+   * Appends the results whose tokens are valid, and resolves with the claims whose results are stored. A repeated
+   * settlement joins the write in progress. Never rejects with ProtocolError.
+   */
+  async store(completions: readonly Completion[], mustEnd: () => boolean): Promise<Set<number>> {
+    const writes = new Set<Promise<number[]>>();
+    const accepted: Accepted[] = [];
+    for (const given of completions) {
+      const row = this.#dispatcher.schedule.rowOf(given.token);
+      if (row === null) continue;
+      const write = this.#writes.get(row.claim);
+      if (write === undefined) accepted.push({ row, given, completion: this.#completionOf(row) });
+      else writes.add(write);
+    }
+    if (accepted.length > 0) writes.add(this.#write(accepted, mustEnd));
+    return new Set((await Promise.all(writes)).flat());
+  }
+
+  /** Starts writing the pending voids, unless a write is in progress or has just failed. */
+  tick(): void {
+    const isDue = this.hasVoids && this.#leader.nowMs >= this.#voidAtMs;
+    if (isDue && this.#dispatcher.letters.mayStage) void this.#writeVoids();
+  }
+
+  #write(accepted: readonly Accepted[], mustEnd: () => boolean): Promise<number[]> {
+    const claims = accepted.map(({ row }) => row.claim);
+    const load = async (): Promise<RecordInput[]> => {
       const records: RecordInput[] = [];
-      for (const { row, completion } of valid) records.push(await this.#recordOf(row, completion));
-      for (const batch of this.#batchesOf(records)) await this.#appendWithRetries(logs, batch, deadlines);
-      this.#isFailing = false;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.#warn(
-        error.status === ErrorCode.CANCELED ? `${this.#log} did not respond in time` : error.message,
-      );
-    } finally {
-      deadlines.remove(timeout);
-      logs.end();
-    }
-  }
-
-  /** Returns the result of a done job. Rejects with ProtocolError if a retry may find it. */
-  async read(offset: number): Promise<JobResult> {
-    const { records, service } = this.#leader;
-    const { appendTime } = await records.load(offset, READ_ONE_SIZE);
-    const logs = service.open(SERVER_IDENTITY);
-    try {
-      const found = await readRetained(logs, { log: this.#log }, resultKey(offset));
-      const job = { series: this.#dispatcher.group.series, offset, appendTime };
-      const stored = selectResult(
-        job,
-        found.map(({ record }) => record),
-      );
-      return (
-        stored ?? missingResult(`${this.#log} does not have the result: it has expired, or was not stored`)
-      );
-    } catch (error) {
-      if (!(error instanceof ProtocolError) || error.retriable) throw error;
-      return missingResult(`${this.#log} cannot be read: ${error.message}`);
-    } finally {
-      logs.end();
-    }
-  }
-
-  /** Returns the row if the token is its latest claim, and keeps its lease from ending before `untilMs`. */
-  #hold({ groupId, offset, claim }: TokenParts, untilMs: number): Row | null {
-    const { group, schedule } = this.#dispatcher;
-    const { slots } = schedule;
-    const slot = groupId === group.id ? slots.get(offset) : undefined;
-    if (slot?.row.claim !== claim || slot.row.state === RowState.DYING) return null;
-    if (slot.heap === slots.leases && slot.rank < untilMs) slots.startLease(slot, untilMs);
-    return slot.row;
-  }
-
-  async #recordOf(row: Row, completion: Completion): Promise<RecordInput> {
-    const { group, letters } = this.#dispatcher;
-    const { maxBatchBytes } = this.#leader.context;
-    const { appendTime } = letters.peek(row) ?? (await letters.load(row));
-    const job = { series: group.series, offset: row.offset, appendTime };
-    const { claim } = completion.token;
-    const record = resultRecord(job, claim, limitedResult(completion));
-    if (sizeAlone(record) <= maxBatchBytes) return record;
-    return resultRecord(
-      job,
-      claim,
-      missingResult(`the result does not fit --max-batch, which is ${maxBatchBytes} bytes`),
-    );
-  }
-
-  *#batchesOf(records: readonly RecordInput[]): Generator<Buffer> {
-    let builder = new BatchBuilder();
-    for (const record of records) {
-      if (builder.count > 0 && builder.size + sizeAlone(record) > this.#leader.context.maxBatchBytes) {
-        yield builder.finish();
-        builder = new BatchBuilder();
-      }
-      builder.add(record);
-    }
-    yield builder.finish();
-  }
-
-  /** Retries until `logs` is ended. A repeat may store a result twice, which is harmless. */
-  async #appendWithRetries(logs: Logs, batch: Buffer, deadlines: DeadlineQueue): Promise<void> {
-    for (;;) {
-      try {
-        return await this.#append(logs, batch);
-      } catch (error) {
-        if (!(error instanceof ProtocolError) || error.status === ErrorCode.CANCELED) throw error;
-        if (error.status === ErrorCode.LOG_CHANGED) this.#logUid = null;
-        else if (!error.retriable || error.status === ErrorCode.STORAGE_FULL) throw error;
-      }
-      const deadlineMs = this.#leader.nowMs + RETRY_MS;
-      await new Promise((expire) => deadlines.add({ bucket: NOT_QUEUED, deadlineMs, expire }));
-    }
-  }
-
-  async #append(logs: Logs, batch: Buffer): Promise<void> {
-    const log = this.#log;
-    if (this.#logUid === null) {
-      const { logUid } = await logs.confirmedState({ log });
-      // Refuse an unrelated log that has the results log's name, because its consumers could read the
-      // results.
-      if ((await useOf(logs, log, this.#leader.replica.name)) !== 'own')
-        throw unusable(`${log} is not a results log`);
-      this.#logUid = logUid;
-    }
-    const { outcome } = await logs.append(
-      { log, logUid: this.#logUid },
-      { batch, note: NO_NOTE, expectedOffset: NONE },
-    );
-    if (outcome !== Outcome.APPENDED) throw unusable(`${log} is closed or fenced`);
-  }
-
-  #warn(reason: string): void {
-    const { context, replica, leads } = this.#leader;
-    if (this.#isFailing || !leads) return;
-    this.#isFailing = true;
-    context.logEvent('warn', 'results not stored', {
-      log: replica.name,
-      group: this.#dispatcher.group.name,
-      reason,
-      effect: 'the jobs are done, and their status says that the result is missing',
-      remedy: `make the log ${this.#log} writable; "sidelog group alter --results" creates it if it is missing`,
+      for (const one of accepted) records.push(await this.#recordOf(one));
+      return records;
+    };
+    const write = this.#writer.write(load, mustEnd).then((isStored) => {
+      for (const claim of claims) this.#writes.delete(claim);
+      return isStored ? claims : [];
     });
+    for (const claim of claims) this.#writes.set(claim, write);
+    return write;
   }
-}
 
-function unusable(message: string): ProtocolError {
-  return new ProtocolError(ErrorCode.WRONG_STATE, { message });
+  async #writeVoids(): Promise<void> {
+    const { group, letters } = this.#dispatcher;
+    const { replica, service, stage } = this.#leader;
+    const jobs = group.voids!.oldest(VOIDS_AT_ONCE);
+    this.#voidAtMs = Infinity;
+    const isWritten = await this.#writer.write(async () => {
+      // If the end of a job were not committed, the job could still succeed under the next leader.
+      if (!letters.mayStage) throw this.#leader.refusal;
+      await replica.modules.committed(service.deadline());
+      return jobs.map((job) => resultRecord(job.offset, voidOf(job, group.series, replica.descriptor.uid)));
+    });
+    this.#voidAtMs = isWritten ? 0 : this.#leader.nowMs + VOID_RETRY_MS;
+    if (!isWritten || !letters.mayStage) return;
+    stage({ type: GroupChangeType.VOIDS_WRITTEN, groupId: group.id, jobs });
+    this.tick();
+  }
+
+  #completionOf(row: Row): JobCompletion {
+    const { context, nowMs } = this.#leader;
+    const { heldMs } = this.#dispatcher.schedule.statusOf(row, nowMs);
+    const settledAt = context.dueClock.nowMs() ?? 0;
+    const claimedAt = heldMs === null || settledAt === 0 ? 0 : Math.round(settledAt - heldMs);
+    // A worker may finish a job that it has already released, which took the attempt back.
+    return { attempts: Math.max(1, row.attempts), claimedAt, settledAt };
+  }
+
+  async #recordOf({ row, given, completion }: Accepted): Promise<RecordInput> {
+    const { group, letters } = this.#dispatcher;
+    const { context, replica } = this.#leader;
+    const { appendTime } = letters.peek(row) ?? (await letters.load(row));
+    const recordWith = ({ resultKind, result }: JobResult): RecordInput =>
+      resultRecord(row.offset, {
+        series: group.series,
+        appendTime,
+        logUid: replica.descriptor.uid,
+        claim: given.token.claim,
+        isVoid: false,
+        completion,
+        resultKind,
+        result,
+      });
+    const record = recordWith(limitedResult(given));
+    const { maxBatchBytes } = context;
+    if (sizeAlone(record) <= maxBatchBytes) return record;
+    return recordWith(missingResult(`the result does not fit --max-batch, which is ${maxBatchBytes} bytes`));
+  }
 }

@@ -45,12 +45,22 @@ export class GroupService implements LeaderService<LogGroups> {
    * The last stats of logs that were closed as idle, and when they closed. Only the ages change afterwards.
    */
   readonly #closed = new WeakMap<LogSlot, { groups: GroupDetails[]; atMs: number }>();
+  #waitsEndMs = Infinity;
 
   constructor(service: NodeService, node: Node) {
     this.service = service;
     this.#node = node;
     node.leaderWork.add(this);
     service.addHandlers(groupHandlers(this), (client) => this.closed(client));
+  }
+
+  /** After `withinMs`, settlements stop waiting for a stalled results log, so that their jobs are still done. */
+  beginShutdown(withinMs: number): void {
+    this.#waitsEndMs = this.service.clockMs + withinMs;
+  }
+
+  get mustEndWaits(): boolean {
+    return this.service.clockMs >= this.#waitsEndMs;
   }
 
   // LeaderService implementation

@@ -40,17 +40,20 @@ async function storeAndApply(
   settlements: readonly Settlement[],
 ): Promise<Response> {
   const { leader } = log;
-  const completions = settlements.flatMap(({ token, action, result = EMPTY_RESULT }) => {
-    const parts = action === Settle.DONE ? readToken(token, leader.replica.uid) : null;
-    return parts === null ? [] : { token: parts, ...result };
+  const tokens = settlements.map(({ token }) => readToken(token, leader.replica.uid));
+  const completions = settlements.flatMap(({ action, result = EMPTY_RESULT }, at) => {
+    const token = tokens[at];
+    return token && action === Settle.DONE ? { token, ...result } : [];
   });
   if (completions.length === 0) return apply(request, led, log, settlements);
-  await led.jobs.results.store(completions, request.client.deadlines);
+  const unreserve = led.dispatcher.schedule.reserve(tokens, leader.nowMs);
+  const storedClaims = await led.jobs.results.store(completions, () => request.groups.mustEndWaits);
+  unreserve(leader.nowMs);
   if (!leader.mayStage) throw leader.refusal;
   if (!leader.has(led.dispatcher.group))
     return leader.refuseByState(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
   led.dispatcher.catchUp();
-  return apply(request, led, log, settlements);
+  return apply(request, led, log, settlements, storedClaims);
 }
 
 async function apply(
@@ -58,6 +61,7 @@ async function apply(
   { dispatcher, jobs }: LedGroup,
   log: LogGroups,
   settlements: readonly Settlement[],
+  storedClaims?: ReadonlySet<number>,
 ): Promise<Response> {
   const { replica, service, nowMs } = log.leader;
   // Request the dispatch first, so that claims unblocked by these settlements share their log entry.
@@ -66,7 +70,7 @@ async function apply(
     return { token: readToken(token, replica.uid), action, delayMs, error, isInterrupted };
   });
   const hasOldRules = dispatcher.group.name === QUEUE_GROUP && !dispatcher.schedule.slots.hasQueueRules;
-  const outcomes = dispatcher.schedule.settle(requests, nowMs);
+  const outcomes = dispatcher.schedule.settle(requests, nowMs, storedClaims);
   if (!jobs.waits.isEmpty)
     for (const { token } of requests) if (token !== null) jobs.waits.wake(token.offset);
   const { modules } = replica;

@@ -82,6 +82,11 @@ const JOB_STATUS = answerOf(
         'not stored or has expired. forbidden: reading it needs the permission consume.',
     },
     resultError: orNull(words('Why the result is missing.')),
+    attempts: count(
+      'For a finished job, 0 means unknown. The count of a done job is stored with its result.',
+    ),
+    claimedAt: orNull(count('When the attempt that succeeded was claimed, in Unix milliseconds, if known.')),
+    settledAt: orNull(count('When the attempt that succeeded was settled, in Unix milliseconds, if known.')),
   },
   {
     result: { description: 'The result, if it is present and is JSON.' },

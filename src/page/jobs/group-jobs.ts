@@ -104,6 +104,9 @@ function factsOf(group: Group, job: JobStatus): Element {
   const pairs = STATES[job.state].facts.map(([head, of]): [string, Child] => [head, of(job, group)]);
   if (job.state === 'finished' && job.outcome !== null) {
     pairs.push(['Outcome', element('span', {}, `${job.outcome} `, small(OUTCOMES[job.outcome][1]))]);
+    if (job.attempts > 0) pairs.push(['Attempts', number(job.attempts)]);
+    if (job.claimedAt) pairs.push(['Started', timeOf(job.claimedAt)]);
+    if (job.settledAt) pairs.push(['Finished', timeOf(job.settledAt)]);
   }
   if (job.reason !== null) pairs.push(['Reason', visible(job.reason)]);
   if (job.blocks > 0) pairs.push(['Blocks', `${counted(job.blocks, 'later job')} with the same key`]);

@@ -46,6 +46,8 @@ export interface JobStatus extends Job {
   readonly outcome: 'done' | 'dead' | 'canceled' | 'discarded' | 'lost' | 'unknown' | null;
   readonly resultState: 'present' | 'empty' | 'missing' | 'forbidden' | null;
   readonly resultError: string | null;
+  readonly claimedAt: number | null;
+  readonly settledAt: number | null;
   readonly resultBase64?: string;
   /** The source text of the response's field `result`. */
   readonly resultJson?: string | undefined;

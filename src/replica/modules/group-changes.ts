@@ -42,6 +42,8 @@ export const GroupChangeType = {
   // These types need active version 5.
   UPGRADE_V5: 28,
   INTERRUPT: 29,
+  DONE_WITH_RESULT: 30,
+  VOIDS_WRITTEN: 31,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -152,6 +154,9 @@ const CODECS = {
   [GroupChangeType.UPGRADE_V5]: struct({}),
   /** Delays a row without counting its attempt, and sets `wasInterrupted`. */
   [GroupChangeType.INTERRUPT]: struct({ ...ofRow, error: str, ...delay }),
+  /** Like DONE, for rows whose latest claims have their results in the results log. See `ResultVoids`. */
+  [GroupChangeType.DONE_WITH_RESULT]: struct({ groupId: u32, offsets }),
+  [GroupChangeType.VOIDS_WRITTEN]: struct({ groupId: u32, jobs: list(struct({ offset: u64, claim: u64 })) }),
 };
 type Codecs = typeof CODECS;
 

@@ -17,6 +17,7 @@ import { bool, groupConfig, groupSettings, nested, retryProgress } from './group
 import { LetterLedger } from './group-letters.ts';
 import { OutcomeLedger } from './outcomes.ts';
 import { PackedRows } from './packed-rows.ts';
+import { ResultVoids } from './result-voids.ts';
 
 /** The key hash of a record that has no key, and of every record in a group without order by key. */
 export const NO_KEY = 0;
@@ -114,6 +115,8 @@ export class GroupRows {
   readonly letters = new LetterLedger();
   /** Null until `GroupTable.isV4`. */
   outcomes: OutcomeLedger | null = null;
+  /** Null until `GroupTable.isV5`. */
+  voids: ResultVoids | null = null;
   /** How long results are kept, now and when the group was created. 0 means that none are kept. */
   resultsMs = 0;
   firstResultsMs = 0;
@@ -239,8 +242,8 @@ export class GroupRows {
     row.dueAt = dueAt;
   }
 
-  done(offset: number): void {
-    this.#remove(this.#living(offset), JobOutcome.DONE);
+  done(offset: number, hasResult: boolean): void {
+    this.#remove(this.#living(offset), JobOutcome.DONE, 0, hasResult);
     this.totals.done++;
   }
 
@@ -421,12 +424,14 @@ export class GroupRows {
 
   /** Writes the group's part of the snapshot section for active version 5. */
   writeV5(w: Writer): void {
+    this.voids!.write(w);
     const rows = [...this.rows()].filter(({ wasInterrupted }) => wasInterrupted);
     w.u32(rows.length);
     for (const row of rows) v5RowCodec.write(w, row);
   }
 
   readV5(r: Reader): void {
+    this.voids = ResultVoids.read(r);
     for (let left = r.u32('rows'); left > 0; left--) {
       const fields = v5RowCodec.read(r);
       const row = this.get(fields.offset);
@@ -517,7 +522,14 @@ export class GroupRows {
     this.longErrorsLength += lengthIfLong(row.error);
   }
 
-  #remove(row: Row, outcome: JobOutcome, death = 0): void {
+  #remove(row: Row, outcome: JobOutcome, death = 0, hasResult = false): void {
+    const { voids } = this;
+    if (hasResult) {
+      voids!.supersede(row.offset);
+    } else if (voids !== null && (this.resultsMs > 0 || row.offset < voids.trackedBelow) && row.claim > 0) {
+      const { offset, claim, attempts } = row;
+      voids.add({ offset, claim, attempts, isDone: outcome === JobOutcome.DONE });
+    }
     // Success is the ledger's default, so it is recorded only to replace the death of a retried job.
     if (outcome !== JobOutcome.DONE || row.letterOffset !== NONE) {
       this.outcomes?.record(row.offset, row.offset + 1, outcome, death);

@@ -14,9 +14,13 @@ import type { GroupChange } from './group-changes.ts';
 import { GroupChangeType, groupChange } from './group-changes.ts';
 import { GroupRows, plainConfig, withMoveTask } from './group-rows.ts';
 import type { ModuleState, StateModule } from './module.ts';
+import { ResultVoids } from './result-voids.ts';
 
 type OfOneGroup = Extract<GroupChange, { groupId: number }>;
-type OfRows = Exclude<OfOneGroup, { type: (typeof GroupChangeType)['DELETE' | 'CLAIM' | 'SET_RESULTS'] }>;
+type OfRows = Exclude<
+  OfOneGroup,
+  { type: (typeof GroupChangeType)['DELETE' | 'CLAIM' | 'SET_RESULTS' | 'VOIDS_WRITTEN'] }
+>;
 
 /** The first byte of an added snapshot section is the active version that introduced it. */
 const V3_SECTION = 3;
@@ -106,12 +110,14 @@ export class GroupTable implements ModuleState<GroupChange> {
       for (const group of this.groups()) group.trackOutcomes();
     } else if (change.type === GroupChangeType.UPGRADE_V5) {
       this.isV5 = true;
+      for (const group of this.groups()) group.voids = new ResultVoids(group.next);
     } else if (change.type === GroupChangeType.CREATE || change.type === GroupChangeType.DEFINE) {
       const { name, series, next } = change;
       if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
       const config = 'config' in change ? change.config : plainConfig(change.settings);
       this.#add(new GroupRows(++this.#lastGroupId, name, series, config, next));
       if (this.isV4) this.get(name)!.trackOutcomes();
+      if (this.isV5) this.get(name)!.voids = new ResultVoids(0);
     } else {
       const group = this.#byId.get(change.groupId);
       if (group === undefined) throw new StateError('BAD_ENTRY', `there is no group ${change.groupId}`);
@@ -135,8 +141,11 @@ export class GroupTable implements ModuleState<GroupChange> {
     } else if (change.type === GroupChangeType.CLAIM) {
       for (const offset of change.offsets) group.claim(offset, ++this.lastClaim, change.leaseMs);
     } else if (change.type === GroupChangeType.SET_RESULTS) {
+      if (group.resultsMs > 0 && group.voids !== null) group.voids.trackedBelow = group.next;
       group.resultsMs = change.resultsMs;
       if (change.isFirst) group.firstResultsMs = change.resultsMs;
+    } else if (change.type === GroupChangeType.VOIDS_WRITTEN) {
+      group.voids!.markWritten(change.jobs);
     } else {
       applyToRows(group, change);
     }
@@ -193,7 +202,8 @@ function applyToRows(group: GroupRows, change: OfRows): void {
       group.open(change.count, change.keys);
       break;
     case GroupChangeType.DONE:
-      for (const offset of change.offsets) group.done(offset);
+    case GroupChangeType.DONE_WITH_RESULT:
+      for (const offset of change.offsets) group.done(offset, change.type !== GroupChangeType.DONE);
       break;
     case GroupChangeType.RELEASE:
       for (const offset of change.offsets) group.release(offset);

@@ -35,6 +35,9 @@ class Life {
   tokens = [];
   deaths = [];
   lastClaim = 0;
+  /** The jobs whose results must be voided, by offset, and those that are being written. */
+  voids = new Map();
+  voidsInFlight = [];
   /** Offsets that were canceled before the group reached them. */
   canceledAhead = new Set();
 
@@ -81,6 +84,7 @@ class Life {
     if (!this.table.isUpgraded) this.stage({ type: UPGRADE });
     if (this.table.isV5 || this.prng.chance(0.3)) return;
     for (const type of [UPGRADE_V4, UPGRADE_V5]) this.stage({ type });
+    this.stage({ type: GroupChangeType.SET_RESULTS, groupId: 1, resultsMs: 1_000, isFirst: false });
   }
 
   scan() {
@@ -155,8 +159,10 @@ class Life {
     const isInterrupted = this.prng.chance(0.4);
     const isRefunded = isInterrupted && action === Settle.AGAIN && this.table.isV5 && !record.wasInterrupted;
     const request = { token, action, delayMs: isRefunded ? 500 : NONE, error: 'e', isInterrupted };
-    assert.equal(this.schedule.settle([request], this.nowMs), [expected]);
+    const storedClaims = new Set(this.prng.chance(0.7) ? [token.claim] : []);
+    assert.equal(this.schedule.settle([request], this.nowMs, storedClaims), [expected]);
     if (expected !== Outcome.OK) return;
+    record.hasResult = action === Settle.DONE && storedClaims.size > 0;
     record.isGivenBack = true;
     if (action === Settle.DONE) record.fate = 'done';
     else if (record.ending !== null) record.fate = record.ending;
@@ -288,7 +294,30 @@ class Life {
     }
   }
 
+  writeVoids() {
+    if (!this.table.isV5) return;
+    const jobs = this.voidsInFlight;
+    this.stage({ type: GroupChangeType.VOIDS_WRITTEN, groupId: 1, jobs });
+    for (const { offset, claim } of jobs)
+      if (this.voids.get(offset)?.[1] === claim) this.voids.delete(offset);
+    this.voidsInFlight = this.group.voids.oldest(3);
+  }
+
+  checkVoids() {
+    for (const record of this.records.filter(({ fate, isChecked }) => fate !== 'open' && !isChecked)) {
+      const { offset, claim, fate } = record;
+      record.isChecked = true;
+      if (record.hasResult) this.voids.delete(offset);
+      else if (claim > 0 && this.table.isV5) this.voids.set(offset, [offset, claim, fate === 'done']);
+    }
+    const listed = this.group.voids
+      ?.oldest(Infinity)
+      .map(({ offset, claim, isDone }) => [offset, claim, isDone]);
+    assert.is((listed ?? []).sort().join(' '), [...this.voids.values()].sort().join(' '));
+  }
+
   check() {
+    this.checkVoids();
     const { group, records, open } = this;
     const count = (fate) => records.filter((record) => record.fate === fate).length;
     const { done, dead, retried, lost } = group.totals;
@@ -308,6 +337,7 @@ const FRESH = {
   isSuspect: false,
   isGivenBack: false,
   wasInterrupted: false,
+  isChecked: false,
   ending: null,
 };
 
@@ -327,6 +357,7 @@ const WEIGHTS = {
   hangUp: 2,
   lettersWritten: 4,
   revive: 2,
+  writeVoids: 2,
   elect: 2,
   alter: 1,
   wake: 1,

@@ -1,7 +1,12 @@
 // Who may keep and read results, and what happens to them in a cluster and in a backup.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { resultRecord, selectResult } from '../../../src/features/groups/result-records.ts';
+import {
+  parseResult,
+  resultRecord,
+  selectResult,
+  voidOf,
+} from '../../../src/features/groups/result-records.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
@@ -72,23 +77,39 @@ test('the admin of one log gets a bounded number of results logs', async () => {
   assert.match(outcomes[2].message, 'jobs may have 2 logs named jobs.*.results');
 });
 
-test("the highest claim wins among the records of the job's own history", () => {
-  const job = { series: 's', offset: 7, appendTime: 200 };
-  const records = [
-    [job, 5],
-    [job, 9],
-    [job, 6],
-    [{ ...job, appendTime: 100 }, 20],
-    [{ ...job, series: 'x' }, 30],
-  ].map(([of, claim]) =>
-    buildBatch([resultRecord(of, claim, { ...SECRET, result: Buffer.from(`${claim}`) })]).subarray(
-      BATCH_HEADER_SIZE,
-    ),
+const JOB = { series: 's', appendTime: 200 };
+
+function resultOf(claim: number, fields = {}) {
+  const completion = { attempts: 1, claimedAt: 0, settledAt: 0 };
+  return { ...JOB, ...SECRET, result: Buffer.from(`${claim}`), logUid: 'new', claim, completion, ...fields };
+}
+
+function selected(results, appendTime = JOB.appendTime) {
+  const records = results.map((one) => buildBatch([resultRecord(7, one)]).subarray(BATCH_HEADER_SIZE));
+  return selectResult({ ...JOB, appendTime }, records.map(parseResult))?.result.toString();
+}
+
+test("among records without a log uid, the highest claim of the job's own history wins", () => {
+  const others = [resultOf(20, { appendTime: 100 }), resultOf(30, { series: 'x' })];
+  const results = [resultOf(5), resultOf(9), resultOf(6), ...others].map((one) => ({ ...one, logUid: '' }));
+  assert.equal(
+    [200, 100, 300, 0].map((appendTime) => selected(results, appendTime)),
+    ['9', '20', undefined, '9'],
   );
-  const selected = [200, 100, 300, 0].map((appendTime) =>
-    selectResult({ ...job, appendTime }, records)?.result.toString(),
-  );
-  assert.equal(selected, ['9', '20', undefined, '9']);
+  assert.is(selected([...results, resultOf(8)], 0), '9');
+});
+
+test('a claim from before a restore loses against a lower claim after it', () => {
+  const failed = voidOf({ claim: 10, attempts: 1, isDone: false }, 's', 'old');
+  assert.is(selected([resultOf(9, { logUid: 'old' }), failed, resultOf(5)]), '5');
+});
+
+test('a void applies to results that are stored after it, except the last one of a done job', () => {
+  const [done, failed] = [true, false].map((isDone) => voidOf({ claim: 5, attempts: 2, isDone }, 's', 'new'));
+  assert.match(selected([done, resultOf(4)]), 'not stored');
+  assert.is(selected([resultOf(5), done]), '5');
+  assert.is(selected([failed, resultOf(5)]), undefined);
+  assert.is(selected([resultOf(6), failed]), '6');
 });
 
 /** A cluster whose third node leads neither the jobs nor the results. Job 0 is claimed there with a short lease. */

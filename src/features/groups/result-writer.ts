@@ -1,0 +1,147 @@
+// Appends records to a group's results log, which another node may lead, and retries after temporary failures.
+//
+// Invariant: a write ends within its time limit, even if the disk or the other node never responds.
+import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { NOT_QUEUED } from '../../serve/tasks.ts';
+import { BatchBuilder } from '../../wire/batch.ts';
+import { sizeAlone } from '../../wire/dead-letter.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { resultsLogOf } from '../../wire/job-outcomes.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { RecordInput } from '../../wire/record.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+import { useOf } from './dead-log.ts';
+import type { Leader } from './leader.ts';
+
+/** The time limit of a write. It is below the request timeout, so the worker still gets a response. */
+const WRITE_MS_MAX = 20_000;
+/** The pause before a retry, and the interval at which a write checks whether it must end. */
+const POLL_MS = 100;
+
+interface Write {
+  readonly logs: Logs;
+  isOver: boolean;
+}
+
+export class ResultWriter {
+  readonly #leader: Leader;
+  readonly #group: string;
+  readonly #log: string;
+  /** The uid of the results log, once it is known to belong to this log. */
+  #logUid: Buffer | null = null;
+  #isFailing = false;
+
+  constructor(leader: Leader, group: string) {
+    this.#leader = leader;
+    this.#group = group;
+    this.#log = resultsLogOf(leader.replica.name, group);
+  }
+
+  /**
+   * Resolves with true once the records are committed. After false, they may still be stored later. The write
+   * ends early if this node loses leadership or `mustEnd` returns true.
+   */
+  async write(load: () => Promise<RecordInput[]>, mustEnd: () => boolean = () => false): Promise<boolean> {
+    const leader = this.#leader;
+    const { deadlines } = leader.service.parts;
+    const untilMs = leader.nowMs + WRITE_MS_MAX;
+    const write = { logs: leader.service.open(SERVER_IDENTITY), isOver: false };
+    const timer = { bucket: NOT_QUEUED, deadlineMs: leader.nowMs + POLL_MS, expire: (): void => {} };
+    try {
+      await new Promise<void>((resolve, reject) => {
+        timer.expire = (): void => {
+          timer.deadlineMs = leader.nowMs + POLL_MS;
+          if (leader.nowMs < untilMs && leader.leads && !mustEnd()) deadlines.add(timer);
+          else reject(unusable(`${this.#log} did not accept the results in time`));
+        };
+        deadlines.add(timer);
+        this.#appendAll(write, load).then(resolve, reject);
+      });
+      this.#isFailing = false;
+      return true;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.#warn(error.message);
+      return false;
+    } finally {
+      deadlines.remove(timer);
+      write.isOver = true;
+      write.logs.end();
+    }
+  }
+
+  /** A retry may store a record twice, which is harmless. */
+  async #appendAll(write: Write, load: () => Promise<RecordInput[]>): Promise<void> {
+    for (const batch of this.#batchesOf(await this.#withRetries(write, load))) {
+      await this.#withRetries(write, () => this.#append(write.logs, batch));
+    }
+  }
+
+  async #withRetries<T>(write: Write, work: () => Promise<T>): Promise<T> {
+    const { deadlines } = this.#leader.service.parts;
+    while (!write.isOver) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof ProtocolError)) throw error;
+        if (error.status === ErrorCode.LOG_CHANGED) this.#logUid = null;
+        else if (!isTemporary(error)) throw error;
+      }
+      const deadlineMs = this.#leader.nowMs + POLL_MS;
+      await new Promise((expire) => deadlines.add({ bucket: NOT_QUEUED, deadlineMs, expire }));
+    }
+    throw new ProtocolError(ErrorCode.CANCELED);
+  }
+
+  *#batchesOf(records: readonly RecordInput[]): Generator<Buffer> {
+    let builder = new BatchBuilder();
+    for (const record of records) {
+      if (builder.count > 0 && builder.size + sizeAlone(record) > this.#leader.context.maxBatchBytes) {
+        yield builder.finish();
+        builder = new BatchBuilder();
+      }
+      builder.add(record);
+    }
+    yield builder.finish();
+  }
+
+  async #append(logs: Logs, batch: Buffer): Promise<void> {
+    const log = this.#log;
+    if (this.#logUid === null) {
+      const { logUid } = await logs.confirmedState({ log });
+      // Refuse an unrelated log that has the results log's name, because its consumers could read the
+      // results.
+      if ((await useOf(logs, log, this.#leader.replica.name)) !== 'own')
+        throw unusable(`${log} is not a results log`);
+      this.#logUid = logUid;
+    }
+    const { outcome } = await logs.append(
+      { log, logUid: this.#logUid },
+      { batch, note: NO_NOTE, expectedOffset: NONE },
+    );
+    if (outcome !== Outcome.APPENDED) throw unusable(`${log} is closed or fenced`);
+  }
+
+  #warn(reason: string): void {
+    const { context, replica, leads } = this.#leader;
+    if (this.#isFailing || !leads) return;
+    this.#isFailing = true;
+    context.logEvent('warn', 'results not stored', {
+      log: replica.name,
+      group: this.#group,
+      reason,
+      effect: 'the jobs are done, and their status says that the result is missing',
+      remedy: `make the log ${this.#log} writable; "sidelog group alter --results" creates it if it is missing`,
+    });
+  }
+}
+
+function unusable(message: string): ProtocolError {
+  return new ProtocolError(ErrorCode.WRONG_STATE, { message });
+}
+
+/** A failed disk read is INTERNAL. A full disk is not waited for, because finishing jobs is what frees space. */
+function isTemporary({ retriable, status }: ProtocolError): boolean {
+  return status === ErrorCode.INTERNAL || (retriable && status !== ErrorCode.STORAGE_FULL);
+}
