@@ -1031,6 +1031,8 @@ def _trace_switches() -> None:
 
 
 class GreenLoop(asyncio.SelectorEventLoop):
+    """One greenlet must create, run and close this loop."""
+
     def __init__(self) -> None:
         view = self._view = _GreenletView()
         pid = os.getpid()
@@ -1048,9 +1050,6 @@ class GreenLoop(asyncio.SelectorEventLoop):
                     view.set_active(True)
 
         super().__init__(Selector())
-
-    def adopt_greenlet(self) -> None:
-        """Reserves the calling greenlet for this loop, until it calls `close`."""
         _trace_switches()
         _views[sys.modules["greenlet"].getcurrent()] = self._view
         self._view.set_active(True)
@@ -1090,18 +1089,25 @@ class LoopThread:
     """An event loop in its own thread."""
 
     def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
-        self.loop = GreenLoop() if has_green_threads() else new_loop()
-        self.thread = threading.Thread(target=self._run, name=name, daemon=True)
+        # The thread creates the loop, because gevent's selector works only in the thread that created it.
+        created: Future[asyncio.AbstractEventLoop] = Future()
+        self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
         self.thread.start()
+        self.loop = created.result()
 
     def stop(self, cleanup: Callable[[], object] = lambda: None) -> None:
         """Ends the thread after the loop's tasks have finished and `cleanup` has run. It does not wait."""
         self._cleanup = cleanup
         call_on(self.loop, self.loop.stop)
 
-    def _run(self) -> None:
-        if isinstance(self.loop, GreenLoop):
-            self.loop.adopt_greenlet()
+    def _run(
+        self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
+    ) -> None:
+        try:
+            self.loop = GreenLoop() if has_green_threads() else new_loop()
+        except BaseException as error:
+            return created.set_exception(error)
+        created.set_result(self.loop)
         self.loop.run_forever()
         while tasks := asyncio.all_tasks(self.loop):
             self.loop.run_until_complete(asyncio.wait(tasks))

@@ -80,6 +80,8 @@ def _trace_switches() -> None:
 
 
 class GreenLoop(asyncio.SelectorEventLoop):
+    """One greenlet must create, run and close this loop."""
+
     def __init__(self) -> None:
         view = self._view = _GreenletView()
         pid = os.getpid()
@@ -97,9 +99,6 @@ class GreenLoop(asyncio.SelectorEventLoop):
                     view.set_active(True)
 
         super().__init__(Selector())
-
-    def adopt_greenlet(self) -> None:
-        """Reserves the calling greenlet for this loop, until it calls `close`."""
         _trace_switches()
         _views[sys.modules["greenlet"].getcurrent()] = self._view
         self._view.set_active(True)

@@ -40,18 +40,25 @@ class LoopThread:
     """An event loop in its own thread."""
 
     def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
-        self.loop = GreenLoop() if has_green_threads() else new_loop()
-        self.thread = threading.Thread(target=self._run, name=name, daemon=True)
+        # The thread creates the loop, because gevent's selector works only in the thread that created it.
+        created: Future[asyncio.AbstractEventLoop] = Future()
+        self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
         self.thread.start()
+        self.loop = created.result()
 
     def stop(self, cleanup: Callable[[], object] = lambda: None) -> None:
         """Ends the thread after the loop's tasks have finished and `cleanup` has run. It does not wait."""
         self._cleanup = cleanup
         call_on(self.loop, self.loop.stop)
 
-    def _run(self) -> None:
-        if isinstance(self.loop, GreenLoop):
-            self.loop.adopt_greenlet()
+    def _run(
+        self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
+    ) -> None:
+        try:
+            self.loop = GreenLoop() if has_green_threads() else new_loop()
+        except BaseException as error:
+            return created.set_exception(error)
+        created.set_result(self.loop)
         self.loop.run_forever()
         while tasks := asyncio.all_tasks(self.loop):
             self.loop.run_until_complete(asyncio.wait(tasks))
