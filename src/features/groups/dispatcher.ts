@@ -153,7 +153,7 @@ export class Dispatcher {
   catchUp(): void {
     const { context, nowMs } = this.#leader;
     this.schedule.noticeTrims();
-    this.schedule.noticeClock(context.dueClock.aheadMs(), nowMs);
+    this.schedule.noticeClock(context.dueClock.aheadMs(), nowMs, context.dueClock.unconfirmedJumpMs());
   }
 
   releaseUnseen(term: number, tokens: readonly TokenParts[]): void {

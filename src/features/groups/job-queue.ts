@@ -74,6 +74,8 @@ export class JobQueue {
   #sweeps: number;
   /** How far the wall clock used for due times is ahead of `nowMs`, or null if that clock is not set. */
   #wallAheadMs: number | null = null;
+  /** The size of a forward jump that this clock has not accepted yet. */
+  #jumpAheadMs = 0;
   /** The value of `#wallAheadMs` when the delays were last checked against the wall clock. */
   #checkedAheadMs = -Infinity;
   /** How many jobs were picked ahead of repeatedly received SQS messages since one of those was picked. */
@@ -104,8 +106,9 @@ export class JobQueue {
    * Adjusts delays and stored leases to the wall clock. Each ends at its due time, but never lasts longer than
    * its original length, because the clock may have been wrong.
    */
-  noticeClock(aheadMs: number | null, nowMs: number): void {
+  noticeClock(aheadMs: number | null, nowMs: number, unconfirmedJumpMs = 0): void {
     this.#wallAheadMs = aheadMs;
+    this.#jumpAheadMs = Math.max(0, unconfirmedJumpMs);
     if (aheadMs === null) return;
     this.#checkedAheadMs = Math.min(this.#checkedAheadMs, aheadMs);
     if (aheadMs - this.#checkedAheadMs < CLOCK_STEP_MS) return;
@@ -504,9 +507,13 @@ export class JobQueue {
     this.slots.drop(slot);
   }
 
+  /** During an unconfirmed clock jump, the due time follows the later clock, so that the delay cannot end early. */
   #delayOf(delayMs: number, nowMs: number): { delayMs: number; dueAt: number } {
     const aheadMs = this.#wallAheadMs;
-    return { delayMs, dueAt: aheadMs === null ? 0 : Math.round(nowMs + aheadMs + delayMs) };
+    return {
+      delayMs,
+      dueAt: aheadMs === null ? 0 : Math.round(nowMs + aheadMs + this.#jumpAheadMs + delayMs),
+    };
   }
 
   #rest(slot: Slot, delayMs: number, nowMs: number): void {

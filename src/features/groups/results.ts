@@ -105,7 +105,9 @@ export class Results {
   #completionOf(row: Row): JobCompletion {
     const { context, nowMs } = this.#leader;
     const { heldMs } = this.#dispatcher.schedule.statusOf(row, nowMs);
-    const settledAt = context.dueClock.nowMs() ?? 0;
+    const wallMs = context.dueClock.nowMs();
+    // During an unconfirmed clock jump, the later clock counts, so that the result cannot expire early.
+    const settledAt = wallMs === null ? 0 : wallMs + Math.max(0, context.dueClock.unconfirmedJumpMs());
     const claimedAt = heldMs === null || settledAt === 0 ? 0 : Math.round(settledAt - heldMs);
     // A worker may finish a job that it has already released, which took the attempt back.
     return { attempts: Math.max(1, row.attempts), claimedAt, settledAt };
