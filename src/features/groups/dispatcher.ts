@@ -23,6 +23,7 @@ import { type Leader, roomUnder } from './leader.ts';
 import { READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { bytesOf } from '../../replica/records/chunk.ts';
+import { READ_AGAIN_MS, ReadFailures } from './read-failures.ts';
 import { keyHashOf } from './records.ts';
 import { JobQueue } from './job-queue.ts';
 import { Throttle } from './throttle.ts';
@@ -31,9 +32,6 @@ import { WaitingLetters } from './waiting-letters.ts';
 import type { WorkerRef } from './workers.ts';
 import { Roster } from './workers.ts';
 
-/** The delay before a failed read is retried. */
-const READ_AGAIN_MS = 2_000;
-const FAILURE_SHOWN_MS = 3 * READ_AGAIN_MS;
 /** After this time, a slow read from the dead-letter log stops blocking other records. */
 const LETTER_READ_TIMEOUT_MS = 1_000;
 
@@ -76,6 +74,7 @@ export class Dispatcher {
   readonly letters: DeadLetters;
   readonly waitingLetters: WaitingLetters;
   readonly roster: Roster;
+  readonly readFailures: ReadFailures;
   readonly #leader: Leader;
   readonly #dispatchSoon: () => void;
   readonly #claims = new Set<Claimant>();
@@ -84,7 +83,6 @@ export class Dispatcher {
   readonly #throttle = new Throttle();
   readonly #unseen: UnseenClaims;
   #reading: { readonly sinceMs: number; readonly isLetter: boolean } | null = null;
-  #failure = { message: '', atMs: 0 };
   #scanAtMs = 0;
   #readLettersAtMs = 0;
 
@@ -97,6 +95,7 @@ export class Dispatcher {
     this.schedule.canDeadLetter = () => !this.letters.lacksQueue;
     this.waitingLetters = new WaitingLetters(leader, this.schedule, this.letters, dispatchSoon);
     this.roster = new Roster(leader.nowMs);
+    this.readFailures = new ReadFailures(leader, group.name);
     this.#unseen = new UnseenClaims(leader, this.schedule);
     this.catchUp();
   }
@@ -122,11 +121,6 @@ export class Dispatcher {
 
   get waitingClaims(): number {
     return this.#claims.size;
-  }
-
-  /** The reason for a recent read failure, or '' if there was none. */
-  get readFailure(): string {
-    return this.#leader.nowMs - this.#failure.atMs < FAILURE_SHOWN_MS ? this.#failure.message : '';
   }
 
   /** Counts the waiting claims of each worker. */
@@ -221,8 +215,9 @@ export class Dispatcher {
     for (const claim of this.#overdue) {
       if (!claim.mayTake) continue;
       this.remove(claim);
-      if (mayStage) this.#answer(claim, []);
-      else claim.refuse(this.#leader.refusal);
+      const refusal = mayStage ? this.readFailures.refusal : this.#leader.refusal;
+      if (refusal === null) this.#answer(claim, []);
+      else claim.refuse(refusal);
     }
   }
 
@@ -314,6 +309,7 @@ export class Dispatcher {
    */
   #recordOf(row: Row): StoredRecord | 'later' | 'never' {
     const record = this.letters.peek(row);
+    if (record !== null) this.readFailures.succeeded(row.offset);
     if (record?.fault === '') return record;
     const isLetter = row.letterOffset !== NONE;
     if (record !== null) {
@@ -322,6 +318,7 @@ export class Dispatcher {
       this.schedule.postpone(row, this.#readLettersAtMs);
     } else {
       this.#read(
+        row.offset,
         isLetter,
         () => this.letters.load(row),
         (againMs) => {
@@ -351,6 +348,7 @@ export class Dispatcher {
       const record = records.peek(offset, READ_AHEAD_SIZE);
       if (record === null) {
         this.#read(
+          offset,
           false,
           () => records.load(offset, READ_AHEAD_SIZE),
           (againMs) => {
@@ -373,13 +371,19 @@ export class Dispatcher {
    * Runs one read at a time. Dispatches as soon as the read ends, before another group's read can evict its
    * records from the cache.
    */
-  #read(isLetter: boolean, load: () => Promise<unknown>, failed: (againMs: number) => void): void {
+  #read(
+    offset: number,
+    isLetter: boolean,
+    load: () => Promise<unknown>,
+    failed: (againMs: number) => void,
+  ): void {
     if (this.#reading !== null) return;
     const reading = { sinceMs: this.#leader.nowMs, isLetter };
     this.#reading = reading;
     const ended = (failure: string): void => {
       if (this.#reading === reading) this.#reading = null;
-      if (failure !== '') this.#failure = { message: failure, atMs: this.#leader.nowMs };
+      if (failure === '') this.readFailures.succeeded(offset);
+      else this.readFailures.failed(offset, failure);
       if (this.#leader.has(this.group)) this.dispatch();
     };
     load().then(

@@ -212,15 +212,15 @@ export class GroupStats {
   }
 
   #blocked(): [Blocked, string] {
-    const { group, letters, readFailure, schedule } = this.#dispatcher;
+    const { group, letters, readFailures, schedule } = this.#dispatcher;
     const leader = this.#leader;
     if (letters.failure !== '' && group.deaths.length > 0) {
       const reason = `dead letters cannot be written to ${group.settings.deadLog}: ${letters.failure}`;
       return [Blocked.DEAD_LETTERS, reason];
     }
     const { nextOffset } = leader.replica.overlay;
-    if (readFailure !== '' && group.backlog(nextOffset) > 0) {
-      return [Blocked.UNREADABLE, `records cannot be read: ${readFailure}`];
+    if (readFailures.reason !== '' && group.backlog(nextOffset) > 0) {
+      return [Blocked.UNREADABLE, `records cannot be read: ${readFailures.reason}`];
     }
     const limit = leader.tightestLimit(group);
     if (group.next >= nextOffset || roomUnder(limit) > 0) return [Blocked.NO, this.#stuckMessage()];

@@ -68,9 +68,10 @@ export async function receiveMessage(call: Call, input: Input): Promise<object> 
   }
 }
 
-/** Whether the error is transient. A full disk is not: it must be reported so that somebody frees space. */
+/** Whether the error is transient. A full or unreadable disk must be reported, so that somebody acts. */
 function isPassing(error: unknown): boolean {
-  return error instanceof ProtocolError && error.retriable && error.status !== ErrorCode.STORAGE_FULL;
+  if (!(error instanceof ProtocolError) || !error.retriable) return false;
+  return error.status !== ErrorCode.STORAGE_FULL && error.detail.reason !== 'unreadable';
 }
 
 async function receive(

@@ -244,17 +244,26 @@ test('after a start the figures are known though nobody has asked for the log', 
   assert.equal([log, groups[0].backlog, groups[0].held, groups[0].oldestAgeMs], ['jobs', 2, 1, 5_000]);
 });
 
-test('records that cannot be read for now are waited for, and the group says why', async () => {
+test('records that cannot be read for now fail a claim, and the group and the log say why', async () => {
   const { world } = await withGroup({}, ['a']);
   const after = await world.restart();
   const worker = await Worker.of(after);
   ok(await worker.client.produce('jobs', jobs('b')));
   const mend = after.disk.fail(({ call, path }) => (call === 'read' && path.endsWith('.seg') ? 'EIO' : null));
-  assert.equal(await worker.claim(), []);
+  for (let round = 0; round < 10; round++) {
+    const { code, error } = await worker.tryClaim();
+    assert.equal([code, error?.detail.reason], ['OVERLOADED', 'unreadable']);
+    await after.advance(1_000);
+  }
   assert.is((await worker.show()).blocked, Blocked.UNREADABLE);
   mend();
-  await after.advance(7_000);
-  assert.equal((await worker.claim()).map(textOf), ['a']);
+  await after.advance(2_000);
+  assert.equal((await worker.claim(2)).map(textOf), ['a', 'b']);
+  assert.equal(await worker.claim(), []);
+  assert.equal(
+    after.events.map(({ event }) => event).filter((event) => event.startsWith('group ')),
+    ['group cannot read records', 'group reads recovered'],
+  );
   assert.is((await worker.show()).blocked, Blocked.NO);
 });
 
