@@ -109,6 +109,7 @@ abstract class Claim implements Fetching, Waiting {
     const { log } = this.request;
     // The policy may have changed during the wait.
     if (!this.mayRead) {
+      this.service.parts.judged(session.identity, Op.CLAIM, log, false);
       this.fail(ErrorCode.FORBIDDEN, { message: `"${session.identity.name}" may no longer consume ${log}` });
       return false;
     }

@@ -1,5 +1,6 @@
 // Handles MOVE_TASKS on the leader of a queue.
 import { RoomFor } from '../../replica/context.ts';
+import { sourcesOf } from '../../serve/sources.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { MoveAction } from '../../wire/move-tasks.ts';
 import type { MOVE_TASKS } from '../../wire/operations/move-tasks.ts';
@@ -9,7 +10,12 @@ import type { RequestOf } from './requests.ts';
 export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
   const { group, action, id, destination, rate } = request.fields;
   const isChange = action === MoveAction.START || action === MoveAction.CANCEL;
+  if (action === MoveAction.START && request.isAdmin && !allowMove(request)) return;
   request.atGroup(group, isChange ? RoomFor.MAINTENANCE : null, async ({ dispatcher, moves }, { leader }) => {
+    if (action === MoveAction.START) {
+      if (!sourcesOf(leader.replica).every((source) => request.allowAlso(source, 'consume')))
+        return undefined;
+    }
     try {
       if (action === MoveAction.START) moves.start(request.client.session.identity, destination, rate);
       if (action === MoveAction.CANCEL) moves.cancel(id);
@@ -26,4 +32,12 @@ export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
     await (isChange ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
     return { tasks };
   });
+}
+
+/** Runs before the op's own check, which would audit the request as allowed. Only the leader knows the sources. */
+function allowMove(request: RequestOf<typeof MOVE_TASKS>): boolean {
+  const { log, destination } = request.fields;
+  return (
+    request.allowAlso(log, 'consume') && (destination === '' || request.allowAlso(destination, 'produce'))
+  );
 }

@@ -7,7 +7,7 @@ import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import { withMoveTask } from '../../replica/modules/group-rows.ts';
 import { ORIGINS } from '../../replica/modules/origins.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { mayReadRecords } from '../../serve/sources.ts';
+import { sourcesOf } from '../../serve/sources.ts';
 import { splitDeadHeaders } from '../../wire/dead-letter.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { type ClaimedRecord, contentOf, Outcome, QUEUE_GROUP, readToken, Settle } from '../../wire/groups.ts';
@@ -181,13 +181,16 @@ export class MoveTasks {
   /** Runs for each step, because the policy and the queue's sources may change. @throws ProtocolError */
   #checkPermissions({ owner }: MoveTask, destinations: readonly string[]): void {
     const { replica, service } = this.#leader;
-    const { policy } = service.parts;
+    const { policy, judged } = service.parts;
     const identity = { name: owner, mechanism: 'local', admin: false } as const;
-    const denied = destinations.find((log) => !policy.allows(identity, 'produce', log));
-    if (denied === undefined && mayReadRecords(policy, identity, replica)) return;
-    const lacking =
-      denied === undefined ? `consume on ${replica.name} or one of its sources` : `produce on ${denied}`;
-    throw new ProtocolError(ErrorCode.FORBIDDEN, { message: `"${owner}" lacks the permission ${lacking}` });
+    const check = (permission: 'consume' | 'produce', log: string): void => {
+      if (policy.allows(identity, permission, log)) return;
+      judged(identity, MOVE_TASKS.op, log, false);
+      const message = `"${owner}" lacks the permission ${permission} on ${log}`;
+      throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
+    };
+    for (const log of destinations) check('produce', log);
+    for (const log of [replica.name, ...sourcesOf(replica)]) check('consume', log);
   }
 
   /** Returns how many messages were settled. The others become visible again when their leases end. */

@@ -48,6 +48,11 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
     return false;
   }
 
+  /** Checks a permission that the request needs in addition to its op's. Returns false if it was refused. */
+  allowAlso(log: string, permission: 'consume' | 'produce'): boolean {
+    return this.service.allow(this.client, this.op, this.id, log, permission);
+  }
+
   /** Whether the client may see text that quotes this log's records. */
   mayRead(replica: LogReplica): boolean {
     return mayReadRecords(this.service.parts.policy, this.client.session.identity, replica);

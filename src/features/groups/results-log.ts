@@ -68,6 +68,7 @@ async function checkName(
   }
   // An admin may adopt an empty log, such as one that an interrupted request has left.
   if (use === 'other' && !(isAdmin && (await logs.confirmedState({ log: name })).nextOffset === 0)) {
+    if (!isAdmin) service.parts.judged(client.session.identity, request.op, name, false);
     throw invalid('another log has that name: delete it, or use another group name');
   }
 }

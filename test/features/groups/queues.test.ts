@@ -203,4 +203,33 @@ test('a queue reports its limit of messages in flight, also after a restart', as
   assert.is((await payroll.receive(10)).length, 2);
 });
 
+/** Collects the audit lines of the guest. */
+function auditOf({ world }: Edge): string[] {
+  const lines = [];
+  world.service.parts.judged = ({ name }, _op, log, isAllowed) => {
+    if (name === GUEST.name) lines.push(`${isAllowed ? 'allowed' : 'refused'} ${log}`);
+  };
+  return lines;
+}
+
+test('a move task that lacks a permission on its destination or a source is audited as refused', async () => {
+  const { edge, dead, die } = await start();
+  const lines = auditOf(edge);
+  const move = (destination: string) =>
+    edge.run(
+      codeOf(dead.send(MOVE_TASKS, { action: MoveAction.START, id: '', destination, rate: 0 }, GUEST)),
+    );
+  assert.equal([await move('payroll'), lines.splice(0)], ['FORBIDDEN', ['refused payroll']]);
+  await die();
+  assert.equal([await move(''), lines.at(-1)], ['FORBIDDEN', 'refused payroll']);
+});
+
+test('a waiting receive that loses its permission is audited as refused', async () => {
+  const { edge, dead, die } = await start();
+  const lines = auditOf(edge);
+  const waiting = codeOf(dead.send(ops.CLAIM, { ...RECEIVE, waitMs: 60_000 }, GUEST));
+  await die();
+  assert.equal([await edge.run(waiting), lines], ['FORBIDDEN', ['refused dead']]);
+});
+
 test.run();
