@@ -1,10 +1,10 @@
 // Handles MOVE_TASKS on the leader of a queue.
 import { RoomFor } from '../../replica/context.ts';
 import { sourcesOf } from '../../serve/sources.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { MoveAction } from '../../wire/move-tasks.ts';
 import type { MOVE_TASKS } from '../../wire/operations/move-tasks.ts';
-import { hasRedrivePolicy, withRedrive } from './redrive.ts';
+import { hasRedrivePolicy, isDeadLetterQueue, withRedrive } from './redrive.ts';
 import type { RequestOf } from './requests.ts';
 
 export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
@@ -15,6 +15,8 @@ export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
     if (action === MoveAction.START) {
       if (!sourcesOf(leader.replica).every((source) => request.allowAlso(source, 'consume')))
         return undefined;
+      if (!(await isDeadLetterQueue(leader))) return leader.refuseByState(notDeadLetterQueue());
+      if (!dispatcher.letters.mayStage) throw leader.refusal;
     }
     try {
       if (action === MoveAction.START) moves.start(request.client.session.identity, destination, rate);
@@ -32,6 +34,12 @@ export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
     await (isChange ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
     return { tasks };
   });
+}
+
+/** The message is Amazon's, because clients compare it. */
+function notDeadLetterQueue(): ProtocolError {
+  const message = 'Source queue must be configured as a Dead Letter Queue.';
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
 }
 
 /** Runs before the op's own check, which would audit the request as allowed. Only the leader knows the sources. */

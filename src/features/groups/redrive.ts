@@ -4,13 +4,16 @@
 // Invariant: a message is removed from the dead-letter queue only after its copy in the source is committed.
 // A crash between the two steps can duplicate the message, and never loses it.
 import { GROUPS } from '../../replica/modules/groups.ts';
+import { ORIGINS } from '../../replica/modules/origins.ts';
 import { bytesOf } from '../../replica/records/chunk.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { sourcesOf } from '../../serve/sources.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { contentOf, defaultDeadLog, QUEUE_GROUP, type RetryDeadResponse } from '../../wire/groups.ts';
 import { JobAction, JobState } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
+import type { ResponseOf } from '../../wire/operation.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
@@ -46,9 +49,28 @@ export async function withRedrive<T>(
   }
 }
 
-export async function findQueue(logs: Logs, log: string): Promise<LogRef | null> {
+/** Whether this queue may still hold dead letters, or the redrive policy of another queue names it. */
+export async function isDeadLetterQueue({ replica, service }: Leader): Promise<boolean> {
+  if (sourcesOf(replica).length > 0) return true;
+  const logs = service.open(SERVER_IDENTITY);
   try {
-    return { log, logUid: (await logs.invoke(ops.GET_GROUP_CONFIG, { log, group: QUEUE_GROUP })).logUid };
+    for (const source of [...replica.modules.view(ORIGINS).sources]) {
+      if ((await configOf(logs, source))?.settings.deadLog === replica.name) return true;
+    }
+    return false;
+  } finally {
+    logs.end();
+  }
+}
+
+export async function findQueue(logs: Logs, log: string): Promise<LogRef | null> {
+  const config = await configOf(logs, log);
+  return config === null ? null : { log, logUid: config.logUid };
+}
+
+async function configOf(logs: Logs, log: string): Promise<ResponseOf<typeof ops.GET_GROUP_CONFIG> | null> {
+  try {
+    return await logs.invoke(ops.GET_GROUP_CONFIG, { log, group: QUEUE_GROUP });
   } catch (error) {
     if (hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.GROUP_NOT_FOUND)) return null;
     throw error;

@@ -89,14 +89,16 @@ export function messageOf(log: string, { record, offset, appendTime }: ClaimedRe
   const value = content.value ?? Buffer.alloc(0);
   const isPlain = isText(value);
   const attributes = attributesOf(headers);
+  const id = text(ID) ?? idOfPlace(place);
   return {
-    id: text(ID) ?? idOfPlace(place),
+    id,
     body: isPlain ? value : Buffer.from(value.toString('base64')),
     attributes: isPlain ? attributes : [...attributes.filter((one) => !isBase64Notice(one)), BASE64_NOTICE],
     sender: text(SENDER),
     sentAt: (headers.has(SENDER) && content.clientTime) || place.appendTime,
     groupId: content.key?.toString(isText(content.key) ? 'utf8' : 'base64'),
-    deduplicationId: text(DEDUPLICATION_ID),
+    // As at Amazon, a dead letter has its message id here, so the source does not drop it if it is sent back.
+    deduplicationId: source !== undefined && headers.has(DEDUPLICATION_ID) ? id : text(DEDUPLICATION_ID),
     trace: headers.get(TRACE),
     source,
   };

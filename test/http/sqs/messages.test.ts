@@ -199,10 +199,10 @@ test('deduplication can go by content and by group, and the id survives a redriv
   const { MessageId } = await queue.send('m', { MessageGroupId: 'a' });
   for (const MessageGroupId of ['a', 'b']) await queue.send('m', { MessageGroupId });
   assert.equal(await queue.counts(), [2, 0, 0]);
-  await queue.gets(['m'], { VisibilityTimeout: 0, MaxNumberOfMessages: 1 });
+  const [live] = await queue.gets(['m'], { VisibilityTimeout: 0, MaxNumberOfMessages: 1 });
   const [got] = await dead.gets(['m']);
   assert.is(got.MessageId, MessageId);
-  assert.is(got.Attributes.MessageDeduplicationId, createHash('sha256').update('m').digest('hex'));
+  assert.is(live.Attributes.MessageDeduplicationId, createHash('sha256').update('m').digest('hex'));
 });
 
 test('after a failed entry the later ones of its FIFO group fail', async () => {

@@ -57,6 +57,7 @@ test('FIFO messages return in order, with their attributes, and stop counting as
 
 test('a message without a source fails the task and stays, and a destination takes all messages', async () => {
   const [dead, other] = [await sqs.create(), await sqs.create()];
+  await sqs.create(redriveTo(dead, 1));
   const forged = {
     value: 'x'.repeat(3_000),
     headers: [
@@ -102,6 +103,7 @@ test('a task fails if the source was deleted, and the message stays', async () =
 
 test('only one task runs, at its rate, and a canceled task leaves the other messages', async () => {
   const [dead, other] = [await sqs.create(), await sqs.create()];
+  await sqs.create(redriveTo(dead, 1));
   await client.produce(dead.name, Array(100).fill({ value: 'm' }));
   const slow = { DestinationArn: ARN + other.name, MaxNumberOfMessagesPerSecond: 1 };
   const { TaskHandle } = await start(dead, slow);
@@ -124,6 +126,30 @@ test('a missing queue and an unsuitable destination are refused', async () => {
   for (const { name } of [dead, fifo]) await refused({ DestinationArn: ARN + name }, 'InvalidParameterValue');
   await refused({ MaxNumberOfMessagesPerSecond: 501 }, 'InvalidParameterValue');
   assert.equal(await tasksOf(dead), []);
+});
+
+test('a queue that is not a dead-letter queue, or no longer one, cannot be the source', async () => {
+  const dead = await sqs.create();
+  const queue = await sqs.create(redriveTo(dead, 1));
+  const refused = (source: Queue, { name }: Queue) =>
+    sqs.refused(
+      'StartMessageMoveTask',
+      { ...sourceArn(source), DestinationArn: ARN + name },
+      'InvalidParameterValue',
+    );
+  assert.match(await refused(queue, dead), 'Source queue must be configured as a Dead Letter Queue.');
+  await queue.call('SetQueueAttributes', { Attributes: { RedrivePolicy: '' } });
+  await refused(dead, queue);
+});
+
+test('a dead FIFO message has its message id as its deduplication id, so it can be sent back', async () => {
+  const dead = await sqs.create({ FifoQueue: 'true' });
+  const queue = await sqs.create({ FifoQueue: 'true', ...redriveTo(dead, 1) });
+  const { MessageId } = await queue.send('a', inGroup('g', 'order-7'));
+  await failAll(queue, dead, 1);
+  assert.is((await dead.gets(['a']))[0].Attributes.MessageDeduplicationId, MessageId);
+  await queue.send('a', inGroup('g', MessageId));
+  await queue.gets(['a']);
 });
 
 test('accepted attributes read back, and a trace header becomes AWSTraceHeader', async () => {
