@@ -191,6 +191,7 @@ const CHANGES = [
   [GROUPS, { type: 3, groupId: 1, count: 3, keys: [4, 5, 6] }],
   [GROUPS, { type: 4, groupId: 1, leaseMs: 100, offsets: [3, 4, 5] }],
   [GROUPS, { type: 29, groupId: 1, offset: 3, error: 'reset', delayMs: 5, dueAt: 9 }],
+  [GROUPS, { type: 32, groupId: 1, offset: 1 }],
   [GROUPS, { type: 30, groupId: 1, offsets: [4] }],
   [GROUPS, { type: 5, groupId: 1, offsets: [5] }],
   [GROUPS, { type: 8, ...failure, offset: 1 }],

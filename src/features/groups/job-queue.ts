@@ -285,6 +285,11 @@ export class JobQueue {
   extend(token: TokenParts | null, worker: number, nowMs: number, leaseMs?: number): Outcome {
     const slot = this.#slotOf(token);
     if (typeof slot === 'number') return slot;
+    if (leaseMs !== undefined && this.#mayResume(slot, nowMs)) {
+      if (leaseMs === 0) return Outcome.OK;
+      this.#stage({ type: GroupChangeType.RESUME, groupId: this.group.id, offset: slot.row.offset });
+      this.slots.hold(slot, worker, false);
+    }
     const { row, isIsolated } = slot;
     if (slot.worker === NONE) return row.isGivenBack ? Outcome.ALREADY_SETTLED : Outcome.EXPIRED;
     if (leaseMs === 0) {
@@ -432,6 +437,13 @@ export class JobQueue {
   #storeLease(offsets: number[], leaseMs: number, endMs: number): void {
     const { dueAt } = this.#delayOf(0, endMs);
     this.#stage({ type: GroupChangeType.LEASE_UNTIL, groupId: this.group.id, leaseMs, dueAt, offsets });
+  }
+
+  /** Whether the latest receiver of an SQS message that is visible again may still change its visibility. */
+  #mayResume(slot: Slot, nowMs: number): boolean {
+    const { state, attempts } = slot.row;
+    if (!this.slots.hasQueueRules || !this.#table.isV5 || state !== RowState.DELAYED) return false;
+    return attempts > 0 && !this.#isTimedOut(slot, nowMs) && this.slots.isNextInReceive(slot);
   }
 
   #isOnLastAttempt({ attempts, ending }: Row): boolean {

@@ -93,6 +93,12 @@ export class Slots {
     return next?.isDue === true ? next : undefined;
   }
 
+  /** Whether all slots ahead of this one in its key are held, and none was claimed after it. */
+  isNextInReceive({ key, row }: Slot): boolean {
+    const first = key?.slots.find((other) => other.worker === NONE || other.row.claim > row.claim);
+    return key === null || first?.row === row;
+  }
+
   /** Returns the row that blocks the most other rows, or null if no row is blocked. */
   worstBlocker(): { offset: number; blocks: number } | null {
     let longest: readonly Slot[] = [];

@@ -44,6 +44,7 @@ export const GroupChangeType = {
   INTERRUPT: 29,
   DONE_WITH_RESULT: 30,
   VOIDS_WRITTEN: 31,
+  RESUME: 32,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -157,6 +158,8 @@ const CODECS = {
   /** Like DONE, for rows whose latest claims have their results in the results log. See `ResultVoids`. */
   [GroupChangeType.DONE_WITH_RESULT]: struct({ groupId: u32, offsets }),
   [GroupChangeType.VOIDS_WRITTEN]: struct({ groupId: u32, jobs: list(struct({ offset: u64, claim: u64 })) }),
+  /** Makes a delayed row held again under its latest claim. LEASE_UNTIL follows. */
+  [GroupChangeType.RESUME]: struct(ofRow),
 };
 type Codecs = typeof CODECS;
 

@@ -272,6 +272,13 @@ export class GroupRows {
     row.wasInterrupted = true;
   }
 
+  resume(offset: number): void {
+    const row = this.#living(offset);
+    if (row.state !== RowState.DELAYED || row.attempts === 0) throw this.#misfit(offset);
+    this.#setState(row, RowState.HELD);
+    row.isGivenBack = false;
+  }
+
   wake(offset: number): void {
     const row = this.#living(offset);
     if (row.state !== RowState.DELAYED) throw this.#misfit(offset);

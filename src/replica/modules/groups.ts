@@ -220,6 +220,9 @@ function applyToRows(group: GroupRows, change: OfRows): void {
     case GroupChangeType.INTERRUPT:
       group.interrupt(change.offset, change.error, change.delayMs, change.dueAt);
       break;
+    case GroupChangeType.RESUME:
+      group.resume(change.offset);
+      break;
     case GroupChangeType.WAKE:
       group.wake(change.offset);
       break;
@@ -247,20 +250,23 @@ function applyToRows(group: GroupRows, change: OfRows): void {
     case GroupChangeType.ALTER:
       group.alter(change.config);
       break;
-    case GroupChangeType.LETTERS_WRITTEN:
-      group.lettersWritten(change.count, change.lost);
-      break;
     default:
       applyToLetters(group, change);
   }
 }
 
-type OfLetters = Extract<OfRows, { progress: unknown } | { number: unknown } | { logUid: unknown }>;
+type OfLetters = Extract<
+  OfRows,
+  { progress: unknown } | { number: unknown } | { logUid: unknown } | { lost: unknown }
+>;
 
 function applyToLetters(group: GroupRows, change: OfLetters): void {
   const { letters, totals } = group;
   if ('rows' in change) for (const row of change.rows) group.revive(row.offset, row.key, row.letterOffset);
   switch (change.type) {
+    case GroupChangeType.LETTERS_WRITTEN:
+      group.lettersWritten(change.count, change.lost);
+      break;
     case GroupChangeType.RETRY:
       letters.advance(change.progress);
       break;

@@ -232,4 +232,32 @@ test('a waiting receive that loses its permission is audited as refused', async 
   assert.equal([await edge.run(waiting), lines], ['FORBIDDEN', ['refused dead']]);
 });
 
+async function hide(queue: Queue, records, leaseMs = 30_000) {
+  return (await queue.call(ops.EXTEND, { tokens: records.map(({ token }) => token), leaseMs })).outcomes;
+}
+
+test('a late change of visibility hides the message without counting a receive', async () => {
+  const { edge, payroll } = await start();
+  await edge.produceBatch(buildBatch([{ value: 'a' }]), 'payroll');
+  const first = await payroll.receive(1, { leaseMs: 1_000 });
+  await edge.advance(3_000);
+  assert.equal([await hide(payroll, first, 0), await hide(payroll, first)], [[Outcome.OK], [Outcome.OK]]);
+  await edge.advance(28_000);
+  assert.equal(await payroll.receive(), []);
+  await edge.advance(4_000);
+  assert.is((await payroll.receive())[0].attempt, 2);
+});
+
+test('a late change of visibility never lets two receives hold one FIFO group', async () => {
+  const { edge } = await start();
+  const queue = await Queue.create(edge, 'fifo', { byKey: true });
+  await edge.produceBatch(buildBatch(['a', 'b'].map((value) => ({ key: 'k', value }))), 'fifo');
+  const both = await queue.receive(2, { leaseMs: 1_000 });
+  await edge.advance(3_000);
+  assert.equal(await hide(queue, both, 1_000), [Outcome.OK, Outcome.OK]);
+  await edge.advance(3_000);
+  await queue.receive(1);
+  assert.equal(await hide(queue, both), [Outcome.TAKEN_OVER, Outcome.EXPIRED]);
+});
+
 test.run();
