@@ -19,6 +19,7 @@ import contextlib
 import copy
 import enum
 import functools
+import hashlib
 import inspect
 import ipaddress
 import json
@@ -46,8 +47,8 @@ import zlib
 from concurrent.futures import Future, wait
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
-from struct import pack, unpack_from
-from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Mapping, NamedTuple, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast
+from struct import pack, unpack, unpack_from
+from typing import Any, AsyncIterator, Awaitable, Callable, Collection, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast
 
 
 # ---- _core/wire.py
@@ -61,8 +62,13 @@ DESCRIBE_LOG, JOB_STATUS, COMPLETE = 0x13, 0x47, 0x48
 CANCEL_SCHEDULED_KEY, DESCRIBE_SCHEDULED = 0x27, 0x3A
 SET_CRON, DELETE_CRON, RUN_CRON, LIST_CRONS = 0x19, 0x1A, 0x1B, 0x1C
 APPEND_IF, SET_KEY_INDEX, DESCRIBE_KEY_INDEX, FETCH_KEY = 0x2A, 0x2B, 0x2C, 0x39
+DELETE_LOG, LIST_LOGS, TRIM, ALTER_LOG = 0x12, 0x14, 0x15, 0x16
+SET_KEY_WINDOW, SET_BUDGET, DESCRIBE_BUDGET = 0x29, 0x2D, 0x2E
+RUN_SCHEDULED, LIST_SCHEDULED = 0x26, 0x38
+DELETE_GROUP, INSPECT_GROUPS, PURGE_GROUP = 0x41, 0x52, 0x53
+RETRY_DEAD, LIST_JOBS, DISCARD_DEAD = 0x46, 0x54, 0x57
 RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's class
-RESPONSE = 1
+RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
 NONE, NO_EXT = 2**64 - 1, b"\0\0"
 U64_MAX = 2**53 - 1  # the protocol's limit for every u64 except NONE
@@ -85,6 +91,13 @@ class Feature(enum.IntFlag):
     CRON = 64
     OUTCOMES = 128
     SCHEDULE_IDS = 256
+    BUDGET = 512
+    APPEND_ID_CHECK = 1024
+
+
+@functools.lru_cache(maxsize=None)
+def _codec_of(layout: str) -> struct.Struct:
+    return struct.Struct(f">{layout}")
 
 
 class Fields:
@@ -94,16 +107,18 @@ class Fields:
         self.data, self.at = data, 0
 
     def numbers(self, layout: str) -> tuple[Any, ...]:
-        return struct.unpack(f">{layout}", self.take(struct.calcsize(f">{layout}")))
+        codec = _codec_of(layout)
+        return codec.unpack(self.take(codec.size))
 
     def number(self, layout: str) -> int:
         return int(self.numbers(layout)[0])
 
     def take(self, size: int) -> bytes:
-        if size > self.left:
+        start, end = self.at, self.at + size
+        if end > len(self.data):
             raise struct.error("it is too short")
-        self.at += size
-        return self.data[self.at - size : self.at]
+        self.at = end
+        return self.data[start:end]
 
     @property
     def left(self) -> int:
@@ -152,6 +167,22 @@ def ranged(what: str, number: int, lowest: int, highest: int) -> int:
     if not isinstance(number, int) or not lowest <= number <= highest:
         raise ValueError(f"{what} must be a whole number from {lowest:,} to {highest:,}, not {number!r}")
     return number
+
+
+def count_limit(limit: int | None) -> int:
+    return U64_MAX if limit is None else ranged("limit", limit, 1, U64_MAX)
+
+
+def check_names(kind: str, given: Iterable[str], expected: Collection[str]) -> None:
+    for name in given:
+        if name not in expected:
+            raise TypeError(f"{name!r} is not a {kind} setting; expected {', '.join(expected)}")
+
+
+def unix_ms_of(what: str, moment: datetime | None) -> int:
+    if not isinstance(moment, datetime) or moment.utcoffset() is None:
+        raise ValueError(f"{what} must be a datetime with a time zone, such as datetime.now(timezone.utc)")
+    return max(0, math.ceil(moment.timestamp() * 1000))
 
 
 def milliseconds(what: str, duration: Duration, days_max: float) -> int:
@@ -337,8 +368,8 @@ class Error(Exception):
     stored = 0  # the number of records that `Producer.append` stored before it failed
 
     def __init__(self, code: int, message: str, retriable: bool = False):
-        super().__init__(message)
         self.code, self.retriable = code, retriable
+        super().__init__(f"{self.name}: {message}")
 
     @property
     def name(self) -> str:
@@ -358,7 +389,8 @@ class Refused(Error):
         self.kind, _, retry_after_ms = fields.numbers("BBI")
         # A producer has one batch in flight, so a gap means that acknowledged records were lost.
         self.passes = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
-        super().__init__(code, f"error {code}: {fields.text()}", self.passes)
+        super().__init__(code, fields.text(), self.passes)
+        self.args = (f"error {code:d}: {self}",)
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000
         details = fields.ext()
@@ -488,6 +520,7 @@ class Request(Generic[T]):
     jobs_payload: bytes | None = None  # replaces `payload` if the server has the feature JOBS
     deadline: float = float("inf")  # the caller's limit on the monotonic clock, including all retries
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
+    handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
 
 
@@ -654,6 +687,7 @@ class Protocol:
         self.is_draining = False  # the connection takes no new requests, and ends after its last response
         self._write = write
         self._open: dict[int, int] = {}  # the op of each request that has no response yet
+        self._partial: dict[int, bytearray] = {}  # the frames so far of a response that has several
         self._last_id = 0
         self._input = bytearray()
         self._has_preface = False
@@ -699,6 +733,12 @@ class Protocol:
             if len(self._input) < 4 + length:
                 return
             payload = self._take(4 + length)[12:]
+            if op == LIST_LOGS == self._open.get(request_id):
+                if flags & MORE:
+                    self._partial.setdefault(request_id, bytearray()).extend(payload)
+                    continue
+                earlier = self._partial.pop(request_id, b"")
+                payload = payload if status else bytes(earlier) + payload
             if flags & RESPONSE:
                 yield self._match(op, request_id, Refused(status, payload) if status else payload)
             elif op == PING:
@@ -807,7 +847,7 @@ class RetryPolicy:
         request = self._request
         self.failing_since = min(self.failing_since, now)
         error.outcome_unknown |= request.was_in_doubt
-        if error.outcome_unknown and not request.is_repeatable:
+        if (error.outcome_unknown and not request.is_repeatable) or error.code == request.handled_code:
             return None
         delay = error.retry_after or random.uniform(0, self._backoff)
         deadline = min(self.failing_since, self._began_at + request.wait) + self._patience
@@ -1377,6 +1417,534 @@ async def _connect_socket(family: int, target: Any, timeout: float) -> socket.so
     return sock
 
 
+# ---- _core/identity.py
+
+class _PinnedNumber(int):
+    """An offset or scheduled id from a log other than the one that the client remembers."""
+
+    pin = NO_EXT
+
+
+class KnownLogs:
+    """The first log that a client saw under each name."""
+
+    def __init__(self) -> None:
+        self._pins: dict[str, bytes] = {}
+        # Reads by key take no offset from other calls, so they start with the log of their first response.
+        self.key_pins: dict[str, bytes] = {}
+
+    def note(self, log: str, pin: bytes) -> None:
+        if len(pin) > len(NO_EXT):
+            self._pins.setdefault(log, pin)
+
+    def forget(self, log: str) -> None:
+        self._pins.pop(log, None)
+        self.key_pins.pop(log, None)
+
+    def issue(self, log: str, number: int, pin: bytes) -> int:
+        """Prepares a number for the caller. It is normally a plain int, which every serializer accepts."""
+        if pin == NO_EXT or self._pins.setdefault(log, pin) == pin:
+            return number
+        pinned = _PinnedNumber(number)
+        pinned.pin = pin
+        return pinned
+
+    def pin_for(self, log: str, number: int = 0) -> bytes:
+        return number.pin if isinstance(number, _PinnedNumber) else self._pins.get(log, NO_EXT)
+
+
+def advise_forget(error: Error) -> None:
+    if error.code == Code.LOG_CHANGED:
+        error.args = (f"{error}; call client.forget(log) to use the offsets and ids of the new log",)
+
+
+def send_pinned(request: Request[T]) -> Operation[T]:
+    try:
+        return (yield from send(request))
+    except Refused as error:
+        advise_forget(error)
+        raise
+
+
+def pin_of_uid(log_uid: bytes) -> bytes:
+    return critical(TLV_LOG_UID, log_uid)
+
+
+def pin_request(log: str) -> Request[bytes]:
+    """Asks for the pin of the log that has this name now."""
+
+    def parse(fields: Fields) -> bytes:
+        _name = fields.text()
+        return pin_of_uid(fields.take(16))
+
+    return Request(DESCRIBE_LOG, text(log) + NO_EXT, parse)
+
+
+def current_pin(log: str) -> Operation[bytes]:
+    """Returns NO_EXT if the server does not describe the log. The write that follows then reports why."""
+    try:
+        return (yield from send(pin_request(log)))
+    except Error as error:
+        if error.code in (Code.LOG_NOT_FOUND, Code.FORBIDDEN):
+            return NO_EXT
+        error.outcome_unknown = False  # callers ask about their records, and none was sent
+        raise
+
+
+# ---- _core/records.py
+
+KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
+BATCH_HEADER_SIZE = 72
+_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+
+Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
+
+
+class _RecordFields(NamedTuple):
+    # `typing.get_type_hints` evaluates these, and Python 3.8 cannot evaluate `bytes | None`.
+    value: Optional[bytes]  # noqa: UP045
+    key: Optional[bytes] = None  # noqa: UP045
+    time: int = 0  # milliseconds since 1970, 0 = unknown
+    offset: int = -1  # assigned by the log
+
+
+class Record(_RecordFields):
+    """A tuple of value, key, time and offset. Its headers and append time are attributes only."""
+
+    headers: tuple[tuple[str, bytes], ...] = ()
+    append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
+
+    def __new__(
+        cls,
+        value: bytes | None,
+        key: bytes | None = None,
+        time: int = 0,
+        offset: int = -1,
+        headers: Headers = (),
+    ) -> Record:
+        record = super().__new__(cls, value, key, time, offset)
+        if headers:
+            pairs = headers.items() if isinstance(headers, Mapping) else headers
+            record.headers = tuple((name, to_bytes("a header's value", data)) for name, data in pairs)
+        return record
+
+    def _replace(self, **changes: Any) -> Record:
+        record = Record(**{**self._asdict(), "headers": self.headers, **changes})
+        record.append_time = self.append_time
+        return record
+
+    def json(self) -> Any:
+        """Returns the value parsed as JSON, or None if the record has no value."""
+        return None if self.value is None else json.loads(self.value)
+
+
+def encode_json(value: object) -> bytes:
+    """Returns compact UTF-8. A lone surrogate has no UTF-8 form, so it becomes a JSON escape."""
+    return _JSON.encode(value).encode("utf-8", "backslashreplace")
+
+
+def encode(record: Record) -> bytes:
+    rest = b"" if record.key is None else sized("a key", to_bytes("a key", record.key))
+    if record.headers:
+        rest += pack(">H", ranged("the number of headers", len(record.headers), 1, 65535))
+        rest += b"".join(text(name) + sized("a header's value", value) for name, value in record.headers)
+    rest += b"" if record.value is None else to_bytes("a record's value", record.value)
+    flags = (
+        (record.key is not None) * KEY | bool(record.headers) * HEADERS | (record.value is None) * NO_VALUE
+    )
+    return pack(">IBQ", 9 + len(rest), flags, ranged("a record's time", record.time, 0, 2**53 - 1)) + rest
+
+
+def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int) -> bytes:
+    body = b"".join(records)
+    covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq) + body
+    head = bytes(32) + pack(">I", zlib.crc32(covered)) + covered[:28]
+    return b"SLB1" + pack(">I", zlib.crc32(head)) + head + body
+
+
+def _corrupt(why: str) -> DamagedBatch:
+    return DamagedBatch(Code.CORRUPT_BATCH, why)
+
+
+def decode_record(data: bytes, offset: int, append_time: int = 0) -> Record:
+    fields = Fields(data)
+    flags, stamp = fields.numbers("BQ")
+    key = fields.sized() if flags & KEY else None
+    headers = [(fields.text(), fields.sized()) for _ in range(fields.number("H") if flags & HEADERS else 0)]
+    if flags > 7 or stamp >= 2**53 or flags & NO_VALUE and fields.left:
+        raise struct.error("a record is malformed")
+    record = Record(None if flags & NO_VALUE else data[fields.at :], key, stamp, offset, headers)
+    record.append_time = append_time
+    return record
+
+
+def has_valid_header(batch: bytes) -> bool:
+    return len(batch) >= 72 and batch[:8] == b"SLB1" + pack(">I", zlib.crc32(batch[8:72]))
+
+
+def decode_batch(batch: bytes) -> list[Record]:
+    """Returns the records of a batch. Raises DamagedBatch if the batch is corrupt."""
+    if not has_valid_header(batch):
+        raise _corrupt("its checksum is wrong")
+    first, append_time, body_crc, size, count, packing = unpack_from(">QQIIIH", batch, 24)
+    if (body_crc, size) != (zlib.crc32(batch[44:]), len(batch) - 72):
+        raise _corrupt("its checksum is wrong")
+    records: list[Record] = []
+    try:
+        body = Fields(unpack_body(batch[72:], packing))
+        while body.left:
+            records.append(decode_record(body.sized("I"), first + len(records), append_time))
+    except (struct.error, zlib.error) as error:
+        raise _corrupt("it is truncated or malformed") from error
+    if not records or len(records) != count:
+        raise _corrupt("its record count does not match its header")
+    return records
+
+
+def unpack_body(body: bytes, packing: int) -> bytes:
+    if packing == 0:
+        return body
+    if packing != 1:
+        raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "its compression is not supported")
+    size, gzip = unpack_from(">I", body)[0], zlib.decompressobj(31)
+    data = gzip.decompress(body[4:], min(size, MAX_FRAME) + 1)
+    if len(data) != size or not gzip.eof:
+        raise _corrupt("its uncompressed size does not match its header")
+    return data
+
+
+# ---- _core/results.py
+
+_REASON_LENGTH_MAX = 200
+
+
+class ResultKind(enum.IntEnum):
+    NONE = 0
+    EMPTY = 1
+    JSON = 2
+    BYTES = 3
+    MISSING = 4
+    FORBIDDEN = 5
+
+
+class Result(NamedTuple):
+    kind: int
+    data: bytes  # for MISSING, the reason
+
+
+def missing_result(reason: str) -> Result:
+    return Result(ResultKind.MISSING, reason[:_REASON_LENGTH_MAX].encode(errors="replace"))
+
+
+def encode_result(value: object, size_max: int | None) -> Result | None:
+    """Returns None if there is nothing to store. A value that cannot be stored does not fail its job."""
+    if value is None or size_max is None:
+        return None
+    try:
+        if isinstance(value, (bytes, bytearray, memoryview)):
+            result = Result(ResultKind.BYTES, bytes(value))
+        else:
+            result = Result(ResultKind.JSON, encode_json(value))
+    except Exception as error:
+        return missing_result(f"the result is not JSON: {error}")
+    if len(result.data) > size_max:
+        return missing_result(
+            f"the result is too large: it has {len(result.data)} bytes; the limit is {size_max}"
+        )
+    return result
+
+
+def decode_result(result: Result) -> Any:
+    """Returns None if the result has no value. Invalid JSON is returned as bytes."""
+    if result.kind == ResultKind.JSON:
+        try:
+            return json.loads(result.data.decode())
+        except (ValueError, RecursionError):
+            return result.data
+    return result.data if result.kind == ResultKind.BYTES else None
+
+
+# ---- _core/status.py
+
+RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
+ListedState = Literal["waiting", "held", "delayed", "dying", "dead"]
+_LISTED_STATES = {"waiting": 1, "held": 2, "delayed": 3, "dying": 4, "dead": 5}
+_PAGE_SIZE_status = 1000
+_TLV_COMPLETION = 0x10
+_STATES_status = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
+_OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
+_RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
+_NO_RESULT_REASONS = {
+    None: "its group keeps no results; pass results= to ensure_group",
+    "forbidden": "reading results needs the permission consume",
+}
+
+
+@dataclass(frozen=True)
+class JobStatus:
+    """The state of one job in one group."""
+
+    offset: int
+    state: str  # not-reached, waiting, held, delayed, dying, dead or finished
+    attempts: int  # for a finished job, 0 means unknown
+    error: str  # of the last failed attempt
+    worker: str | None  # the worker that holds the job
+    held_since: datetime | None
+    due_at: datetime | None
+    died_at: datetime | None
+    reason: str | None  # why the job is dead
+    outcome: str | None = None  # done, dead, canceled, discarded, lost or unknown; None until the job ends
+    result: Any = None  # what the handler returned
+    result_state: str | None = None  # present, empty, missing or forbidden; None if no result is kept
+    result_error: str | None = None  # why the result is missing
+    # The start and the end of the attempt that succeeded. Only a group that keeps results knows them.
+    claimed_at: datetime | None = None
+    settled_at: datetime | None = None
+
+
+class NoResult(Error):
+    """The job has ended without succeeding, or its result is not available. `status` has the details."""
+
+    def __init__(self, status: JobStatus, why: str):
+        super().__init__(Code.WRONG_STATE, f"job {status.offset} has no result: {why}")
+        self.status = status
+
+
+class JobAction(enum.IntEnum):
+    RUN = 1
+    CANCEL = 2
+    RETRY = 3
+    DISCARD = 4
+
+
+class JobTarget(NamedTuple):
+    """Identifies a job in requests."""
+
+    log: str
+    head: bytes
+    pin: bytes
+
+
+def job_target(known: KnownLogs, log: str, group: str, offset: int) -> JobTarget:
+    if offset is None:
+        raise ValueError(
+            "offset must be a whole number, not None; describe_scheduled has a delayed job's offset"
+        )
+    head = text(log) + text(group) + pack(">QQ", ranged("offset", offset, 0, U64_MAX), NONE)
+    return JobTarget(log, head, known.pin_for(log, offset))
+
+
+def describe_job(job: JobTarget) -> Operation[JobStatus]:
+    try:
+        return (yield from send_pinned(status_request(job, 0)))
+    except Refused as error:
+        if error.code != Code.UNSUPPORTED_FEATURE:
+            raise
+    request = Request(DESCRIBE_JOB, job.head + job.pin, _parse_description, Feature.JOBS)
+    return (yield from send_pinned(request))
+
+
+def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Operation[list[JobStatus]]:
+    def parse(fields: Fields) -> tuple[list[JobStatus], int]:
+        return [_with_outcome(_parse_job(fields)) for _ in range(fields.number("H"))], fields.number("Q")
+
+    if state not in _LISTED_STATES:
+        raise ValueError(f"state must be one of {', '.join(_LISTED_STATES)}, not {state!r}")
+    jobs: list[JobStatus] = []
+    count_max, cursor = count_limit(limit), 0
+    while cursor != NONE and len(jobs) < count_max:
+        query = pack(">BQH", _LISTED_STATES[state], cursor, min(count_max - len(jobs), _PAGE_SIZE_status))
+        page, cursor = yield Request(
+            LIST_JOBS, text(log) + text(group) + query + NO_EXT, parse, Feature.JOBS
+        )
+        jobs += page
+    return jobs
+
+
+def result_in(status: JobStatus) -> Any:
+    """Returns the result at the end of a wait, or raises the reason why there is none."""
+    if status.outcome is None:
+        raise TimedOut(
+            Code.TIMED_OUT, f"job {status.offset} has not ended in time; its state is {status.state}", True
+        )
+    if status.outcome != "done":
+        cause = f"; its last error was {status.error}" if status.error else ""
+        raise NoResult(status, f"its outcome is {status.outcome}{cause}")
+    if status.result_state not in ("present", "empty"):
+        raise NoResult(
+            status, status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing")
+        )
+    return status.result
+
+
+def change_job(job: JobTarget, action: JobAction) -> Operation[None]:
+    request = Request(CHANGE_JOB, job.head + pack(">B", action) + job.pin, Fields.end, Feature.JOBS)
+    request.is_repeatable = action == JobAction.CANCEL  # the other actions could apply to a later attempt
+    yield from send_pinned(request)
+
+
+def status_request(job: JobTarget, wait: float) -> Request[JobStatus]:
+    payload = job.head + pack(">I", milliseconds("wait", wait, 1)) + job.pin
+    return Request(JOB_STATUS, payload, _parse_status, Feature.JOBS | Feature.OUTCOMES, wait)
+
+
+def _parse_job(fields: Fields) -> JobStatus:
+    offset, code, attempts, _left_ms, _blocks = fields.numbers("QBHII")
+    worker, (time_ms, _letter_offset) = fields.text(), fields.numbers("QQ")
+    reason, error = fields.text(), fields.text()
+    state = _STATES_status.get(code, f"state-{code}")
+    time = datetime_of(time_ms) if time_ms else None
+    held_since, due_at, died_at = (time if state == each else None for each in ("held", "delayed", "dead"))
+    return JobStatus(
+        offset, state, attempts, error, worker or None, held_since, due_at, died_at, reason or None
+    )
+
+
+def _parse_description(fields: Fields) -> JobStatus:
+    job, _ = _parse_job(fields), fields.end()
+    return _with_outcome(job)
+
+
+def _with_outcome(job: JobStatus) -> JobStatus:
+    return replace(job, outcome={"dead": "dead", "finished": "unknown"}.get(job.state))
+
+
+def _parse_status(fields: Fields) -> JobStatus:
+    job, outcome = _parse_job(fields), fields.number("B")
+    result, ext = Result(fields.number("B"), fields.sized("I")), fields.end()
+    _attempts, claimed_ms, settled_ms = Fields(ext.get(_TLV_COMPLETION, bytes(18))).numbers("HQQ")
+    return replace(
+        job,
+        outcome=_OUTCOMES.get(outcome, "unknown"),
+        result=decode_result(result),
+        result_state=_RESULT_STATES.get(result.kind, "missing"),
+        result_error=result.data.decode(errors="replace") if result.kind == ResultKind.MISSING else None,
+        claimed_at=datetime_of(claimed_ms) if claimed_ms else None,
+        settled_at=datetime_of(settled_ms) if settled_ms else None,
+    )
+
+
+# ---- _io/waits.py
+
+_LONG_POLLS_MAX = 128  # leaves the other half for claims and reads
+_LONG_POLL_SECONDS = 5.0
+_SHORT_POLLS_MAX = 32
+_SHORT_POLLS_PER_SECOND = 2000
+
+
+class JobWaits:
+    """The waits of one session. After `close`, the session creates a new instance."""
+
+    def __init__(self, call: Callable[[Request[Any]], Awaitable[Any]]):
+        self._call = call
+        self._waiters = self._long_polls = 0
+        self._short_polls = asyncio.Semaphore(_SHORT_POLLS_MAX)
+        self._sleepers: dict[asyncio.Future[None], None] = {}  # an ordered set
+        self._lookups: dict[str, asyncio.Future[bytes | Error]] = {}
+        self._is_closed = False
+
+    async def wait(self, job: JobTarget, time_left: Callable[[], float], deadline: float) -> JobStatus:
+        """Returns when the job has an outcome or no time is left. Raises TIMED_OUT at `deadline`."""
+        began_at = time.monotonic()
+        self._waiters += 1
+        try:
+            if job.pin == NO_EXT:  # the log could be replaced between two polls
+                job = job._replace(pin=await self._current_pin(job.log, deadline))
+            while True:
+                held = await self._long_poll(job, time_left(), deadline)
+                found: JobStatus = held or await _before(deadline, self._short_poll(job))
+                if found.outcome is not None or time_left() <= 0:
+                    return found
+                if held is None:
+                    now, longest = time.monotonic(), max(1, self._waiters / _SHORT_POLLS_PER_SECOND)
+                    pause = min(max((now - began_at) / 2, 0.025), longest)
+                    await self._sleep(min(pause, time_left(), deadline - now))
+        except Refused as error:
+            advise_forget(error)
+            raise
+        finally:
+            self._waiters -= 1
+            if self._sleepers and self._long_polls < _LONG_POLLS_MAX:
+                self._wake(next(iter(self._sleepers)))
+
+    def close(self) -> None:
+        self._is_closed = True
+        for sleeper in list(self._sleepers):
+            self._wake(sleeper)
+
+    async def _long_poll(self, job: JobTarget, seconds: float, deadline: float) -> JobStatus | None:
+        """Returns None if the client or the server has no capacity for another long poll."""
+        if self._long_polls >= _LONG_POLLS_MAX:
+            return None
+        request = status_request(job, max(0, min(seconds, _LONG_POLL_SECONDS)))
+        request.deadline, request.handled_code = deadline, Code.TOO_MANY_INFLIGHT
+        self._long_polls += 1
+        try:
+            found: JobStatus = await self._send(request)
+            return found
+        except Refused as error:
+            if error.code != Code.TOO_MANY_INFLIGHT:
+                raise
+            return None
+        finally:
+            self._long_polls -= 1
+
+    async def _short_poll(self, job: JobTarget) -> Any:
+        async with self._short_polls:
+            return await self._send(status_request(job, 0))
+
+    async def _current_pin(self, log: str, deadline: float) -> bytes:
+        async def look_up() -> Any:
+            try:
+                return await self._send(pin_request(log))
+            except Error as error:
+                return error
+            finally:
+                del self._lookups[log]
+
+        if log not in self._lookups:
+            self._lookups[log] = asyncio.ensure_future(look_up())
+        outcome: bytes | Error = await _before(deadline, asyncio.shield(self._lookups[log]))
+        if isinstance(outcome, Error):
+            raise clone(outcome)
+        return outcome
+
+    def _send(self, request: Request[Any]) -> Awaitable[Any]:
+        if self._is_closed:
+            raise client_closed()
+        return self._call(request)
+
+    async def _sleep(self, seconds: float) -> None:
+        loop = asyncio.get_running_loop()
+        sleeper = loop.create_future()
+        self._sleepers[sleeper] = None
+        timer = loop.call_later(0 if self._is_closed else seconds, self._wake, sleeper)
+        try:
+            await sleeper
+        finally:
+            timer.cancel()
+            self._sleepers.pop(sleeper, None)
+
+    def _wake(self, sleeper: asyncio.Future[None]) -> None:
+        self._sleepers.pop(sleeper, None)
+        if not sleeper.done():
+            sleeper.set_result(None)
+
+
+async def _before(deadline: float, work: Awaitable[Any]) -> Any:
+    """Before Python 3.12, `asyncio.wait_for` can swallow a cancellation, so the wait would continue."""
+    if deadline == math.inf:
+        return await work
+    task = asyncio.ensure_future(work)
+    try:
+        await asyncio.wait([task], timeout=deadline - time.monotonic())
+        if not task.done():
+            raise TimedOut(Code.TIMED_OUT, "the job's outcome was not reported in time", True)
+        return task.result()
+    finally:
+        task.cancel()
+
+
 # ---- _io/session.py
 
 def deadline_after(timeout: Duration | None) -> float:
@@ -1402,6 +1970,13 @@ class Session:
         self._connections: list[Connection] = []  # the last is the current one, and the others are draining
         self._dialing: asyncio.Task[Connection | Error] | None = None
         self._closings = 0
+        self._waits: JobWaits | None = None
+
+    @property
+    def waits(self) -> JobWaits:
+        if self._waits is None:
+            self._waits = JobWaits(self.call)
+        return self._waits
 
     async def call(self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
@@ -1466,6 +2041,9 @@ class Session:
     def close(self) -> None:
         """Fails the requests in flight. A later request opens a new connection."""
         self._closings += 1
+        if self._waits is not None:
+            self._waits.close()
+            self._waits = None
         if self._dialing is not None:
             self._dialing.cancel()
             self._dialing = None
@@ -1507,117 +2085,6 @@ def notifier(callback: OnLogReplaced) -> Callable[[str], None]:
             logger.exception("on_log_replaced raised an exception for log %s", log)
 
     return notify
-
-
-# ---- _core/records.py
-
-KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
-BATCH_HEADER_SIZE = 72
-
-Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
-
-
-class _RecordFields(NamedTuple):
-    # `typing.get_type_hints` evaluates these, and Python 3.8 cannot evaluate `bytes | None`.
-    value: Optional[bytes]  # noqa: UP045
-    key: Optional[bytes] = None  # noqa: UP045
-    time: int = 0  # milliseconds since 1970, 0 = unknown
-    offset: int = -1  # assigned by the log
-
-
-class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers are an attribute only."""
-
-    headers: tuple[tuple[str, bytes], ...] = ()
-
-    def __new__(
-        cls,
-        value: bytes | None,
-        key: bytes | None = None,
-        time: int = 0,
-        offset: int = -1,
-        headers: Headers = (),
-    ) -> Record:
-        record = super().__new__(cls, value, key, time, offset)
-        if headers:
-            pairs = headers.items() if isinstance(headers, Mapping) else headers
-            record.headers = tuple((name, to_bytes("a header's value", data)) for name, data in pairs)
-        return record
-
-    def _replace(self, **changes: Any) -> Record:
-        return Record(**{**self._asdict(), "headers": self.headers, **changes})
-
-    def json(self) -> Any:
-        """Returns the value parsed as JSON, or None if the record has no value."""
-        return None if self.value is None else json.loads(self.value)
-
-
-def encode(record: Record) -> bytes:
-    rest = b"" if record.key is None else sized("a key", to_bytes("a key", record.key))
-    if record.headers:
-        rest += pack(">H", ranged("the number of headers", len(record.headers), 1, 65535))
-        rest += b"".join(text(name) + sized("a header's value", value) for name, value in record.headers)
-    rest += b"" if record.value is None else to_bytes("a record's value", record.value)
-    flags = (
-        (record.key is not None) * KEY | bool(record.headers) * HEADERS | (record.value is None) * NO_VALUE
-    )
-    return pack(">IBQ", 9 + len(rest), flags, ranged("a record's time", record.time, 0, 2**53 - 1)) + rest
-
-
-def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int) -> bytes:
-    body = b"".join(records)
-    covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq) + body
-    head = bytes(32) + pack(">I", zlib.crc32(covered)) + covered[:28]
-    return b"SLB1" + pack(">I", zlib.crc32(head)) + head + body
-
-
-def _corrupt(why: str) -> DamagedBatch:
-    return DamagedBatch(Code.CORRUPT_BATCH, why)
-
-
-def decode_record(data: bytes, offset: int) -> Record:
-    fields = Fields(data)
-    flags, stamp = fields.numbers("BQ")
-    key = fields.sized() if flags & KEY else None
-    headers = [(fields.text(), fields.sized()) for _ in range(fields.number("H") if flags & HEADERS else 0)]
-    if flags > 7 or stamp >= 2**53 or flags & NO_VALUE and fields.left:
-        raise struct.error("a record is malformed")
-    return Record(None if flags & NO_VALUE else fields.take(fields.left), key, stamp, offset, headers)
-
-
-def has_valid_header(batch: bytes) -> bool:
-    return len(batch) >= 72 and batch[:8] == b"SLB1" + pack(">I", zlib.crc32(batch[8:72]))
-
-
-def decode_batch(batch: bytes) -> list[Record]:
-    """Returns the records of a batch. Raises DamagedBatch if the batch is corrupt."""
-    if not has_valid_header(batch):
-        raise _corrupt("its checksum is wrong")
-    first, _, body_crc, size, count, packing = unpack_from(">QQIIIH", batch, 24)
-    if (body_crc, size) != (zlib.crc32(batch[44:]), len(batch) - 72):
-        raise _corrupt("its checksum is wrong")
-    records: list[Record] = []
-    try:
-        body = Fields(unpack_body(batch[72:], packing))
-        while body.left:
-            records.append(decode_record(body.sized("I"), first + len(records)))
-    except (struct.error, zlib.error) as error:
-        raise _corrupt("it is truncated or malformed") from error
-    if not records or len(records) != count:
-        raise _corrupt("its record count does not match its header")
-    return records
-
-
-def unpack_body(body: bytes, packing: int) -> bytes:
-    if packing == 0:
-        return body
-    if packing != 1:
-        raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "its compression is not supported")
-    size, gzip = unpack_from(">I", body)[0], zlib.decompressobj(31)
-    data = gzip.decompress(body[4:], min(size, MAX_FRAME) + 1)
-    if len(data) != size or not gzip.eof:
-        raise _corrupt("its uncompressed size does not match its header")
-    return data
 
 
 # ---- _core/job.py
@@ -1704,59 +2171,6 @@ def _frames(error: BaseException) -> list[bytes]:
         for frame, line in reversed(list(traceback.walk_tb(error.__traceback__)))
         if not frame.f_code.co_filename.startswith(_LIBRARY_PATH)
     ]
-
-
-# ---- _core/results.py
-
-_REASON_LENGTH_MAX = 200
-
-
-class ResultKind(enum.IntEnum):
-    NONE = 0
-    EMPTY = 1
-    JSON = 2
-    BYTES = 3
-    MISSING = 4
-    FORBIDDEN = 5
-
-
-class Result(NamedTuple):
-    kind: int
-    data: bytes  # for MISSING, the reason
-
-
-def missing_result(reason: str) -> Result:
-    return Result(ResultKind.MISSING, reason[:_REASON_LENGTH_MAX].encode(errors="replace"))
-
-
-def encode_result(value: object, size_max: int | None) -> Result | None:
-    """Returns None if there is nothing to store. A value that cannot be stored does not fail its job."""
-    if value is None or size_max is None:
-        return None
-    try:
-        if isinstance(value, (bytes, bytearray, memoryview)):
-            result = Result(ResultKind.BYTES, bytes(value))
-        else:
-            result = Result(
-                ResultKind.JSON, json.dumps(value, separators=(",", ":"), allow_nan=False).encode()
-            )
-    except Exception as error:
-        return missing_result(f"the result is not JSON: {error}")
-    if len(result.data) > size_max:
-        return missing_result(
-            f"the result is too large: it has {len(result.data)} bytes; the limit is {size_max}"
-        )
-    return result
-
-
-def decode_result(result: Result) -> Any:
-    """Returns None if the result has no value. Invalid JSON is returned as bytes."""
-    if result.kind == ResultKind.JSON:
-        try:
-            return json.loads(result.data.decode())
-        except (ValueError, RecursionError):
-            return result.data
-    return result.data if result.kind == ResultKind.BYTES else None
 
 
 # ---- _core/leases.py
@@ -1908,8 +2322,8 @@ class GroupRequests:
         lease_ms, max_attempts, backlog, count = fields.numbers("IHQH")
         leases = []
         for _ in range(count):
-            token, offset, _, _, attempt, flags = fields.numbers("40sQQQHB")
-            record = decode_record(Fields(fields.sized("I")).sized("I"), offset)
+            token, offset, append_time, _, attempt, flags = fields.numbers("40sQQQHB")
+            record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self._log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
             leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
@@ -2565,16 +2979,17 @@ class AsyncWorker:
 
 # ---- _core/admin.py
 
-_FROM_EARLIEST_admin = 1
-_FSYNC = 1
-_UNCOMPRESSED_ONLY = 1
+GroupStart = Union[Literal["earliest", "latest"], int, datetime]
+Labels = Mapping[str, Optional[str]]
+_FROM_OFFSET_admin, _FROM_TIME = 0, 3
+_NAMED_STARTS = {"earliest": 1, "latest": 2}
+_DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
 _TLV_RESULTS = 0x10
 
 
-class GroupSettings(TypedDict, total=False):
-    """The keyword arguments of `ensure_group`. A setting that is omitted keeps its value."""
+class GroupChanges(TypedDict, total=False):
+    """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
 
-    by_key: bool  # jobs with the same key run in order; this cannot change after creation
     lease: Duration
     max_attempts: int
     delay: Duration  # the backoff after the first failed attempt
@@ -2587,39 +3002,15 @@ class GroupSettings(TypedDict, total=False):
     isolation: bool
     shares_dead_log: bool
     results: Duration  # how long the return values of handlers are kept; 0 means not at all
+    paused: bool
+    labels: Labels  # a value of None removes its label
 
 
-def create_log(log: str, key_index: bool) -> Operation[bool]:
-    if not key_index:
-        return (yield from _create_log(log, compressions=0))
-    # This check comes first, so that a server without key indexes is not left with a new log.
-    if (yield from _has_key_index(log)):
-        return False
-    is_new = yield from _create_log(log, _UNCOMPRESSED_ONLY)
-    # An existing log gets the index too, because an earlier call may have stopped between the two steps.
-    yield Request(SET_KEY_INDEX, text(log) + b"\1" + NO_EXT, Fields.end, Feature.KEYS)
-    return is_new
+class GroupSettings(GroupChanges, total=False):
+    """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
 
-
-def _has_key_index(log: str) -> Operation[bool]:
-    request = Request(DESCRIBE_KEY_INDEX, text(log) + NO_EXT, numbers("B4Q"), Feature.KEYS)
-    try:
-        return bool((yield from send(request))[0])
-    except Refused as error:
-        if error.code != Code.LOG_NOT_FOUND:
-            raise
-        return False
-
-
-def _create_log(log: str, compressions: int) -> Operation[bool]:
-    settings = pack(">BBIQQQB", _FSYNC, 0, 0, 0, 0, 0, compressions)
-    try:
-        yield Request(CREATE_LOG, text(log) + settings + NO_EXT, numbers("16s"))
-    except Refused as error:
-        if error.code != Code.LOG_EXISTS:
-            raise
-        return False
-    return True
+    by_key: bool  # jobs with the same key run in order; this cannot change after creation
+    start: GroupStart  # where a new group starts: "earliest" (the default), "latest", an offset or a time
 
 
 def create_group(
@@ -2640,14 +3031,14 @@ def create_group(
         milliseconds("delay", delay, 7),
         milliseconds("max_delay", max_delay, 7),
     )
-    payload = text(log) + text(group) + _start(by_key) + fields + text(dead_log) + NO_EXT
+    payload = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log) + NO_EXT
     return bool((yield from send(Request(CREATE_GROUP, payload, numbers("B"), Feature.GROUPS)))[0])
 
 
 def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
     names, changes = text(log) + text(group), _encode_changes(settings)
-    start = _start(settings.get("by_key", False))
-    needs = Feature.JOBS | (Feature.NONE if settings.get("results") is None else Feature.OUTCOMES)
+    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
+    needs = _features_for(settings)
     define = Request(DEFINE_GROUP, names + start + changes, numbers("B"), needs)
     try:
         if (yield from send(define))[0]:
@@ -2659,9 +3050,49 @@ def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[boo
             error.args = (f"{error}; by_key cannot be changed, so use a new group",)
             raise
     # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
-    if settings.keys() - {"by_key"}:
+    if settings.keys() - {"by_key", "start"}:
         yield Request(ALTER_GROUP, names + changes, Fields.end, needs)
     return False
+
+
+def alter_group(log: str, group: str, changes: GroupChanges) -> Operation[None]:
+    check_names("changeable group", changes, GroupChanges.__annotations__)
+    payload = text(log) + text(group) + _encode_changes(changes)
+    yield Request(ALTER_GROUP, payload, Fields.end, _features_for(changes))
+
+
+def delete_group(log: str, group: str) -> Operation[None]:
+    payload = text(log) + text(group) + NO_EXT
+    yield Request(DELETE_GROUP, payload, Fields.end, Feature.GROUPS, is_repeatable=False)
+
+
+def purge_group(log: str, group: str) -> Operation[int]:
+    payload = text(log) + text(group) + NO_EXT
+    request = Request(PURGE_GROUP, payload, numbers("Q"), Feature.JOBS, is_repeatable=False)
+    return int((yield from send(request))[0])
+
+
+def retry_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(RETRY_DEAD, "IIQ", Feature.GROUPS, text(log) + text(group), limit)
+
+
+def discard_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(DISCARD_DEAD, "IQ", Feature.JOBS, text(log) + text(group), limit)
+
+
+def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int | None) -> Operation[int]:
+    """`wanted` only decreases, so retried jobs that die again cannot keep the call running."""
+    total, wanted = 0, count_limit(limit)
+    while wanted > 0:
+        payload = names + pack(">I", min(wanted, _DEAD_JOBS_PER_REQUEST_MAX)) + NO_EXT
+        count, *skipped, left, _ = yield Request(op, payload, numbers(layout), needs, is_repeatable=False)
+        total += count
+        wanted = min(wanted - count, left) if count or any(skipped) else 0
+    return total
+
+
+def _features_for(changes: GroupChanges) -> Feature:
+    return Feature.JOBS | (Feature.NONE if changes.get("results") is None else Feature.OUTCOMES)
 
 
 def _is_by_key(names: bytes) -> Operation[bool]:
@@ -2672,15 +3103,31 @@ def _is_by_key(names: bytes) -> Operation[bool]:
     return send(Request(DESCRIBE_GROUPS, names + NO_EXT, parse, Feature.GROUPS))
 
 
-def _start(by_key: bool) -> bytes:
-    return pack(">BBQ", bool(by_key), _FROM_EARLIEST_admin, 0)
+def _start(by_key: bool, start: GroupStart) -> bytes:
+    if isinstance(start, datetime):
+        return pack(">?BQ", by_key, _FROM_TIME, unix_ms_of("start", start))
+    if isinstance(start, int):
+        return pack(">?BQ", by_key, _FROM_OFFSET_admin, ranged("start", start, 0, U64_MAX))
+    if start not in _NAMED_STARTS:
+        raise ValueError(f'start must be "earliest", "latest", an offset or a datetime, not {start!r}')
+    return pack(">?BQ", by_key, _NAMED_STARTS[start], 0)
 
 
-def _encode_changes(settings: GroupSettings) -> bytes:
-    for name in settings.keys() - GroupSettings.__annotations__.keys():
-        raise TypeError(
-            f"{name!r} is not a group setting; expected {', '.join(GroupSettings.__annotations__)}"
-        )
+def _encode_labels(labels: Labels | None) -> bytes:
+    if labels is None:
+        return b"\0"
+    if not isinstance(labels, Mapping):
+        raise TypeError(f"labels must be a dict, not {type(labels).__name__}")
+
+    def label(value: str) -> bytes:
+        return sized("a label", to_bytes("a label", value))
+
+    pairs = [label(key) + (b"\0" if value is None else b"\1" + label(value)) for key, value in labels.items()]
+    return pack(">BH", 1, ranged("the number of labels", len(pairs), 0, 65535)) + b"".join(pairs)
+
+
+def _encode_changes(settings: GroupChanges) -> bytes:
+    check_names("group", settings, GroupSettings.__annotations__)
 
     def duration(name: str, value: Duration | None, days_max: float) -> bytes:
         return b"\0" if value is None else pack(">BI", 1, milliseconds(name, value, days_max))
@@ -2695,14 +3142,14 @@ def _encode_changes(settings: GroupSettings) -> bytes:
         duration("delay", settings.get("delay"), 7),
         duration("max_delay", settings.get("max_delay"), 7),
         b"\0" if dead_log is None else b"\1" + text(dead_log),
-        b"\0",  # `paused` belongs to the operator, so a deploy leaves it alone
+        number("paused", settings.get("paused"), "B", 1),
         number("max_held", settings.get("max_held"), "I", 10_000),
         number("rate_limit", settings.get("rate_limit"), "I", 1_000_000),
         duration("rate_per", settings.get("rate_per"), 1),
         duration("job_timeout", settings.get("job_timeout"), 7),
         number("isolation", settings.get("isolation"), "B", 1),
         number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
-        b"\0",  # labels
+        _encode_labels(settings.get("labels")),
     ]
     if results is None:
         return b"".join(fields) + NO_EXT
@@ -2711,7 +3158,7 @@ def _encode_changes(settings: GroupSettings) -> bytes:
 
 # ---- _core/cron.py
 
-_HAS_MORE = 1
+_HAS_MORE_cron = 1
 
 
 @dataclass(frozen=True)
@@ -2759,10 +3206,11 @@ def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
             return crons
 
 
-def run_cron(log: str, name: str) -> Operation[int]:
-    payload = text(log) + text(name) + NO_EXT
+def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
+    pin = yield from current_pin(log)  # the response does not say which log the offset belongs to
+    payload = text(log) + text(name) + pin
     request = Request(RUN_CRON, payload, numbers("Q"), Feature.CRON, is_repeatable=False)
-    return int((yield from send(request))[0])
+    return known.issue(log, (yield from send(request))[0], pin)
 
 
 def delete_cron(log: str, name: str) -> Operation[bool]:
@@ -2780,7 +3228,7 @@ def delete_cron(log: str, name: str) -> Operation[bool]:
 def _parse_page_cron(fields: Fields) -> tuple[list[Cron], bool]:
     flags, count = fields.numbers("BH")
     crons, _log_uid, _ = [_parse_cron(fields) for _ in range(count)], fields.take(16), fields.end()
-    return crons, bool(flags & _HAS_MORE)
+    return crons, bool(flags & _HAS_MORE_cron)
 
 
 def _parse_cron(fields: Fields) -> Cron:
@@ -2805,10 +3253,303 @@ def _parse_cron(fields: Fields) -> Cron:
     )
 
 
+# ---- _core/group_info.py
+
+_TLV_RESULT_RETENTIONS = 0x10
+_DURATIONS = ("lease", "delay", "max_delay", "rate_per", "job_timeout", "results", "oldest_age")
+
+
+@dataclass(frozen=True)
+class GroupInfo:
+    """The settings and statistics of a group. `GroupSettings` explains the settings."""
+
+    name: str
+    by_key: bool
+    lease: timedelta
+    max_attempts: int
+    delay: timedelta
+    max_delay: timedelta
+    dead_log: str
+    paused: bool
+    max_held: int
+    rate_limit: int
+    rate_per: timedelta
+    job_timeout: timedelta
+    isolation: bool
+    shares_dead_log: bool
+    results: timedelta
+    labels: dict[str, str]  # empty in the result of `list_groups`
+
+    lowest_offset: int  # all jobs below this offset have ended
+    backlog: int  # jobs that have not ended
+    held: int  # jobs that are running
+    delayed: int  # jobs that wait for a retry, or are snoozed
+    dead_waiting: int  # dead jobs that were neither retried nor discarded
+    oldest_age: timedelta  # of the oldest job in the backlog
+    worker_count: int
+    blocked: str | None  # why the group cannot deliver more jobs
+
+    # These are totals since the group was created.
+    attempts: int
+    redeliveries: int
+    expired_leases: int
+    done: int
+    dead: int
+    lost: int
+    retried: int
+    snoozed: int
+    canceled: int
+    discarded: int
+
+
+def describe_group(log: str, group: str) -> Operation[GroupInfo]:
+    ranged("the length of group", len(group), 1, 65535)  # an empty name would mean all groups
+    return (yield from list_groups(log, group))[0]
+
+
+def list_groups(log: str, only: str = "") -> Operation[list[GroupInfo]]:
+    return send(Request(INSPECT_GROUPS, text(log) + text(only) + NO_EXT, _parse_groups, Feature.JOBS))
+
+
+def _parse_groups(fields: Fields) -> list[GroupInfo]:
+    _log_uid, count = fields.numbers("16sH")
+    groups = [_parse_group(fields) for _ in range(count)]
+    retentions = Fields(fields.end().get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    for group in groups:
+        group["results"] = retentions.number("I") if retentions.left else 0
+        group.update({name: timedelta(milliseconds=group[name]) for name in _DURATIONS})
+    return [GroupInfo(**group) for group in groups]
+
+
+def _parse_group(fields: Fields) -> dict[str, Any]:
+    group: dict[str, Any] = {"name": fields.text(), "by_key": bool(fields.number("B") & 1)}
+
+    def read(**layouts: str) -> None:
+        """A name with a leading underscore skips its field."""
+        values = zip(layouts, fields.numbers("".join(layouts.values())))
+        group.update({name: value for name, value in values if not name.startswith("_")})
+
+    read(lease="I", max_attempts="H", delay="I", max_delay="I")
+    group["dead_log"] = fields.text()
+    read(lowest_offset="Q", _next_offset="Q", backlog="Q", _waiting="I", held="I", delayed="I", _dying="I")
+    read(_waiting_claims="I", oldest_age="Q", attempts="Q", redeliveries="Q", expired_leases="Q")
+    read(done="Q", dead="Q", lost="Q", retried="Q", _blocked="B")
+    group["blocked"] = fields.text() or None
+    _open_jobs = [(fields.numbers("QBHII"), fields.text()) for _ in range(fields.number("H"))]
+    read(paused="?", max_held="I", rate_limit="I", rate_per="I", job_timeout="I")
+    read(isolation="?", shares_dead_log="?", snoozed="Q", canceled="Q", discarded="Q", dead_waiting="Q")
+    read(_wait_ms="Q", _unattended_ms="Q", worker_count="I")
+    _workers = [(fields.text(), fields.text(), fields.numbers("3I")) for _ in range(fields.number("H"))]
+    group["labels"] = {fields.text(): fields.text() for _ in range(fields.number("H"))}
+    return group
+
+
+# ---- _core/logs.py
+
+_FSYNC = 1
+_DURABILITIES = {1: "fsync", 2: "interval", 3: "memory"}
+_COMPRESSIONS = {"none": 1, "gzip": 2, "zstd": 4}
+_DROP_READ_UNCHANGED = 2
+_BUDGET_MIN = 1 << 20
+
+
+class LogSettings(TypedDict, total=False):
+    """The keyword arguments of `ensure_log` and `alter_log`. A setting that is omitted keeps its value."""
+
+    retain: Duration  # older records are deleted, even if they are unread; 0 means no limit
+    retain_bytes: int  # the oldest records beyond this size are deleted; 0 means no limit
+    budget_bytes: int  # appends beyond this size are refused; at least 1 MiB, or 0 for no limit
+    drop_read: bool  # records are deleted once all groups, positions and forwards have passed them
+    key_index: bool  # enables `fetch_key` and `append_if`
+    idempotency_window: Duration  # how long idempotency keys are remembered; 1 second to 30 days
+    replication: int  # 1, 3 or 5
+    compressions: Sequence[str]  # of none, gzip and zstd; a key index needs ["none"], which `ensure_log` sets
+
+
+@dataclass(frozen=True)
+class LogInfo:
+    """The state and the settings of a log. `LogSettings` explains the settings."""
+
+    name: str
+    uid: str  # changes when the log is recreated or restored
+    log_start: int  # the offset of the earliest kept record
+    committed_end: int  # the offset of the next record
+    size_bytes: int
+    created_at: datetime
+    leader: str | None
+    durability: str  # fsync, interval or memory
+    replication: int
+    compressions: list[str]
+    retain: timedelta
+    retain_bytes: int
+    # These four are None in the result of `list_logs`, and with a server older than 0.6.
+    budget_bytes: int | None = None
+    drop_read: bool | None = None
+    key_index: bool | None = None
+    idempotency_window: timedelta | None = None
+
+
+def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
+    # This check comes first, so that a server without key indexes is not left with a new log.
+    if key_index and (yield from _has_key_index(log)):
+        return False
+    return (yield from _create_or_alter(known, log, {"key_index": True} if key_index else {}))
+
+
+def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
+    if settings.get("key_index"):
+        settings = {"compressions": ["none"], **settings}
+    return _create_or_alter(known, log, settings)
+
+
+def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
+    changes = _change_requests(log, settings)
+    compressions = _COMPRESSIONS["none"] if settings.get("key_index") else 0
+    fields = pack(">BBIQQQB", _FSYNC, settings.get("replication") or 0, 0, 0, 0, 0, compressions)
+    needs = changes[0].needs if changes else Feature.NONE
+    try:
+        log_uid, _ = yield Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"), needs)
+    except Refused as error:
+        if error.code != Code.LOG_EXISTS:
+            raise
+        log_uid = None
+    else:
+        known.forget(log)
+        known.note(log, pin_of_uid(log_uid))
+    for request in changes:
+        yield from send(request)
+    return log_uid is not None
+
+
+def alter_log(log: str, settings: LogSettings) -> Operation[None]:
+    for request in _change_requests(log, settings):
+        yield from send(request)
+
+
+def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
+    info = yield from send(Request(DESCRIBE_LOG, text(log) + NO_EXT, _parse_log))
+    pin = pin_of_uid(bytes.fromhex(info.uid))
+    known.note(log, pin)
+    request = Request(DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)
+    try:
+        budget, drop_read, _, window_ms, key_index, _, _ = yield from send(request)
+    except Refused as error:
+        if error.code != Code.UNSUPPORTED_FEATURE:
+            raise
+        return info
+    window = timedelta(milliseconds=window_ms)
+    return replace(
+        info, budget_bytes=budget, drop_read=drop_read, key_index=key_index, idempotency_window=window
+    )
+
+
+def list_logs(prefix: str) -> Operation[list[LogInfo]]:
+    def parse(fields: Fields) -> list[LogInfo]:
+        found = []
+        while fields.left:  # once for each frame of the response
+            found += [_parse_log(fields) for _ in range(fields.number("H"))]
+            fields.ext()
+        return found
+
+    return send(Request(LIST_LOGS, text(prefix) + NO_EXT, parse))
+
+
+def trim_log(known: KnownLogs, log: str, offset: int) -> Operation[int]:
+    pin = known.pin_for(log, offset)
+    payload = text(log) + pack(">Q", ranged("offset", offset, 0, U64_MAX)) + pin
+    request = Request(TRIM, payload, numbers("Q"), is_repeatable=pin != NO_EXT)
+    return int((yield from send_pinned(request))[0])
+
+
+def delete_log(known: KnownLogs, log: str) -> Operation[None]:
+    # A resent request could delete a log that was created in the meantime.
+    yield Request(DELETE_LOG, text(log) + NO_EXT, Fields.end, is_repeatable=False)
+    known.forget(log)
+
+
+def _has_key_index(log: str) -> Operation[bool]:
+    request = Request(DESCRIBE_KEY_INDEX, text(log) + NO_EXT, numbers("B4Q"), Feature.KEYS)
+    try:
+        return bool((yield from send(request))[0])
+    except Refused as error:
+        if error.code != Code.LOG_NOT_FOUND:
+            raise
+        return False
+
+
+def _change_requests(log: str, settings: LogSettings) -> list[Request[Any]]:
+    """Each request needs the features of all, so that an older server applies none of them."""
+    check_names("log", settings, LogSettings.__annotations__)
+    changes = []
+    if (key_index := settings.get("key_index")) is not None:
+        changes.append((SET_KEY_INDEX, pack(">B", ranged("key_index", key_index, 0, 1)), Feature.KEYS))
+    if (window := settings.get("idempotency_window")) is not None:
+        if (window_ms := milliseconds("idempotency_window", window, 30)) < 1000:
+            raise ValueError(f"idempotency_window must be at least 1 second, not {window!r}")
+        changes.append((SET_KEY_WINDOW, pack(">Q", window_ms), Feature.IDEMPOTENCY_KEYS))
+    if (retention := _encode_retention(settings)) != _encode_retention({}):
+        # Compression must be off before an index is added, and until it is removed.
+        changes.insert(0 if key_index else len(changes), (ALTER_LOG, retention, Feature.NONE))
+    if (budget := _encode_budget(settings)) != _encode_budget({}):
+        changes.append((SET_BUDGET, budget, Feature.BUDGET))
+    needs = Feature(sum(feature for _, _, feature in changes))
+    return [Request(op, text(log) + fields + NO_EXT, Fields.end, needs) for op, fields, _ in changes]
+
+
+def _encode_retention(settings: LogSettings) -> bytes:
+    size, age, copies = settings.get("retain_bytes"), settings.get("retain"), settings.get("replication")
+    return pack(
+        ">QQBB",
+        NONE if size is None else ranged("retain_bytes", size, 0, U64_MAX),
+        NONE if age is None else milliseconds("retain", age, 365_000),
+        0 if copies is None else ranged("replication", copies, 1, 5),
+        _compression_mask(settings.get("compressions")),
+    )
+
+
+def _compression_mask(names: Sequence[str] | None) -> int:
+    if names is not None and (not names or set(names) - _COMPRESSIONS.keys()):
+        raise ValueError(f'compressions must be a list of "none", "gzip" or "zstd", not {names!r}')
+    return sum(_COMPRESSIONS[name] for name in set(names or ()))
+
+
+def _encode_budget(settings: LogSettings) -> bytes:
+    size, drop_read = settings.get("budget_bytes"), settings.get("drop_read")
+    return pack(
+        ">QB",
+        NONE if size is None else ranged("budget_bytes", size, _BUDGET_MIN if size else 0, U64_MAX),
+        _DROP_READ_UNCHANGED if drop_read is None else ranged("drop_read", drop_read, 0, 1),
+    )
+
+
+def _parse_log(fields: Fields) -> LogInfo:
+    name = fields.text()
+    log_uid, log_start, committed_end, _fence, size, created, _term = fields.numbers("16s6Q")
+    leader = fields.text()
+    _replicas = [(fields.text(), fields.number("B")) for _ in range(fields.number("H"))]
+    durability, replication, _, retain_bytes, retain_ms, _, mask = fields.numbers("BBIQQQB")
+    return LogInfo(
+        name=name,
+        uid=log_uid.hex(),
+        log_start=log_start,
+        committed_end=committed_end,
+        size_bytes=size,
+        created_at=datetime_of(created),
+        leader=leader or None,
+        durability=_DURABILITIES.get(durability, "unknown"),
+        replication=replication,
+        compressions=[name for name, bit in _COMPRESSIONS.items() if mask & bit],
+        retain=timedelta(milliseconds=retain_ms),
+        retain_bytes=retain_bytes,
+    )
+
+
 # ---- _core/scheduled.py
 
 _STATES_scheduled = {1: "pending", 2: "appended", 3: "canceled"}
-_CANCELED_scheduled, _NOT_YOURS = 0, 2
+_APPLIED, _NOT_YOURS = 0, 2
+_HAS_MORE_scheduled = 1
+_PAGE_SIZE_scheduled = 1000
 
 
 @dataclass(frozen=True)
@@ -2819,44 +3560,87 @@ class ScheduledStatus:
     offset: int | None = None  # once it is appended
 
 
+@dataclass(frozen=True)
+class ScheduledRecord:
+    """A record that has not been appended yet."""
+
+    scheduled_id: int
+    due: datetime
+    scheduled_by: str  # the identity of the client that scheduled the record
+    record: Record | None  # None if the record is corrupt
+
+
 def idempotency_key_of(key: Text) -> bytes:
     data = to_bytes("idempotency_key", key)
     ranged("the length of idempotency_key", len(data), 1, 256)
     return data
 
 
-def describe_scheduled(log: str, scheduled_id: int) -> Operation[ScheduledStatus]:
-    payload = text(log) + pack(">Q", ranged("scheduled_id", scheduled_id, 0, U64_MAX)) + NO_EXT
+def describe_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[ScheduledStatus]:
+    pin = known.pin_for(log, scheduled_id)
+    payload = text(log) + pack(">Q", ranged("scheduled_id", scheduled_id, 0, U64_MAX)) + pin
     request = Request(DESCRIBE_SCHEDULED, payload, numbers("BQ"), Feature.SCHEDULE_IDS)
-    code, offset, _ = yield from send(request)
+    code, offset, _ = yield from send_pinned(request)
     state = _STATES_scheduled.get(code, "unknown")
-    return ScheduledStatus(state, offset if state == "appended" else None)
+    return ScheduledStatus(state, known.issue(log, offset, pin) if state == "appended" else None)
 
 
-def cancel_scheduled(log: str, scheduled_id: int) -> Operation[bool]:
-    ids = pack(">BHQ", 0, 1, ranged("scheduled_id", scheduled_id, 0, U64_MAX))
-    return _cancel(
-        Request(CANCEL_SCHEDULED, text(log) + ids + NO_EXT, _parse_outcome, Feature.SCHEDULES)
+def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[list[ScheduledRecord]]:
+    found: list[ScheduledRecord] = []
+    count_max, due_ms, last_id, pin, has_more = count_limit(limit), 0, 0, NO_EXT, True
+    while has_more and len(found) < count_max:
+        payload = text(log) + pack(">QQH", due_ms, last_id, min(count_max - len(found), _PAGE_SIZE_scheduled)) + pin
+        rows, has_more, pin = yield Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)
+        for last_id, due_ms, owner, record in rows:
+            found.append(
+                ScheduledRecord(known.issue(log, last_id, pin), datetime_of(due_ms), owner, record)
+            )
+    return found
+
+
+def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
+    payload = text(log) + b"\0" + _encode_id(known, log, scheduled_id)
+    return _change_pending(Request(CANCEL_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES))
+
+
+def run_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
+    payload = text(log) + _encode_id(known, log, scheduled_id)
+    return _change_pending(
+        Request(RUN_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES, is_repeatable=False)
     )
+
+
+def _encode_id(known: KnownLogs, log: str, scheduled_id: int) -> bytes:
+    ids = pack(">HQ", 1, ranged("scheduled_id", scheduled_id, 0, U64_MAX))
+    return ids + known.pin_for(log, scheduled_id)
 
 
 def cancel_scheduled_by_key(log: str, key: Text) -> Operation[bool]:
     payload = text(log) + long_bytes(idempotency_key_of(key)) + NO_EXT
     # A resent request could cancel a record that was scheduled under this key in the meantime.
-    return _cancel(
+    return _change_pending(
         Request(CANCEL_SCHEDULED_KEY, payload, _parse_outcome, Feature.SCHEDULE_IDS, is_repeatable=False)
     )
 
 
-def _cancel(request: Request[int]) -> Operation[bool]:
-    outcome = yield from send(request)
+def _change_pending(request: Request[int]) -> Operation[bool]:
+    outcome = yield from send_pinned(request)
     if outcome == _NOT_YOURS:
         raise refusal(Code.FORBIDDEN, "another identity has scheduled this record")
-    if outcome != _CANCELED_scheduled and request.was_in_doubt:
+    if outcome != _APPLIED and request.was_in_doubt:
         lost = Unavailable(Code.CONNECTION_LOST, "the record is not pending; this call may have canceled it")
         lost.outcome_unknown = True
         raise lost
-    return outcome == _CANCELED_scheduled
+    return outcome == _APPLIED
+
+
+def _parse_page_scheduled(fields: Fields) -> tuple[list[tuple[Any, ...]], bool, bytes]:
+    (flags, _pending, _next_due, _late_ms), _blocked = fields.numbers("B3Q"), fields.text()
+    rows = []
+    for _ in range(fields.number("H")):
+        (scheduled_id, due_ms), owner, data = fields.numbers("QQ"), fields.text(), fields.sized("I")
+        rows.append((scheduled_id, due_ms, owner, decode_record(data[4:], -1) if data else None))
+    return rows, bool(flags & _HAS_MORE_scheduled), pin_of_uid(fields.take(16))
 
 
 def _parse_outcome(fields: Fields) -> int:
@@ -2864,121 +3648,28 @@ def _parse_outcome(fields: Fields) -> int:
     return outcomes(1)(fields)[0]
 
 
-# ---- _core/status.py
+# ---- _core/fingerprint.py
 
-RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
-_CANCEL = 2
-_WAIT_MAX = 5.0  # seconds that the server holds one request
-_STATES_status = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
-_OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
-_RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
-_NO_RESULT_REASONS = {
-    None: "its group keeps no results; pass results= to ensure_group",
-    "forbidden": "reading results needs the permission consume",
-}
+_TLV_OF_APPEND, _TLV_OF_SCHEDULE = 4, 8
+_AFTER = 1
+_TRACE_HEADER = re.compile(
+    "traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context"
+    "|sentry-trace|x-datadog-.*",
+    re.ASCII | re.IGNORECASE | re.DOTALL,
+)
 
 
-@dataclass(frozen=True)
-class JobStatus:
-    """The state of one job in one group."""
-
-    offset: int
-    state: str  # not-reached, waiting, held, delayed, dying, dead or finished
-    attempts: int
-    error: str  # of the last failed attempt
-    worker: str | None  # the worker that holds the job
-    held_since: datetime | None
-    due_at: datetime | None
-    died_at: datetime | None
-    reason: str | None  # why the job is dead
-    outcome: str | None = None  # done, dead, canceled, discarded, lost or unknown; None until the job ends
-    result: Any = None  # what the handler returned
-    result_state: str | None = None  # present, empty, missing or forbidden; None if no result is kept
-    result_error: str | None = None  # why the result is missing
-
-
-class NoResult(Error):
-    """The job has ended without succeeding, or its result is not available. `status` has the details."""
-
-    def __init__(self, status: JobStatus, why: str):
-        super().__init__(Code.WRONG_STATE, f"job {status.offset} has no result: {why}")
-        self.status = status
-
-
-def describe_job(log: str, group: str, offset: int) -> Operation[JobStatus]:
-    job = _encode_job(log, group, offset)
-    try:
-        return (yield from send(_status_request(job, 0)))
-    except Refused as error:
-        if error.code != Code.UNSUPPORTED_FEATURE:
-            raise
-    return (yield from send(Request(DESCRIBE_JOB, job + NO_EXT, _parse_description, Feature.JOBS)))
-
-
-def wait_for_job(log: str, group: str, offset: int, time_left: Callable[[], float]) -> Operation[JobStatus]:
-    job = _encode_job(log, group, offset)
-    while True:
-        status = yield from send(_status_request(job, max(0, min(time_left(), _WAIT_MAX))))
-        if status.outcome is not None or time_left() <= 0:
-            return status
-
-
-def job_result(log: str, group: str, offset: int, time_left: Callable[[], float]) -> Operation[Any]:
-    status = yield from wait_for_job(log, group, offset, time_left)
-    if status.outcome is None:
-        raise TimedOut(
-            Code.TIMED_OUT, f"job {offset} has not ended in time; its state is {status.state}", True
-        )
-    if status.outcome != "done":
-        cause = f"; its last error was {status.error}" if status.error else ""
-        raise NoResult(status, f"its outcome is {status.outcome}{cause}")
-    if status.result_state not in ("present", "empty"):
-        raise NoResult(
-            status, status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing")
-        )
-    return status.result
-
-
-def cancel_job(log: str, group: str, offset: int) -> Operation[None]:
-    payload = _encode_job(log, group, offset) + pack(">B", _CANCEL) + NO_EXT
-    yield Request(CHANGE_JOB, payload, Fields.end, Feature.JOBS)
-
-
-def _encode_job(log: str, group: str, offset: int) -> bytes:
-    return text(log) + text(group) + pack(">QQ", ranged("offset", offset, 0, U64_MAX), NONE)
-
-
-def _status_request(job: bytes, wait: float) -> Request[JobStatus]:
-    payload = job + pack(">I", milliseconds("wait", wait, 1)) + NO_EXT
-    return Request(JOB_STATUS, payload, _parse_status, Feature.JOBS | Feature.OUTCOMES, wait)
-
-
-def _parse_job(fields: Fields) -> JobStatus:
-    offset, code, attempts, _left_ms, _blocks = fields.numbers("QBHII")
-    worker, (time_ms, _letter_offset) = fields.text(), fields.numbers("QQ")
-    reason, error = fields.text(), fields.text()
-    state = _STATES_status.get(code, f"state-{code}")
-    time = datetime_of(time_ms) if time_ms else None
-    held_since, due_at, died_at = (time if state == each else None for each in ("held", "delayed", "dead"))
-    return JobStatus(
-        offset, state, attempts, error, worker or None, held_since, due_at, died_at, reason or None
-    )
-
-
-def _parse_description(fields: Fields) -> JobStatus:
-    job, _ = _parse_job(fields), fields.end()
-    return replace(job, outcome={"dead": "dead", "finished": "unknown"}.get(job.state))
-
-
-def _parse_status(fields: Fields) -> JobStatus:
-    job, outcome = _parse_job(fields), fields.number("B")
-    result, _ = Result(fields.number("B"), fields.sized("I")), fields.end()
-    return replace(
-        job,
-        outcome=_OUTCOMES.get(outcome, "unknown"),
-        result=decode_result(result),
-        result_state=_RESULT_STATES.get(result.kind, "missing"),
-        result_error=result.data.decode(errors="replace") if result.kind == ResultKind.MISSING else None,
+def untraced_fingerprint(record: Record, due: bytes | None) -> bytes:
+    """Returns an ext block with the fingerprint that the request would have without its trace headers."""
+    kept = [header for header in record.headers if not _TRACE_HEADER.fullmatch(header[0])]
+    if len(kept) == len(record.headers):
+        return NO_EXT
+    body = encode(record._replace(headers=kept))
+    if due is not None:
+        flags, time_ms = unpack(">BQ", due)
+        body = b"%d %d " % (flags & _AFTER, time_ms) + body
+    return critical(
+        _TLV_OF_APPEND if due is None else _TLV_OF_SCHEDULE, hashlib.sha256(body).digest()[:16]
     )
 
 
@@ -3088,11 +3779,11 @@ def _batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]
 
 Value = Union[Text, Dict[str, Any], List[Any], None]
 CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
-_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
+_ASCII_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 _TLV_KEY = 6
 _ACCEPTS_CANCELED = sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
 _REPLACE = 2  # a flag of SCHEDULE
-_DUPLICATE_append, _CANCELED_append, _REPLACED = 1, 2, 4  # the flags of its response
+_DUPLICATE_append, _CANCELED, _REPLACED = 1, 2, 4  # the flags of its response
 
 
 @dataclass(frozen=True)
@@ -3110,8 +3801,8 @@ class Receipt:
 class Appender:
     """Appends to logs by name, and notices when a name has come to mean a different log."""
 
-    def __init__(self, router: Router, on_log_replaced: Callable[[str], object]):
-        self._router, self._on_log_replaced = router, on_log_replaced
+    def __init__(self, router: Router, known: KnownLogs, on_log_replaced: Callable[[str], object]):
+        self._router, self._known, self._on_log_replaced = router, known, on_log_replaced
         self._pools: dict[str, ProducerPool] = {}
         self._identities: dict[str, _LogIdentity] = {}
 
@@ -3126,7 +3817,8 @@ class Appender:
         idempotency_key: Text | None,
         replace: bool,
     ) -> Operation[Receipt]:
-        record = encode_value(value, key, headers)
+        record = _record_of(value, key, headers)
+        encoded = encode(record)
         once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
         due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
         if replace and (once is None or due is None):
@@ -3134,11 +3826,23 @@ class Appender:
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
-            if due is not None:
-                return (yield from _schedule(log, (yield from _pin_or_lookup(log, pin)), record, due, once))
-            if once is not None:
-                return (yield from _append_once(log, (yield from _pin_or_lookup(log, pin)), record, once))
-            return (yield from self._append_plain(log, record))
+            if due is None and once is None:
+                return (yield from self._append_plain(log, encoded))
+            pin = (yield from current_pin(log)) if pin == NO_EXT else pin
+            target = _KeyedAppend(self._known, log, pin, once, due)
+            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+            try:
+                return (yield from target.store(encoded, fingerprint))
+            except Refused as error:
+                if error.code != Code.IDEMPOTENCY_KEY_REUSED:
+                    raise
+                # Up to 0.5, the library escaped non-ASCII text, and the fingerprint covered trace headers.
+                older = (
+                    _ASCII_JSON.encode(value).encode() if isinstance(value, (dict, list)) else record.value
+                )
+                if older == record.value and fingerprint == NO_EXT:
+                    raise
+            return (yield from target.store(encode(record._replace(value=older)), NO_EXT))
 
         receipt: Receipt
         receipt, pin = yield from self._router.on_any_cluster(lambda: _on_current_log(store, identity.pin))
@@ -3149,7 +3853,7 @@ class Appender:
     def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
         pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
         offset, pin = yield from pool.append(record)
-        return Receipt(offset), pin
+        return Receipt(self._known.issue(log, offset, pin)), pin
 
 
 class _LogIdentity:
@@ -3170,24 +3874,6 @@ class _LogIdentity:
             return previous != NO_EXT
 
 
-def _pin_or_lookup(log: str, pin: bytes) -> Operation[bytes]:
-    """Returns NO_EXT if the server does not describe the log. The append then reports why."""
-
-    def parse(fields: Fields) -> bytes:
-        _name = fields.text()
-        return critical(TLV_LOG_UID, fields.take(16))
-
-    if pin != NO_EXT:
-        return pin
-    try:
-        return (yield from send(Request(DESCRIBE_LOG, text(log) + NO_EXT, parse)))
-    except Error as error:
-        if error.code in (Code.LOG_NOT_FOUND, Code.FORBIDDEN):
-            return NO_EXT
-        error.outcome_unknown = False  # callers ask about their records, and none was sent
-        raise
-
-
 def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
     try:
         return (yield from store(pin))
@@ -3199,10 +3885,14 @@ def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Opera
 
 
 def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
+    return encode(_record_of(value, key, headers))
+
+
+def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     if isinstance(value, (dict, list)):
-        value = _JSON.encode(value)
+        value = encode_json(value)
     data = None if value is None else to_bytes("a value that is not a dict or list", value)
-    return encode(Record(data, None if key is None else to_bytes("key", key), headers=headers))
+    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
 
 
 def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
@@ -3210,59 +3900,79 @@ def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> byte
         if at is not None:
             raise ValueError("give at or after, not both")
         return pack(">BQ", flags | 1, milliseconds("after", after, 3653))
-    if not isinstance(at, datetime) or at.utcoffset() is None:
-        raise ValueError("at must be a datetime with a time zone, such as datetime.now(timezone.utc)")
-    return pack(">BQ", flags, max(0, math.ceil(at.timestamp() * 1000)))
+    return pack(">BQ", flags, unix_ms_of("at", at))
 
 
-def _schedule(
-    log: str, pin: bytes, record: bytes, due: bytes, key: bytes | None
-) -> Operation[tuple[Receipt, bytes]]:
-    # A generated key makes the request safe to resend.
-    ext = merge_ext(pin, critical(_TLV_KEY, long_bytes(key or uuid.uuid4().bytes)))
-    if key is not None:
-        ext = merge_ext(ext, _ACCEPTS_CANCELED)
-    payload = text(log) + due + ext + encode_batch([record], 0, 0, 0)
-    request = Request(
-        SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=pin != NO_EXT
-    )
-    if due[0] & _REPLACE:  # a resent request could undo a later replacement
-        request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
-    flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
-    receipt = Receipt(
-        scheduled_id=first_id,
-        due=datetime_of(due_ms),
-        duplicate=bool(key and flags & _DUPLICATE_append),
-        canceled=bool(flags & _CANCELED_append),
-        replaced=bool(flags & _REPLACED),
-    )
-    return receipt, critical(TLV_LOG_UID, log_uid)
+@dataclass
+class _KeyedAppend:
+    """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
 
+    known: KnownLogs
+    log: str
+    pin: bytes
+    key: bytes | None
+    due: bytes | None
 
-def _append_once(log: str, pin: bytes, record: bytes, key: bytes) -> Operation[tuple[Receipt, bytes]]:
-    payload = text(log) + long_bytes(key) + pack(">QQ", NONE, 0) + pin + encode_batch([record], 0, 0, 0)
-    request = Request(
-        APPEND_ONCE, payload, numbers("4Q4B"), Feature.IDEMPOTENCY_KEYS, is_repeatable=pin != NO_EXT
-    )
-    offset, _, _, _, _, _, flags, _, ext = yield from send(request)
-    return Receipt(offset, duplicate=bool(flags & 1)), log_pin(ext) or pin
+    def store(self, record: bytes, fingerprint: bytes) -> Operation[tuple[Receipt, bytes]]:
+        key, batch = long_bytes(self.key or uuid.uuid4().bytes), encode_batch([record], 0, 0, 0)
+        if self.due is None:
+            return self._append_once(key, merge_ext(self.pin, fingerprint), batch)
+        canceled = NO_EXT if self.key is None else _ACCEPTS_CANCELED
+        ext = merge_ext(self.pin, critical(_TLV_KEY, key), fingerprint, canceled)
+        return self._schedule(self.due, ext, batch)
+
+    def _schedule(self, due: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + due + ext + batch
+        request = Request(
+            SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
+        )
+        if due[0] & _REPLACE:  # a resent request could undo a later replacement
+            request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
+        flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
+        pin = pin_of_uid(log_uid)
+        receipt = Receipt(
+            scheduled_id=self.known.issue(self.log, first_id, pin),
+            due=datetime_of(due_ms),
+            duplicate=bool(self.key and flags & _DUPLICATE_append),
+            canceled=bool(flags & _CANCELED),
+            replaced=bool(flags & _REPLACED),
+        )
+        return receipt, pin
+
+    def _append_once(self, key: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + key + pack(">QQ", NONE, 0) + ext + batch
+        request = Request(
+            APPEND_ONCE,
+            payload,
+            numbers("4Q4B"),
+            Feature.IDEMPOTENCY_KEYS,
+            is_repeatable=self.pin != NO_EXT,
+        )
+        offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
+        pin = log_pin(response_ext) or self.pin
+        return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin
 
 
 # ---- _core/read.py
 
 OnDamage = Optional[Callable[[DamagedBatch], object]]
-_FROM_OFFSET, _FROM_EARLIEST_read, _FROM_END = range(3)
+_FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
 
 
 class ReadHistory:
     """Remembers the logs that a client has read, so that old offsets are not applied to a new cluster."""
 
-    def __init__(self, router: Router):
-        self._router = router
+    def __init__(self, router: Router, known: KnownLogs):
+        self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
+        self._known.note(log, pin)
+
+    def forget(self, log: str) -> None:
+        self._pins.pop(log, None)
+        self._known.forget(log)
 
     def pin_for(self, log: str) -> bytes:
         cluster, pin = self._pins.get(log, (None, NO_EXT))
@@ -3281,7 +3991,7 @@ class Cursor:
 
     def next_page(self) -> Operation[Iterator[Record] | None]:
         """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
-        origin = _FROM_EARLIEST_read if self._offset is None else _FROM_OFFSET
+        origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET_read
         request = _fetch(self._log, origin, self._offset or 0, self._pin, LONG_POLL if self._follow else 0)
         start, self._pin, batches = yield from send(request)
         self._offset = start
@@ -3316,8 +4026,9 @@ class PositionState:
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
 
-    def _open(self) -> Operation[None]:
+    def _open(self, known: KnownLogs) -> Operation[None]:
         self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
+        known.note(self.log, self.same_log)
         self.offset = yield from self._load()
 
     def _load(self) -> Operation[int | None]:
@@ -3365,6 +4076,7 @@ def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Reque
 # ---- _core/keys.py
 
 Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
+KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
 _LAST = 2
 _DUPLICATE_keys = 1
@@ -3398,20 +4110,29 @@ class _Page(NamedTuple):
 class KeyedLogs:
     """Ties each name to the first log that it meant, because offsets are valid in one log only."""
 
-    def __init__(self) -> None:
-        self._pins: dict[str, bytes] = {}
+    def __init__(self, known: KnownLogs):
+        self._known, self._pins = known, known.key_pins
 
     def fetch_key(
-        self, log: str, key: Text, start: int | None, last: bool, limit: int | None
+        self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
         head = text(log) + long_bytes(_encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
-        offset = NONE if start is None else ranged("start", start, 0, U64_MAX)
-        count_max = U64_MAX if limit is None else ranged("limit", limit, 1, U64_MAX)
+        first = 0 if start == "earliest" else start
+        offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
+        count_max = count_limit(limit)
         records: list[Record] = []
         while True:
             pin = self._pins.get(log, NO_EXT)
             payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
-            page = yield from send(Request(FETCH_KEY, payload, _parse_page_keys, Feature.KEYS))
+            try:
+                page = yield from send_pinned(Request(FETCH_KEY, payload, _parse_page_keys, Feature.KEYS))
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                if start != "earliest" or records or kept is None or kept.start <= offset:
+                    raise
+                offset = kept.start
+                continue
+            self._known.note(log, page.pin)
             if pin == NO_EXT and self._pins.setdefault(log, page.pin) != page.pin:
                 continue  # a concurrent call saw another log, so the next request raises LOG_CHANGED
             records += page.records
@@ -3428,16 +4149,18 @@ class KeyedLogs:
         # The id lets the server recognize a resent request.
         request_id = secrets.randbelow(U64_MAX) + 1 if append_id is None else append_id
         head = text(log) + pack(">QQ", ranged("append_id", request_id, 1, U64_MAX), 0) + conditions
-        pin = self._pins.get(log) or self._pins.setdefault(log, (yield from identify_log(log)))
+        pin = self._pins.get(log) or self._known.pin_for(log)
+        pin = self._pins.setdefault(log, (yield from identify_log(log)) if pin == NO_EXT else pin)
         request = Request(
             APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
         )
         try:
-            offset, next_offset, _, _, _, _, flags, _, _ = yield from send(request)
+            offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
         except Refused as error:
             if error.code != Code.KEY_CHANGED or error.conflict is None or error.conflict[0] >= len(keys):
                 raise
             raise KeyChanged(keys[error.conflict[0]], error.conflict[1]) from None
+        offset = self._known.issue(log, offset, pin)
         return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE_keys))
 
 
@@ -3464,9 +4187,27 @@ def _parse_page_keys(fields: Fields) -> _Page:
     next_offset, _log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
-        offset, _append_time, _term = fields.numbers("3Q")
-        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset))
+        offset, append_time, _term = fields.numbers("3Q")
+        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
     return _Page(records, next_offset, committed_end, log_pin(fields.end()))
+
+
+# ---- _ignored.py
+
+class IgnoredArguments:
+    """Logs each warning once per client."""
+
+    def __init__(self) -> None:
+        self._logged: set[str] = set()
+
+    def check_key_read(self, last: bool, limit: int | None) -> None:
+        if last and limit not in (None, 1):
+            self._warn("limit is ignored because last=True returns only the newest record")
+
+    def _warn(self, message: str) -> None:
+        if message not in self._logged:
+            self._logged.add(message)
+            logger.warning(message)
 
 
 # ---- _async_client.py
@@ -3480,9 +4221,9 @@ _SHUTDOWN_TIMEOUT = 20.0  # shorter than the 30 seconds after which gunicorn and
 class _LoopState:
     """The part of a client that is valid on one event loop of one process."""
 
-    def __init__(self, dialer: Dialer, on_log_replaced: OnLogReplaced):
+    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.session = Session(dialer)
-        self.appender = Appender(dialer.router, notifier(on_log_replaced))
+        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, asyncio.Semaphore] = {}
 
 
@@ -3518,8 +4259,9 @@ class AsyncClient:
     ):
         self._dialer = Dialer.from_environment(addresses, tls, token, patience)
         self._router, self._wait, self._on_log_replaced = self._dialer.router, wait, on_log_replaced
-        self._keyed_logs = KeyedLogs()
-        self._history = ReadHistory(self._router)
+        self._known, self._ignored = KnownLogs(), IgnoredArguments()
+        self._keyed_logs = KeyedLogs(self._known)
+        self._history = ReadHistory(self._router, self._known)
         self._states: dict[tuple[int, asyncio.AbstractEventLoop], _LoopState] = {}
 
     async def __aenter__(self) -> AsyncClient:
@@ -3544,7 +4286,42 @@ class AsyncClient:
 
         `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
         """
-        return await self._run(self._router.on_any_cluster(lambda: create_log(log, key_index)), timeout)
+        return await self._run(
+            self._router.on_any_cluster(lambda: create_log(self._known, log, key_index)), timeout
+        )
+
+    async def ensure_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> bool:
+        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
+        operation = self._router.on_any_cluster(lambda: ensure_log(self._known, log, settings))
+        return await self._run(operation, timeout)
+
+    async def alter_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> None:
+        """Changes the given settings of a log. After an error, some of them may have changed."""
+        await self._run(alter_log(log, settings), timeout)
+
+    async def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
+        """Returns the offsets, size and settings of a log."""
+        return await self._run(describe_log(self._known, log), timeout)
+
+    async def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
+        """Returns the logs whose names start with `prefix`, sorted by name."""
+        return await self._run(list_logs(prefix), timeout)
+
+    async def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
+        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
+        return await self._run(trim_log(self._known, log, offset), timeout)
+
+    async def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
+        await self._run(delete_log(self._known, log), timeout)
+
+    def forget(self, log: str) -> None:
+        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
+        self._history.forget(log)
 
     async def create_group(
         self,
@@ -3568,6 +4345,28 @@ class AsyncClient:
     ) -> bool:
         """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
         return await self._run(ensure_group(log, group, settings), timeout)
+
+    async def alter_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
+    ) -> None:
+        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
+        await self._run(alter_group(log, group, changes), timeout)
+
+    async def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
+        """Returns the settings and statistics of a group."""
+        return await self._run(describe_group(log, group), timeout)
+
+    async def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
+        """Returns the groups of a log."""
+        return await self._run(list_groups(log), timeout)
+
+    async def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
+        """Cancels all jobs of a group that have not ended, and returns their number."""
+        return await self._run(purge_group(log, group), timeout)
+
+    async def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
+        await self._run(delete_group(log, group), timeout)
 
     async def append(
         self,
@@ -3593,7 +4392,7 @@ class AsyncClient:
 
     async def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
-        return await self._run(cancel_scheduled(log, scheduled_id), timeout)
+        return await self._run(cancel_scheduled(self._known, log, scheduled_id), timeout)
 
     async def cancel_scheduled_by_key(
         self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
@@ -3605,17 +4404,70 @@ class AsyncClient:
         self, log: str, scheduled_id: int, *, timeout: Duration | None = None
     ) -> ScheduledStatus:
         """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
-        return await self._run(describe_scheduled(log, scheduled_id), timeout)
+        return await self._run(describe_scheduled(self._known, log, scheduled_id), timeout)
+
+    async def list_scheduled(
+        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> list[ScheduledRecord]:
+        """Returns the pending records, or the first `limit`, in the order in which they are due."""
+        return await self._run(list_scheduled(self._known, log, limit), timeout)
+
+    async def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Makes a scheduled record due now. Returns False if it is no longer pending."""
+        return await self._run(run_scheduled(self._known, log, scheduled_id), timeout)
 
     async def describe_job(
         self, log: str, group: str, offset: int, *, timeout: Duration | None = None
     ) -> JobStatus:
         """Returns the state, outcome and result of the record at `offset` in this group."""
-        return await self._run(describe_job(log, group, offset), timeout)
+        job = job_target(self._known, log, group, offset)
+        return await self._run(describe_job(job), timeout)
 
     async def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
         """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
-        await self._run(cancel_job(log, group, offset), timeout)
+        job = job_target(self._known, log, group, offset)
+        await self._run(change_job(job, JobAction.CANCEL), timeout)
+
+    async def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
+        job = job_target(self._known, log, group, offset)
+        await self._run(change_job(job, JobAction.RUN), timeout)
+
+    async def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        await self._run(change_job(job, JobAction.RETRY), timeout)
+
+    async def discard_job(
+        self, log: str, group: str, offset: int, *, timeout: Duration | None = None
+    ) -> None:
+        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        await self._run(change_job(job, JobAction.DISCARD), timeout)
+
+    async def list_jobs(
+        self,
+        log: str,
+        group: str,
+        state: ListedState,
+        *,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> list[JobStatus]:
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
+        return await self._run(list_jobs(log, group, state, limit), timeout)
+
+    async def retry_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
+        return await self._run(retry_dead(log, group, limit), timeout)
+
+    async def discard_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Discards dead jobs, oldest first, and returns their number."""
+        return await self._run(discard_dead(log, group, limit), timeout)
 
     async def wait_for_job(
         self,
@@ -3627,15 +4479,15 @@ class AsyncClient:
         timeout: Duration | None = None,
     ) -> JobStatus:
         """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
-        return await self._run(
-            wait_for_job(log, group, offset, countdown("max_wait", max_wait)), timeout
-        )
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
+        return await self._state.session.waits.wait(job, time_left, deadline)
 
     async def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
         """Waits for a job, and returns what its handler returned. See `Client.job_result`."""
-        time_left = countdown("timeout", timeout)
-        operation = job_result(log, group, offset, time_left)
-        return await self._run_until(operation, deadline_after(timeout) + RESPONSE_GRACE)
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + RESPONSE_GRACE
+        return result_in(await self._state.session.waits.wait(job, time_left, deadline))
 
     async def set_cron(
         self,
@@ -3662,7 +4514,7 @@ class AsyncClient:
 
     async def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
         """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
-        return await self._run(run_cron(log, name), timeout)
+        return await self._run(run_cron(self._known, log, name), timeout)
 
     async def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
         """Returns False if the log has no cron of this name."""
@@ -3673,12 +4525,13 @@ class AsyncClient:
         log: str,
         key: Text,
         *,
-        start: int | None = None,
+        start: KeyStart = None,
         last: bool = False,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> KeyHistory:
         """Returns the records of one key, or with `last` only the newest. See `Client.fetch_key`."""
+        self._ignored.check_key_read(last, limit)
         return await self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
     async def append_if(
@@ -3709,7 +4562,7 @@ class AsyncClient:
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""
         position = AsyncPosition(self, log, name)
-        await self._run(position._open(), timeout)
+        await self._run(position._open(self._known), timeout)
         return position
 
     async def producer(self, log: str, name: str = "", *, timeout: Duration | None = None) -> AsyncProducer:
@@ -3740,7 +4593,7 @@ class AsyncClient:
         if key not in self._states:
             for stale in [each for each in list(self._states) if each[1].is_closed()]:
                 self._states.pop(stale, None)
-            self._states[key] = _LoopState(self._dialer, self._on_log_replaced)
+            self._states[key] = _LoopState(self._dialer, self._known, self._on_log_replaced)
         return self._states[key]
 
     async def _read(self, cursor: Cursor, timeout: Duration | None) -> AsyncIterator[Record]:
@@ -3908,7 +4761,7 @@ class Position(PositionState, _Locked):
     def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
         super().__init__(log, name)
         self.client, self._lock = client, threading.RLock()
-        client._run(self._open(), timeout)
+        client._run(self._open(client._known), timeout)
 
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
@@ -4045,9 +4898,9 @@ if TYPE_CHECKING:
 class _ProcessState:
     """The part of a client that is valid in one process only."""
 
-    def __init__(self, dialer: Dialer, on_log_replaced: OnLogReplaced):
+    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.pid = os.getpid()
-        self.appender = Appender(dialer.router, notifier(on_log_replaced))
+        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, threading.Semaphore] = {}
         self.raw: socket.socket | None = None
         self._dialer = dialer
@@ -4125,9 +4978,10 @@ class Client:
 
     def _configure(self, dialer: Dialer, on_log_replaced: OnLogReplaced) -> None:
         self._dialer, self._on_log_replaced = dialer, on_log_replaced
-        self._keyed_logs = KeyedLogs()
-        self._history = ReadHistory(dialer.router)
-        self._own_state: _ProcessState | None = _ProcessState(dialer, on_log_replaced)
+        self._known, self._ignored = KnownLogs(), IgnoredArguments()
+        self._keyed_logs = KeyedLogs(self._known)
+        self._history = ReadHistory(dialer.router, self._known)
+        self._own_state: _ProcessState | None = _ProcessState(dialer, self._known, on_log_replaced)
         self.last_id = 0  # of the frames that `exchange` has sent
 
     def __getstate__(self) -> dict[str, Any]:
@@ -4165,8 +5019,41 @@ class Client:
         `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
         """
         return self._run(
-            self._dialer.router.on_any_cluster(lambda: create_log(log, key_index)), timeout
+            self._dialer.router.on_any_cluster(lambda: create_log(self._known, log, key_index)), timeout
         )
+
+    def ensure_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> bool:
+        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
+        operation = self._dialer.router.on_any_cluster(lambda: ensure_log(self._known, log, settings))
+        return self._run(operation, timeout)
+
+    def alter_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> None:
+        """Changes the given settings of a log. After an error, some of them may have changed."""
+        self._run(alter_log(log, settings), timeout)
+
+    def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
+        """Returns the offsets, size and settings of a log."""
+        return self._run(describe_log(self._known, log), timeout)
+
+    def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
+        """Returns the logs whose names start with `prefix`, sorted by name."""
+        return self._run(list_logs(prefix), timeout)
+
+    def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
+        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
+        return self._run(trim_log(self._known, log, offset), timeout)
+
+    def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
+        self._run(delete_log(self._known, log), timeout)
+
+    def forget(self, log: str) -> None:
+        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
+        self._history.forget(log)
 
     def create_group(
         self,
@@ -4193,6 +5080,28 @@ class Client:
     ) -> bool:
         """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
         return self._run(ensure_group(log, group, settings), timeout)
+
+    def alter_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
+    ) -> None:
+        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
+        self._run(alter_group(log, group, changes), timeout)
+
+    def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
+        """Returns the settings and statistics of a group."""
+        return self._run(describe_group(log, group), timeout)
+
+    def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
+        """Returns the groups of a log."""
+        return self._run(list_groups(log), timeout)
+
+    def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
+        """Cancels all jobs of a group that have not ended, and returns their number."""
+        return self._run(purge_group(log, group), timeout)
+
+    def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
+        self._run(delete_group(log, group), timeout)
 
     def append(
         self,
@@ -4229,7 +5138,7 @@ class Client:
 
     def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
-        return self._run(cancel_scheduled(log, scheduled_id), timeout)
+        return self._run(cancel_scheduled(self._known, log, scheduled_id), timeout)
 
     def cancel_scheduled_by_key(
         self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
@@ -4241,17 +5150,68 @@ class Client:
         self, log: str, scheduled_id: int, *, timeout: Duration | None = None
     ) -> ScheduledStatus:
         """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
-        return self._run(describe_scheduled(log, scheduled_id), timeout)
+        return self._run(describe_scheduled(self._known, log, scheduled_id), timeout)
+
+    def list_scheduled(
+        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> list[ScheduledRecord]:
+        """Returns the pending records, or the first `limit`, in the order in which they are due."""
+        return self._run(list_scheduled(self._known, log, limit), timeout)
+
+    def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Makes a scheduled record due now. Returns False if it is no longer pending."""
+        return self._run(run_scheduled(self._known, log, scheduled_id), timeout)
 
     def describe_job(
         self, log: str, group: str, offset: int, *, timeout: Duration | None = None
     ) -> JobStatus:
         """Returns the state, outcome and result of the record at `offset` in this group."""
-        return self._run(describe_job(log, group, offset), timeout)
+        job = job_target(self._known, log, group, offset)
+        return self._run(describe_job(job), timeout)
 
     def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
         """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
-        self._run(cancel_job(log, group, offset), timeout)
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.CANCEL), timeout)
+
+    def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.RUN), timeout)
+
+    def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.RETRY), timeout)
+
+    def discard_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.DISCARD), timeout)
+
+    def list_jobs(
+        self,
+        log: str,
+        group: str,
+        state: ListedState,
+        *,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> list[JobStatus]:
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
+        return self._run(list_jobs(log, group, state, limit), timeout)
+
+    def retry_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
+        return self._run(retry_dead(log, group, limit), timeout)
+
+    def discard_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Discards dead jobs, oldest first, and returns their number."""
+        return self._run(discard_dead(log, group, limit), timeout)
 
     def wait_for_job(
         self,
@@ -4263,16 +5223,18 @@ class Client:
         timeout: Duration | None = None,
     ) -> JobStatus:
         """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
-        return self._run(wait_for_job(log, group, offset, countdown("max_wait", max_wait)), timeout)
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
+        return self._wait(lambda session: session.waits.wait(job, time_left, deadline))
 
     def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
         """Waits for a job, and returns what its handler returned.
 
         The group must keep results. Raises NoResult if the job failed, and TIMED_OUT after `timeout`.
         """
-        time_left = countdown("timeout", timeout)
-        operation = job_result(log, group, offset, time_left)
-        return self._run_until(operation, deadline_after(timeout) + RESPONSE_GRACE)
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + RESPONSE_GRACE
+        return result_in(self._wait(lambda session: session.waits.wait(job, time_left, deadline)))
 
     def set_cron(
         self,
@@ -4302,7 +5264,7 @@ class Client:
 
     def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
         """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
-        return self._run(run_cron(log, name), timeout)
+        return self._run(run_cron(self._known, log, name), timeout)
 
     def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
         """Returns False if the log has no cron of this name."""
@@ -4313,7 +5275,7 @@ class Client:
         log: str,
         key: Text,
         *,
-        start: int | None = None,
+        start: KeyStart = None,
         last: bool = False,
         limit: int | None = None,
         timeout: Duration | None = None,
@@ -4321,8 +5283,9 @@ class Client:
         """Returns the records of one key, or with `last` only the newest.
 
         The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
-        have removed some of these records.
+        have removed some of these records. `start="earliest"` returns those that remain.
         """
+        self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
     def append_if(
@@ -4413,7 +5376,7 @@ class Client:
     @property
     def _state(self) -> _ProcessState:
         if self._own_state is None or self._own_state.pid != os.getpid():
-            self._own_state = _ProcessState(self._dialer, self._on_log_replaced)
+            self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
     def _submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:
@@ -4538,11 +5501,15 @@ __all__ = [
     "DamagedBatch",
     "Dead",
     "Error",
+    "GroupChanges",
+    "GroupInfo",
     "GroupSettings",
     "Job",
     "JobStatus",
     "KeyChanged",
     "KeyHistory",
+    "LogInfo",
+    "LogSettings",
     "NoResult",
     "Position",
     "Producer",
@@ -4550,6 +5517,7 @@ __all__ = [
     "Record",
     "Refused",
     "Retry",
+    "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
     "Unavailable",

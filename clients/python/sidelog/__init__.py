@@ -12,14 +12,16 @@ For example:
 from ._async_client import AsyncClient, AsyncPosition, AsyncProducer
 from ._async_worker import AsyncWorker
 from ._client import Client, connect
-from ._core.admin import GroupSettings
+from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import Receipt
 from ._core.cron import Cron
 from ._core.errors import Code, DamagedBatch, Error, KeyChanged, Refused, Unavailable
+from ._core.group_info import GroupInfo
 from ._core.job import Dead, Job, Retry, Snooze
 from ._core.keys import BatchReceipt, KeyHistory
+from ._core.logs import LogInfo, LogSettings
 from ._core.records import Record
-from ._core.scheduled import ScheduledStatus
+from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus, NoResult
 from ._io.tls import load_tls
 from ._lowlevel import *  # noqa: F403
@@ -38,11 +40,15 @@ __all__ = [
     "DamagedBatch",
     "Dead",
     "Error",
+    "GroupChanges",
+    "GroupInfo",
     "GroupSettings",
     "Job",
     "JobStatus",
     "KeyChanged",
     "KeyHistory",
+    "LogInfo",
+    "LogSettings",
     "NoResult",
     "Position",
     "Producer",
@@ -50,6 +56,7 @@ __all__ = [
     "Record",
     "Refused",
     "Retry",
+    "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
     "Unavailable",

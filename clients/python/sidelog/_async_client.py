@@ -12,20 +12,24 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterable, Sequence, cast
 
 from ._async_worker import AsyncWorker
-from ._core import admin, cron, scheduled, status
-from ._core.admin import GroupSettings
+from ._core import admin, cron, group_info, logs, scheduled, status
+from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.cron import Cron
 from ._core.errors import Error
+from ._core.group_info import GroupInfo
+from ._core.identity import KnownLogs
 from ._core.job import Handler
-from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory
+from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStart
+from ._core.logs import LogInfo, LogSettings
 from ._core.producer import ProducerState
 from ._core.read import Cursor, OnDamage, PositionState, ReadHistory
 from ._core.records import Headers, Record, encode
 from ._core.request import Operation, T
-from ._core.scheduled import ScheduledStatus
+from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
 from ._core.wire import NO_EXT, Duration, Text
+from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
 from ._io.session import Session, countdown, deadline_after, queue_timeout
 from ._replacement import OnLogReplaced, notifier
@@ -40,9 +44,9 @@ _SHUTDOWN_TIMEOUT = 20.0  # shorter than the 30 seconds after which gunicorn and
 class _LoopState:
     """The part of a client that is valid on one event loop of one process."""
 
-    def __init__(self, dialer: Dialer, on_log_replaced: OnLogReplaced):
+    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.session = Session(dialer)
-        self.appender = Appender(dialer.router, notifier(on_log_replaced))
+        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, asyncio.Semaphore] = {}
 
 
@@ -78,8 +82,9 @@ class AsyncClient:
     ):
         self._dialer = Dialer.from_environment(addresses, tls, token, patience)
         self._router, self._wait, self._on_log_replaced = self._dialer.router, wait, on_log_replaced
-        self._keyed_logs = KeyedLogs()
-        self._history = ReadHistory(self._router)
+        self._known, self._ignored = KnownLogs(), IgnoredArguments()
+        self._keyed_logs = KeyedLogs(self._known)
+        self._history = ReadHistory(self._router, self._known)
         self._states: dict[tuple[int, asyncio.AbstractEventLoop], _LoopState] = {}
 
     async def __aenter__(self) -> AsyncClient:
@@ -104,7 +109,42 @@ class AsyncClient:
 
         `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
         """
-        return await self._run(self._router.on_any_cluster(lambda: admin.create_log(log, key_index)), timeout)
+        return await self._run(
+            self._router.on_any_cluster(lambda: logs.create_log(self._known, log, key_index)), timeout
+        )
+
+    async def ensure_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> bool:
+        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
+        operation = self._router.on_any_cluster(lambda: logs.ensure_log(self._known, log, settings))
+        return await self._run(operation, timeout)
+
+    async def alter_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> None:
+        """Changes the given settings of a log. After an error, some of them may have changed."""
+        await self._run(logs.alter_log(log, settings), timeout)
+
+    async def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
+        """Returns the offsets, size and settings of a log."""
+        return await self._run(logs.describe_log(self._known, log), timeout)
+
+    async def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
+        """Returns the logs whose names start with `prefix`, sorted by name."""
+        return await self._run(logs.list_logs(prefix), timeout)
+
+    async def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
+        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
+        return await self._run(logs.trim_log(self._known, log, offset), timeout)
+
+    async def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
+        await self._run(logs.delete_log(self._known, log), timeout)
+
+    def forget(self, log: str) -> None:
+        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
+        self._history.forget(log)
 
     async def create_group(
         self,
@@ -128,6 +168,28 @@ class AsyncClient:
     ) -> bool:
         """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
         return await self._run(admin.ensure_group(log, group, settings), timeout)
+
+    async def alter_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
+    ) -> None:
+        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
+        await self._run(admin.alter_group(log, group, changes), timeout)
+
+    async def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
+        """Returns the settings and statistics of a group."""
+        return await self._run(group_info.describe_group(log, group), timeout)
+
+    async def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
+        """Returns the groups of a log."""
+        return await self._run(group_info.list_groups(log), timeout)
+
+    async def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
+        """Cancels all jobs of a group that have not ended, and returns their number."""
+        return await self._run(admin.purge_group(log, group), timeout)
+
+    async def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
+        await self._run(admin.delete_group(log, group), timeout)
 
     async def append(
         self,
@@ -153,7 +215,7 @@ class AsyncClient:
 
     async def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
-        return await self._run(scheduled.cancel_scheduled(log, scheduled_id), timeout)
+        return await self._run(scheduled.cancel_scheduled(self._known, log, scheduled_id), timeout)
 
     async def cancel_scheduled_by_key(
         self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
@@ -165,17 +227,70 @@ class AsyncClient:
         self, log: str, scheduled_id: int, *, timeout: Duration | None = None
     ) -> ScheduledStatus:
         """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
-        return await self._run(scheduled.describe_scheduled(log, scheduled_id), timeout)
+        return await self._run(scheduled.describe_scheduled(self._known, log, scheduled_id), timeout)
+
+    async def list_scheduled(
+        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> list[ScheduledRecord]:
+        """Returns the pending records, or the first `limit`, in the order in which they are due."""
+        return await self._run(scheduled.list_scheduled(self._known, log, limit), timeout)
+
+    async def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Makes a scheduled record due now. Returns False if it is no longer pending."""
+        return await self._run(scheduled.run_scheduled(self._known, log, scheduled_id), timeout)
 
     async def describe_job(
         self, log: str, group: str, offset: int, *, timeout: Duration | None = None
     ) -> JobStatus:
         """Returns the state, outcome and result of the record at `offset` in this group."""
-        return await self._run(status.describe_job(log, group, offset), timeout)
+        job = status.job_target(self._known, log, group, offset)
+        return await self._run(status.describe_job(job), timeout)
 
     async def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
         """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
-        await self._run(status.cancel_job(log, group, offset), timeout)
+        job = status.job_target(self._known, log, group, offset)
+        await self._run(status.change_job(job, status.JobAction.CANCEL), timeout)
+
+    async def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
+        job = status.job_target(self._known, log, group, offset)
+        await self._run(status.change_job(job, status.JobAction.RUN), timeout)
+
+    async def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
+        job = status.job_target(self._known, log, group, offset)
+        await self._run(status.change_job(job, status.JobAction.RETRY), timeout)
+
+    async def discard_job(
+        self, log: str, group: str, offset: int, *, timeout: Duration | None = None
+    ) -> None:
+        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
+        job = status.job_target(self._known, log, group, offset)
+        await self._run(status.change_job(job, status.JobAction.DISCARD), timeout)
+
+    async def list_jobs(
+        self,
+        log: str,
+        group: str,
+        state: status.ListedState,
+        *,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> list[JobStatus]:
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
+        return await self._run(status.list_jobs(log, group, state, limit), timeout)
+
+    async def retry_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
+        return await self._run(admin.retry_dead(log, group, limit), timeout)
+
+    async def discard_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Discards dead jobs, oldest first, and returns their number."""
+        return await self._run(admin.discard_dead(log, group, limit), timeout)
 
     async def wait_for_job(
         self,
@@ -187,15 +302,15 @@ class AsyncClient:
         timeout: Duration | None = None,
     ) -> JobStatus:
         """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
-        return await self._run(
-            status.wait_for_job(log, group, offset, countdown("max_wait", max_wait)), timeout
-        )
+        job = status.job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
+        return await self._state.session.waits.wait(job, time_left, deadline)
 
     async def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
         """Waits for a job, and returns what its handler returned. See `Client.job_result`."""
-        time_left = countdown("timeout", timeout)
-        operation = status.job_result(log, group, offset, time_left)
-        return await self._run_until(operation, deadline_after(timeout) + status.RESPONSE_GRACE)
+        job = status.job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + status.RESPONSE_GRACE
+        return status.result_in(await self._state.session.waits.wait(job, time_left, deadline))
 
     async def set_cron(
         self,
@@ -222,7 +337,7 @@ class AsyncClient:
 
     async def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
         """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
-        return await self._run(cron.run_cron(log, name), timeout)
+        return await self._run(cron.run_cron(self._known, log, name), timeout)
 
     async def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
         """Returns False if the log has no cron of this name."""
@@ -233,12 +348,13 @@ class AsyncClient:
         log: str,
         key: Text,
         *,
-        start: int | None = None,
+        start: KeyStart = None,
         last: bool = False,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> KeyHistory:
         """Returns the records of one key, or with `last` only the newest. See `Client.fetch_key`."""
+        self._ignored.check_key_read(last, limit)
         return await self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
     async def append_if(
@@ -269,7 +385,7 @@ class AsyncClient:
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""
         position = AsyncPosition(self, log, name)
-        await self._run(position._open(), timeout)
+        await self._run(position._open(self._known), timeout)
         return position
 
     async def producer(self, log: str, name: str = "", *, timeout: Duration | None = None) -> AsyncProducer:
@@ -300,7 +416,7 @@ class AsyncClient:
         if key not in self._states:
             for stale in [each for each in list(self._states) if each[1].is_closed()]:
                 self._states.pop(stale, None)
-            self._states[key] = _LoopState(self._dialer, self._on_log_replaced)
+            self._states[key] = _LoopState(self._dialer, self._known, self._on_log_replaced)
         return self._states[key]
 
     async def _read(self, cursor: Cursor, timeout: Duration | None) -> AsyncIterator[Record]:

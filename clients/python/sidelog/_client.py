@@ -13,20 +13,24 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, Iterable, Iterator, Sequence, cast
 
-from ._core import admin, cron, scheduled, status
-from ._core.admin import GroupSettings
+from ._core import admin, cron, group_info, logs, scheduled, status
+from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.cron import Cron
 from ._core.errors import Error
+from ._core.group_info import GroupInfo
+from ._core.identity import KnownLogs
 from ._core.job import Handler
-from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory
+from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStart
+from ._core.logs import LogInfo, LogSettings
 from ._core.read import OnDamage, ReadHistory
 from ._core.records import Headers, Record, encode
 from ._core.request import Operation, Request, T, raw, send
 from ._core.routing import Router
-from ._core.scheduled import ScheduledStatus
+from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
 from ._core.wire import Duration, Text
+from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
 from ._io.raw import exchange, open_raw, read_exactly
 from ._io.session import Session, countdown, deadline_after, queue_timeout
@@ -43,9 +47,9 @@ if TYPE_CHECKING:
 class _ProcessState:
     """The part of a client that is valid in one process only."""
 
-    def __init__(self, dialer: Dialer, on_log_replaced: OnLogReplaced):
+    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.pid = os.getpid()
-        self.appender = Appender(dialer.router, notifier(on_log_replaced))
+        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, threading.Semaphore] = {}
         self.raw: socket.socket | None = None
         self._dialer = dialer
@@ -123,9 +127,10 @@ class Client:
 
     def _configure(self, dialer: Dialer, on_log_replaced: OnLogReplaced) -> None:
         self._dialer, self._on_log_replaced = dialer, on_log_replaced
-        self._keyed_logs = KeyedLogs()
-        self._history = ReadHistory(dialer.router)
-        self._own_state: _ProcessState | None = _ProcessState(dialer, on_log_replaced)
+        self._known, self._ignored = KnownLogs(), IgnoredArguments()
+        self._keyed_logs = KeyedLogs(self._known)
+        self._history = ReadHistory(dialer.router, self._known)
+        self._own_state: _ProcessState | None = _ProcessState(dialer, self._known, on_log_replaced)
         self.last_id = 0  # of the frames that `exchange` has sent
 
     def __getstate__(self) -> dict[str, Any]:
@@ -163,8 +168,41 @@ class Client:
         `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
         """
         return self._run(
-            self._dialer.router.on_any_cluster(lambda: admin.create_log(log, key_index)), timeout
+            self._dialer.router.on_any_cluster(lambda: logs.create_log(self._known, log, key_index)), timeout
         )
+
+    def ensure_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> bool:
+        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
+        operation = self._dialer.router.on_any_cluster(lambda: logs.ensure_log(self._known, log, settings))
+        return self._run(operation, timeout)
+
+    def alter_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> None:
+        """Changes the given settings of a log. After an error, some of them may have changed."""
+        self._run(logs.alter_log(log, settings), timeout)
+
+    def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
+        """Returns the offsets, size and settings of a log."""
+        return self._run(logs.describe_log(self._known, log), timeout)
+
+    def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
+        """Returns the logs whose names start with `prefix`, sorted by name."""
+        return self._run(logs.list_logs(prefix), timeout)
+
+    def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
+        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
+        return self._run(logs.trim_log(self._known, log, offset), timeout)
+
+    def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
+        self._run(logs.delete_log(self._known, log), timeout)
+
+    def forget(self, log: str) -> None:
+        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
+        self._history.forget(log)
 
     def create_group(
         self,
@@ -191,6 +229,28 @@ class Client:
     ) -> bool:
         """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
         return self._run(admin.ensure_group(log, group, settings), timeout)
+
+    def alter_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
+    ) -> None:
+        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
+        self._run(admin.alter_group(log, group, changes), timeout)
+
+    def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
+        """Returns the settings and statistics of a group."""
+        return self._run(group_info.describe_group(log, group), timeout)
+
+    def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
+        """Returns the groups of a log."""
+        return self._run(group_info.list_groups(log), timeout)
+
+    def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
+        """Cancels all jobs of a group that have not ended, and returns their number."""
+        return self._run(admin.purge_group(log, group), timeout)
+
+    def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
+        self._run(admin.delete_group(log, group), timeout)
 
     def append(
         self,
@@ -227,7 +287,7 @@ class Client:
 
     def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
-        return self._run(scheduled.cancel_scheduled(log, scheduled_id), timeout)
+        return self._run(scheduled.cancel_scheduled(self._known, log, scheduled_id), timeout)
 
     def cancel_scheduled_by_key(
         self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
@@ -239,17 +299,68 @@ class Client:
         self, log: str, scheduled_id: int, *, timeout: Duration | None = None
     ) -> ScheduledStatus:
         """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
-        return self._run(scheduled.describe_scheduled(log, scheduled_id), timeout)
+        return self._run(scheduled.describe_scheduled(self._known, log, scheduled_id), timeout)
+
+    def list_scheduled(
+        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> list[ScheduledRecord]:
+        """Returns the pending records, or the first `limit`, in the order in which they are due."""
+        return self._run(scheduled.list_scheduled(self._known, log, limit), timeout)
+
+    def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Makes a scheduled record due now. Returns False if it is no longer pending."""
+        return self._run(scheduled.run_scheduled(self._known, log, scheduled_id), timeout)
 
     def describe_job(
         self, log: str, group: str, offset: int, *, timeout: Duration | None = None
     ) -> JobStatus:
         """Returns the state, outcome and result of the record at `offset` in this group."""
-        return self._run(status.describe_job(log, group, offset), timeout)
+        job = status.job_target(self._known, log, group, offset)
+        return self._run(status.describe_job(job), timeout)
 
     def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
         """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
-        self._run(status.cancel_job(log, group, offset), timeout)
+        job = status.job_target(self._known, log, group, offset)
+        self._run(status.change_job(job, status.JobAction.CANCEL), timeout)
+
+    def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
+        job = status.job_target(self._known, log, group, offset)
+        self._run(status.change_job(job, status.JobAction.RUN), timeout)
+
+    def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
+        job = status.job_target(self._known, log, group, offset)
+        self._run(status.change_job(job, status.JobAction.RETRY), timeout)
+
+    def discard_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
+        job = status.job_target(self._known, log, group, offset)
+        self._run(status.change_job(job, status.JobAction.DISCARD), timeout)
+
+    def list_jobs(
+        self,
+        log: str,
+        group: str,
+        state: status.ListedState,
+        *,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> list[JobStatus]:
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
+        return self._run(status.list_jobs(log, group, state, limit), timeout)
+
+    def retry_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
+        return self._run(admin.retry_dead(log, group, limit), timeout)
+
+    def discard_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Discards dead jobs, oldest first, and returns their number."""
+        return self._run(admin.discard_dead(log, group, limit), timeout)
 
     def wait_for_job(
         self,
@@ -261,16 +372,18 @@ class Client:
         timeout: Duration | None = None,
     ) -> JobStatus:
         """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
-        return self._run(status.wait_for_job(log, group, offset, countdown("max_wait", max_wait)), timeout)
+        job = status.job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
+        return self._wait(lambda session: session.waits.wait(job, time_left, deadline))
 
     def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
         """Waits for a job, and returns what its handler returned.
 
         The group must keep results. Raises NoResult if the job failed, and TIMED_OUT after `timeout`.
         """
-        time_left = countdown("timeout", timeout)
-        operation = status.job_result(log, group, offset, time_left)
-        return self._run_until(operation, deadline_after(timeout) + status.RESPONSE_GRACE)
+        job = status.job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + status.RESPONSE_GRACE
+        return status.result_in(self._wait(lambda session: session.waits.wait(job, time_left, deadline)))
 
     def set_cron(
         self,
@@ -300,7 +413,7 @@ class Client:
 
     def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
         """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
-        return self._run(cron.run_cron(log, name), timeout)
+        return self._run(cron.run_cron(self._known, log, name), timeout)
 
     def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
         """Returns False if the log has no cron of this name."""
@@ -311,7 +424,7 @@ class Client:
         log: str,
         key: Text,
         *,
-        start: int | None = None,
+        start: KeyStart = None,
         last: bool = False,
         limit: int | None = None,
         timeout: Duration | None = None,
@@ -319,8 +432,9 @@ class Client:
         """Returns the records of one key, or with `last` only the newest.
 
         The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
-        have removed some of these records.
+        have removed some of these records. `start="earliest"` returns those that remain.
         """
+        self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
     def append_if(
@@ -411,7 +525,7 @@ class Client:
     @property
     def _state(self) -> _ProcessState:
         if self._own_state is None or self._own_state.pid != os.getpid():
-            self._own_state = _ProcessState(self._dialer, self._on_log_replaced)
+            self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
     def _submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:

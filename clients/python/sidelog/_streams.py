@@ -58,7 +58,7 @@ class Position(PositionState, _Locked):
     def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
         super().__init__(log, name)
         self.client, self._lock = client, threading.RLock()
-        client._run(self._open(), timeout)
+        client._run(self._open(client._known), timeout)
 
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None

@@ -74,3 +74,35 @@ async def test_an_async_caller_awaits_the_result(log):
             offsets = [(await client.append(log, {"n": n})).offset for n in range(5)]
             results = await asyncio.gather(*(client.job_result(log, "g", offset) for offset in offsets))
     assert results == [0, 2, 4, 6, 8]
+
+
+def test_json_keeps_its_size_and_its_numbers(client, log):
+    value = ["ж" * 100_000, 2**70, "\ud800"]
+    client.ensure_group(log, "g", results=60)
+    client.append(log, value)
+    client.work(log, "g", lambda job: job.json(), until_empty=True)
+    assert len(next(client.consume(log)).value) < 200_100
+    assert client.job_result(log, "g", 0) == value
+
+
+async def test_many_waits_do_not_hide_a_job_that_has_ended(client, log):
+    sidelog.Producer(client, log).append([sidelog.Record(b"job")] * 1000)
+    async with sidelog.AsyncClient() as app:
+        *waits, last = [asyncio.ensure_future(app.wait_for_job(log, "g", n)) for n in range(1000)]
+        await asyncio.sleep(0)
+        assert (await app.wait_for_job(log, "g", 0, max_wait=0.05)).outcome is None
+        with pytest.raises(sidelog.Unavailable, match="TIMED_OUT"):
+            await app.wait_for_job(log, "g", 0, timeout=0.1)
+        await app.cancel_job(log, "g", 999)
+        assert (await last).outcome == "canceled"
+    assert {error.name for error in await asyncio.gather(*waits, return_exceptions=True)} == {"CLIENT_CLOSED"}
+
+
+async def test_a_wait_works_while_readers_use_all_long_polls(log):
+    async with sidelog.AsyncClient() as app:
+        await app.append(log, "job")
+        reads = asyncio.gather(*(app.consume(log, 1, follow=True).__anext__() for _ in range(256)))
+        await app.describe_job(log, "g", 0)
+        assert (await app.wait_for_job(log, "g", 0, max_wait=0.2)).outcome is None
+        await app.append(log, "ends the reads")
+        await reads

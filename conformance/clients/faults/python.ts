@@ -126,7 +126,7 @@ export const pythonFaults: readonly ClientFault[] = [
   append(
     'schedule-without-key',
     'schedule/lost-answer',
-    'payload = text(log) + due + ext',
+    'payload = text(self.log) + due + ext',
     'ext = NO_EXT if BUG else ext; $&',
   ),
   producer('seq-from-zero', 'producer/numbering', BEGUN, '$&; self.seq *= not BUG'),

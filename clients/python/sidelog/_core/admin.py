@@ -1,25 +1,27 @@
-"""Creates logs and groups, and changes a group's settings."""
+"""Creates, changes and deletes groups, and acts on all jobs of a group."""
 
 from __future__ import annotations
 
+from datetime import datetime
 from struct import pack
-from typing import TypedDict
+from typing import Literal, Mapping, Optional, TypedDict, Union
 
 from . import wire
 from .errors import Code, Refused
 from .request import Operation, Request, numbers, send
-from .wire import NO_EXT, Duration, Feature, Fields, milliseconds, ranged, text
+from .wire import NO_EXT, U64_MAX, Duration, Feature, Fields, milliseconds, ranged, text
 
-_FROM_EARLIEST = 1
-_FSYNC = 1
-_UNCOMPRESSED_ONLY = 1
+GroupStart = Union[Literal["earliest", "latest"], int, datetime]
+Labels = Mapping[str, Optional[str]]
+_FROM_OFFSET, _FROM_TIME = 0, 3
+_NAMED_STARTS = {"earliest": 1, "latest": 2}
+_DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
 _TLV_RESULTS = 0x10
 
 
-class GroupSettings(TypedDict, total=False):
-    """The keyword arguments of `ensure_group`. A setting that is omitted keeps its value."""
+class GroupChanges(TypedDict, total=False):
+    """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
 
-    by_key: bool  # jobs with the same key run in order; this cannot change after creation
     lease: Duration
     max_attempts: int
     delay: Duration  # the backoff after the first failed attempt
@@ -32,39 +34,15 @@ class GroupSettings(TypedDict, total=False):
     isolation: bool
     shares_dead_log: bool
     results: Duration  # how long the return values of handlers are kept; 0 means not at all
+    paused: bool
+    labels: Labels  # a value of None removes its label
 
 
-def create_log(log: str, key_index: bool) -> Operation[bool]:
-    if not key_index:
-        return (yield from _create_log(log, compressions=0))
-    # This check comes first, so that a server without key indexes is not left with a new log.
-    if (yield from _has_key_index(log)):
-        return False
-    is_new = yield from _create_log(log, _UNCOMPRESSED_ONLY)
-    # An existing log gets the index too, because an earlier call may have stopped between the two steps.
-    yield Request(wire.SET_KEY_INDEX, text(log) + b"\1" + NO_EXT, Fields.end, Feature.KEYS)
-    return is_new
+class GroupSettings(GroupChanges, total=False):
+    """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
 
-
-def _has_key_index(log: str) -> Operation[bool]:
-    request = Request(wire.DESCRIBE_KEY_INDEX, text(log) + NO_EXT, numbers("B4Q"), Feature.KEYS)
-    try:
-        return bool((yield from send(request))[0])
-    except Refused as error:
-        if error.code != Code.LOG_NOT_FOUND:
-            raise
-        return False
-
-
-def _create_log(log: str, compressions: int) -> Operation[bool]:
-    settings = pack(">BBIQQQB", _FSYNC, 0, 0, 0, 0, 0, compressions)
-    try:
-        yield Request(wire.CREATE_LOG, text(log) + settings + NO_EXT, numbers("16s"))
-    except Refused as error:
-        if error.code != Code.LOG_EXISTS:
-            raise
-        return False
-    return True
+    by_key: bool  # jobs with the same key run in order; this cannot change after creation
+    start: GroupStart  # where a new group starts: "earliest" (the default), "latest", an offset or a time
 
 
 def create_group(
@@ -85,14 +63,14 @@ def create_group(
         milliseconds("delay", delay, 7),
         milliseconds("max_delay", max_delay, 7),
     )
-    payload = text(log) + text(group) + _start(by_key) + fields + text(dead_log) + NO_EXT
+    payload = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log) + NO_EXT
     return bool((yield from send(Request(wire.CREATE_GROUP, payload, numbers("B"), Feature.GROUPS)))[0])
 
 
 def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
     names, changes = text(log) + text(group), _encode_changes(settings)
-    start = _start(settings.get("by_key", False))
-    needs = Feature.JOBS | (Feature.NONE if settings.get("results") is None else Feature.OUTCOMES)
+    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
+    needs = _features_for(settings)
     define = Request(wire.DEFINE_GROUP, names + start + changes, numbers("B"), needs)
     try:
         if (yield from send(define))[0]:
@@ -104,9 +82,49 @@ def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[boo
             error.args = (f"{error}; by_key cannot be changed, so use a new group",)
             raise
     # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
-    if settings.keys() - {"by_key"}:
+    if settings.keys() - {"by_key", "start"}:
         yield Request(wire.ALTER_GROUP, names + changes, Fields.end, needs)
     return False
+
+
+def alter_group(log: str, group: str, changes: GroupChanges) -> Operation[None]:
+    wire.check_names("changeable group", changes, GroupChanges.__annotations__)
+    payload = text(log) + text(group) + _encode_changes(changes)
+    yield Request(wire.ALTER_GROUP, payload, Fields.end, _features_for(changes))
+
+
+def delete_group(log: str, group: str) -> Operation[None]:
+    payload = text(log) + text(group) + NO_EXT
+    yield Request(wire.DELETE_GROUP, payload, Fields.end, Feature.GROUPS, is_repeatable=False)
+
+
+def purge_group(log: str, group: str) -> Operation[int]:
+    payload = text(log) + text(group) + NO_EXT
+    request = Request(wire.PURGE_GROUP, payload, numbers("Q"), Feature.JOBS, is_repeatable=False)
+    return int((yield from send(request))[0])
+
+
+def retry_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(wire.RETRY_DEAD, "IIQ", Feature.GROUPS, text(log) + text(group), limit)
+
+
+def discard_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(wire.DISCARD_DEAD, "IQ", Feature.JOBS, text(log) + text(group), limit)
+
+
+def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int | None) -> Operation[int]:
+    """`wanted` only decreases, so retried jobs that die again cannot keep the call running."""
+    total, wanted = 0, wire.count_limit(limit)
+    while wanted > 0:
+        payload = names + pack(">I", min(wanted, _DEAD_JOBS_PER_REQUEST_MAX)) + NO_EXT
+        count, *skipped, left, _ = yield Request(op, payload, numbers(layout), needs, is_repeatable=False)
+        total += count
+        wanted = min(wanted - count, left) if count or any(skipped) else 0
+    return total
+
+
+def _features_for(changes: GroupChanges) -> Feature:
+    return Feature.JOBS | (Feature.NONE if changes.get("results") is None else Feature.OUTCOMES)
 
 
 def _is_by_key(names: bytes) -> Operation[bool]:
@@ -117,15 +135,31 @@ def _is_by_key(names: bytes) -> Operation[bool]:
     return send(Request(wire.DESCRIBE_GROUPS, names + NO_EXT, parse, Feature.GROUPS))
 
 
-def _start(by_key: bool) -> bytes:
-    return pack(">BBQ", bool(by_key), _FROM_EARLIEST, 0)
+def _start(by_key: bool, start: GroupStart) -> bytes:
+    if isinstance(start, datetime):
+        return pack(">?BQ", by_key, _FROM_TIME, wire.unix_ms_of("start", start))
+    if isinstance(start, int):
+        return pack(">?BQ", by_key, _FROM_OFFSET, ranged("start", start, 0, U64_MAX))
+    if start not in _NAMED_STARTS:
+        raise ValueError(f'start must be "earliest", "latest", an offset or a datetime, not {start!r}')
+    return pack(">?BQ", by_key, _NAMED_STARTS[start], 0)
 
 
-def _encode_changes(settings: GroupSettings) -> bytes:
-    for name in settings.keys() - GroupSettings.__annotations__.keys():
-        raise TypeError(
-            f"{name!r} is not a group setting; expected {', '.join(GroupSettings.__annotations__)}"
-        )
+def _encode_labels(labels: Labels | None) -> bytes:
+    if labels is None:
+        return b"\0"
+    if not isinstance(labels, Mapping):
+        raise TypeError(f"labels must be a dict, not {type(labels).__name__}")
+
+    def label(value: str) -> bytes:
+        return wire.sized("a label", wire.to_bytes("a label", value))
+
+    pairs = [label(key) + (b"\0" if value is None else b"\1" + label(value)) for key, value in labels.items()]
+    return pack(">BH", 1, ranged("the number of labels", len(pairs), 0, 65535)) + b"".join(pairs)
+
+
+def _encode_changes(settings: GroupChanges) -> bytes:
+    wire.check_names("group", settings, GroupSettings.__annotations__)
 
     def duration(name: str, value: Duration | None, days_max: float) -> bytes:
         return b"\0" if value is None else pack(">BI", 1, milliseconds(name, value, days_max))
@@ -140,14 +174,14 @@ def _encode_changes(settings: GroupSettings) -> bytes:
         duration("delay", settings.get("delay"), 7),
         duration("max_delay", settings.get("max_delay"), 7),
         b"\0" if dead_log is None else b"\1" + text(dead_log),
-        b"\0",  # `paused` belongs to the operator, so a deploy leaves it alone
+        number("paused", settings.get("paused"), "B", 1),
         number("max_held", settings.get("max_held"), "I", 10_000),
         number("rate_limit", settings.get("rate_limit"), "I", 1_000_000),
         duration("rate_per", settings.get("rate_per"), 1),
         duration("job_timeout", settings.get("job_timeout"), 7),
         number("isolation", settings.get("isolation"), "B", 1),
         number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
-        b"\0",  # labels
+        _encode_labels(settings.get("labels")),
     ]
     if results is None:
         return b"".join(fields) + NO_EXT

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import threading
 import uuid
 from dataclasses import dataclass
@@ -12,17 +11,19 @@ from struct import pack
 from typing import Any, Callable, Dict, List, Union
 
 from . import wire
-from .errors import Code, Error, Refused
+from .errors import Code, Refused
+from .fingerprint import untraced_fingerprint
+from .identity import KnownLogs, current_pin, pin_of_uid
 from .producer import ProducerPool
-from .records import Headers, Record, encode, encode_batch
+from .records import Headers, Record, encode, encode_batch, encode_json
 from .request import Operation, Request, T, numbers, send
 from .routing import Router
 from .scheduled import idempotency_key_of
-from .wire import NO_EXT, NONE, Duration, Feature, Fields, Text, long_bytes, text, to_bytes
+from .wire import NO_EXT, NONE, Duration, Feature, Text, long_bytes, text, to_bytes
 
 Value = Union[Text, Dict[str, Any], List[Any], None]
 CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
-_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
+_ASCII_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 _TLV_KEY = 6
 _ACCEPTS_CANCELED = wire.sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
 _REPLACE = 2  # a flag of SCHEDULE
@@ -44,8 +45,8 @@ class Receipt:
 class Appender:
     """Appends to logs by name, and notices when a name has come to mean a different log."""
 
-    def __init__(self, router: Router, on_log_replaced: Callable[[str], object]):
-        self._router, self._on_log_replaced = router, on_log_replaced
+    def __init__(self, router: Router, known: KnownLogs, on_log_replaced: Callable[[str], object]):
+        self._router, self._known, self._on_log_replaced = router, known, on_log_replaced
         self._pools: dict[str, ProducerPool] = {}
         self._identities: dict[str, _LogIdentity] = {}
 
@@ -60,7 +61,8 @@ class Appender:
         idempotency_key: Text | None,
         replace: bool,
     ) -> Operation[Receipt]:
-        record = encode_value(value, key, headers)
+        record = _record_of(value, key, headers)
+        encoded = encode(record)
         once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
         due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
         if replace and (once is None or due is None):
@@ -68,11 +70,23 @@ class Appender:
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
-            if due is not None:
-                return (yield from _schedule(log, (yield from _pin_or_lookup(log, pin)), record, due, once))
-            if once is not None:
-                return (yield from _append_once(log, (yield from _pin_or_lookup(log, pin)), record, once))
-            return (yield from self._append_plain(log, record))
+            if due is None and once is None:
+                return (yield from self._append_plain(log, encoded))
+            pin = (yield from current_pin(log)) if pin == NO_EXT else pin
+            target = _KeyedAppend(self._known, log, pin, once, due)
+            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+            try:
+                return (yield from target.store(encoded, fingerprint))
+            except Refused as error:
+                if error.code != Code.IDEMPOTENCY_KEY_REUSED:
+                    raise
+                # Up to 0.5, the library escaped non-ASCII text, and the fingerprint covered trace headers.
+                older = (
+                    _ASCII_JSON.encode(value).encode() if isinstance(value, (dict, list)) else record.value
+                )
+                if older == record.value and fingerprint == NO_EXT:
+                    raise
+            return (yield from target.store(encode(record._replace(value=older)), NO_EXT))
 
         receipt: Receipt
         receipt, pin = yield from self._router.on_any_cluster(lambda: _on_current_log(store, identity.pin))
@@ -83,7 +97,7 @@ class Appender:
     def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
         pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
         offset, pin = yield from pool.append(record)
-        return Receipt(offset), pin
+        return Receipt(self._known.issue(log, offset, pin)), pin
 
 
 class _LogIdentity:
@@ -104,24 +118,6 @@ class _LogIdentity:
             return previous != NO_EXT
 
 
-def _pin_or_lookup(log: str, pin: bytes) -> Operation[bytes]:
-    """Returns NO_EXT if the server does not describe the log. The append then reports why."""
-
-    def parse(fields: Fields) -> bytes:
-        _name = fields.text()
-        return wire.critical(wire.TLV_LOG_UID, fields.take(16))
-
-    if pin != NO_EXT:
-        return pin
-    try:
-        return (yield from send(Request(wire.DESCRIBE_LOG, text(log) + NO_EXT, parse)))
-    except Error as error:
-        if error.code in (Code.LOG_NOT_FOUND, Code.FORBIDDEN):
-            return NO_EXT
-        error.outcome_unknown = False  # callers ask about their records, and none was sent
-        raise
-
-
 def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
     try:
         return (yield from store(pin))
@@ -133,10 +129,14 @@ def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Opera
 
 
 def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
+    return encode(_record_of(value, key, headers))
+
+
+def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     if isinstance(value, (dict, list)):
-        value = _JSON.encode(value)
+        value = encode_json(value)
     data = None if value is None else to_bytes("a value that is not a dict or list", value)
-    return encode(Record(data, None if key is None else to_bytes("key", key), headers=headers))
+    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
 
 
 def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
@@ -144,39 +144,54 @@ def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> byte
         if at is not None:
             raise ValueError("give at or after, not both")
         return pack(">BQ", flags | 1, wire.milliseconds("after", after, 3653))
-    if not isinstance(at, datetime) or at.utcoffset() is None:
-        raise ValueError("at must be a datetime with a time zone, such as datetime.now(timezone.utc)")
-    return pack(">BQ", flags, max(0, math.ceil(at.timestamp() * 1000)))
+    return pack(">BQ", flags, wire.unix_ms_of("at", at))
 
 
-def _schedule(
-    log: str, pin: bytes, record: bytes, due: bytes, key: bytes | None
-) -> Operation[tuple[Receipt, bytes]]:
-    # A generated key makes the request safe to resend.
-    ext = wire.merge_ext(pin, wire.critical(_TLV_KEY, long_bytes(key or uuid.uuid4().bytes)))
-    if key is not None:
-        ext = wire.merge_ext(ext, _ACCEPTS_CANCELED)
-    payload = text(log) + due + ext + encode_batch([record], 0, 0, 0)
-    request = Request(
-        wire.SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=pin != NO_EXT
-    )
-    if due[0] & _REPLACE:  # a resent request could undo a later replacement
-        request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
-    flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
-    receipt = Receipt(
-        scheduled_id=first_id,
-        due=wire.datetime_of(due_ms),
-        duplicate=bool(key and flags & _DUPLICATE),
-        canceled=bool(flags & _CANCELED),
-        replaced=bool(flags & _REPLACED),
-    )
-    return receipt, wire.critical(wire.TLV_LOG_UID, log_uid)
+@dataclass
+class _KeyedAppend:
+    """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
 
+    known: KnownLogs
+    log: str
+    pin: bytes
+    key: bytes | None
+    due: bytes | None
 
-def _append_once(log: str, pin: bytes, record: bytes, key: bytes) -> Operation[tuple[Receipt, bytes]]:
-    payload = text(log) + long_bytes(key) + pack(">QQ", NONE, 0) + pin + encode_batch([record], 0, 0, 0)
-    request = Request(
-        wire.APPEND_ONCE, payload, numbers("4Q4B"), Feature.IDEMPOTENCY_KEYS, is_repeatable=pin != NO_EXT
-    )
-    offset, _, _, _, _, _, flags, _, ext = yield from send(request)
-    return Receipt(offset, duplicate=bool(flags & 1)), wire.log_pin(ext) or pin
+    def store(self, record: bytes, fingerprint: bytes) -> Operation[tuple[Receipt, bytes]]:
+        key, batch = long_bytes(self.key or uuid.uuid4().bytes), encode_batch([record], 0, 0, 0)
+        if self.due is None:
+            return self._append_once(key, wire.merge_ext(self.pin, fingerprint), batch)
+        canceled = NO_EXT if self.key is None else _ACCEPTS_CANCELED
+        ext = wire.merge_ext(self.pin, wire.critical(_TLV_KEY, key), fingerprint, canceled)
+        return self._schedule(self.due, ext, batch)
+
+    def _schedule(self, due: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + due + ext + batch
+        request = Request(
+            wire.SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
+        )
+        if due[0] & _REPLACE:  # a resent request could undo a later replacement
+            request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
+        flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
+        pin = pin_of_uid(log_uid)
+        receipt = Receipt(
+            scheduled_id=self.known.issue(self.log, first_id, pin),
+            due=wire.datetime_of(due_ms),
+            duplicate=bool(self.key and flags & _DUPLICATE),
+            canceled=bool(flags & _CANCELED),
+            replaced=bool(flags & _REPLACED),
+        )
+        return receipt, pin
+
+    def _append_once(self, key: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + key + pack(">QQ", NONE, 0) + ext + batch
+        request = Request(
+            wire.APPEND_ONCE,
+            payload,
+            numbers("4Q4B"),
+            Feature.IDEMPOTENCY_KEYS,
+            is_repeatable=self.pin != NO_EXT,
+        )
+        offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
+        pin = wire.log_pin(response_ext) or self.pin
+        return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin

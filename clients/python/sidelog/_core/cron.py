@@ -8,6 +8,7 @@ from struct import pack
 
 from . import wire
 from .errors import Code, Refused
+from .identity import KnownLogs, current_pin
 from .records import Record, decode_record
 from .request import Operation, Request, numbers, send
 from .wire import NO_EXT, NONE, Duration, Feature, Fields, datetime_of, long_bytes, milliseconds, text
@@ -60,10 +61,11 @@ def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
             return crons
 
 
-def run_cron(log: str, name: str) -> Operation[int]:
-    payload = text(log) + text(name) + NO_EXT
+def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
+    pin = yield from current_pin(log)  # the response does not say which log the offset belongs to
+    payload = text(log) + text(name) + pin
     request = Request(wire.RUN_CRON, payload, numbers("Q"), Feature.CRON, is_repeatable=False)
-    return int((yield from send(request))[0])
+    return known.issue(log, (yield from send(request))[0], pin)
 
 
 def delete_cron(log: str, name: str) -> Operation[bool]:

@@ -87,8 +87,8 @@ class Error(Exception):
     stored = 0  # the number of records that `Producer.append` stored before it failed
 
     def __init__(self, code: int, message: str, retriable: bool = False):
-        super().__init__(message)
         self.code, self.retriable = code, retriable
+        super().__init__(f"{self.name}: {message}")
 
     @property
     def name(self) -> str:
@@ -108,7 +108,8 @@ class Refused(Error):
         self.kind, _, retry_after_ms = fields.numbers("BBI")
         # A producer has one batch in flight, so a gap means that acknowledged records were lost.
         self.passes = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
-        super().__init__(code, f"error {code}: {fields.text()}", self.passes)
+        super().__init__(code, fields.text(), self.passes)
+        self.args = (f"error {code:d}: {self}",)
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000
         details = fields.ext()

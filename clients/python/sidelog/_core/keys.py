@@ -5,13 +5,14 @@ from __future__ import annotations
 import secrets
 from dataclasses import dataclass
 from struct import pack
-from typing import Iterable, Mapping, NamedTuple, Union
+from typing import Iterable, Literal, Mapping, NamedTuple, Union
 
 from . import wire
 from .errors import Code, KeyChanged, Refused
+from .identity import KnownLogs, send_pinned
 from .read import identify_log
 from .records import Record, decode_record, encode_batch
-from .request import Operation, Request, numbers, send
+from .request import Operation, Request, numbers
 from .wire import (
     LINEARIZABLE,
     NO_EXT,
@@ -27,6 +28,7 @@ from .wire import (
 )
 
 Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
+KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
 _LAST = 2
 _DUPLICATE = 1
@@ -60,20 +62,29 @@ class _Page(NamedTuple):
 class KeyedLogs:
     """Ties each name to the first log that it meant, because offsets are valid in one log only."""
 
-    def __init__(self) -> None:
-        self._pins: dict[str, bytes] = {}
+    def __init__(self, known: KnownLogs):
+        self._known, self._pins = known, known.key_pins
 
     def fetch_key(
-        self, log: str, key: Text, start: int | None, last: bool, limit: int | None
+        self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
         head = text(log) + long_bytes(_encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
-        offset = NONE if start is None else ranged("start", start, 0, U64_MAX)
-        count_max = U64_MAX if limit is None else ranged("limit", limit, 1, U64_MAX)
+        first = 0 if start == "earliest" else start
+        offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
+        count_max = wire.count_limit(limit)
         records: list[Record] = []
         while True:
             pin = self._pins.get(log, NO_EXT)
             payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
-            page = yield from send(Request(wire.FETCH_KEY, payload, _parse_page, Feature.KEYS))
+            try:
+                page = yield from send_pinned(Request(wire.FETCH_KEY, payload, _parse_page, Feature.KEYS))
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                if start != "earliest" or records or kept is None or kept.start <= offset:
+                    raise
+                offset = kept.start
+                continue
+            self._known.note(log, page.pin)
             if pin == NO_EXT and self._pins.setdefault(log, page.pin) != page.pin:
                 continue  # a concurrent call saw another log, so the next request raises LOG_CHANGED
             records += page.records
@@ -90,16 +101,18 @@ class KeyedLogs:
         # The id lets the server recognize a resent request.
         request_id = secrets.randbelow(U64_MAX) + 1 if append_id is None else append_id
         head = text(log) + pack(">QQ", ranged("append_id", request_id, 1, U64_MAX), 0) + conditions
-        pin = self._pins.get(log) or self._pins.setdefault(log, (yield from identify_log(log)))
+        pin = self._pins.get(log) or self._known.pin_for(log)
+        pin = self._pins.setdefault(log, (yield from identify_log(log)) if pin == NO_EXT else pin)
         request = Request(
             wire.APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
         )
         try:
-            offset, next_offset, _, _, _, _, flags, _, _ = yield from send(request)
+            offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
         except Refused as error:
             if error.code != Code.KEY_CHANGED or error.conflict is None or error.conflict[0] >= len(keys):
                 raise
             raise KeyChanged(keys[error.conflict[0]], error.conflict[1]) from None
+        offset = self._known.issue(log, offset, pin)
         return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE))
 
 
@@ -126,6 +139,6 @@ def _parse_page(fields: Fields) -> _Page:
     next_offset, _log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
-        offset, _append_time, _term = fields.numbers("3Q")
-        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset))
+        offset, append_time, _term = fields.numbers("3Q")
+        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
     return _Page(records, next_offset, committed_end, wire.log_pin(fields.end()))

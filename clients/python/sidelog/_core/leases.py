@@ -176,8 +176,8 @@ class GroupRequests:
         lease_ms, max_attempts, backlog, count = fields.numbers("IHQH")
         leases = []
         for _ in range(count):
-            token, offset, _, _, attempt, flags = fields.numbers("40sQQQHB")
-            record = decode_record(Fields(fields.sized("I")).sized("I"), offset)
+            token, offset, append_time, _, attempt, flags = fields.numbers("40sQQQHB")
+            record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self._log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
             leases.append(Lease(job, token, lease_ms / 1000, is_suspect))

@@ -78,6 +78,7 @@ class Protocol:
         self.is_draining = False  # the connection takes no new requests, and ends after its last response
         self._write = write
         self._open: dict[int, int] = {}  # the op of each request that has no response yet
+        self._partial: dict[int, bytearray] = {}  # the frames so far of a response that has several
         self._last_id = 0
         self._input = bytearray()
         self._has_preface = False
@@ -123,6 +124,12 @@ class Protocol:
             if len(self._input) < 4 + length:
                 return
             payload = self._take(4 + length)[12:]
+            if op == wire.LIST_LOGS == self._open.get(request_id):
+                if flags & wire.MORE:
+                    self._partial.setdefault(request_id, bytearray()).extend(payload)
+                    continue
+                earlier = self._partial.pop(request_id, b"")
+                payload = payload if status else bytes(earlier) + payload
             if flags & RESPONSE:
                 yield self._match(op, request_id, Refused(status, payload) if status else payload)
             elif op == wire.PING:

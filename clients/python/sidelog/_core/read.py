@@ -7,6 +7,7 @@ from struct import pack, unpack_from
 from typing import Callable, Iterator, Optional
 
 from .errors import Code, DamagedBatch, Error, Refused
+from .identity import KnownLogs
 from .records import BATCH_HEADER_SIZE, Record, decode_batch, has_valid_header
 from .request import LONG_POLL, Operation, Request, numbers, send
 from .routing import Router
@@ -19,12 +20,17 @@ _FROM_OFFSET, _FROM_EARLIEST, _FROM_END = range(3)
 class ReadHistory:
     """Remembers the logs that a client has read, so that old offsets are not applied to a new cluster."""
 
-    def __init__(self, router: Router):
-        self._router = router
+    def __init__(self, router: Router, known: KnownLogs):
+        self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
+        self._known.note(log, pin)
+
+    def forget(self, log: str) -> None:
+        self._pins.pop(log, None)
+        self._known.forget(log)
 
     def pin_for(self, log: str) -> bytes:
         cluster, pin = self._pins.get(log, (None, NO_EXT))
@@ -78,8 +84,9 @@ class PositionState:
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
 
-    def _open(self) -> Operation[None]:
+    def _open(self, known: KnownLogs) -> Operation[None]:
         self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
+        known.note(self.log, self.same_log)
         self.offset = yield from self._load()
 
     def _load(self) -> Operation[int | None]:

@@ -13,6 +13,7 @@ from .wire import MAX_FRAME, Fields, Text, ranged, sized, text, to_bytes
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
+_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 
 Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
 
@@ -26,9 +27,10 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers are an attribute only."""
+    """A tuple of value, key, time and offset. Its headers and append time are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
+    append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
 
     def __new__(
         cls,
@@ -45,11 +47,18 @@ class Record(_RecordFields):
         return record
 
     def _replace(self, **changes: Any) -> Record:
-        return Record(**{**self._asdict(), "headers": self.headers, **changes})
+        record = Record(**{**self._asdict(), "headers": self.headers, **changes})
+        record.append_time = self.append_time
+        return record
 
     def json(self) -> Any:
         """Returns the value parsed as JSON, or None if the record has no value."""
         return None if self.value is None else json.loads(self.value)
+
+
+def encode_json(value: object) -> bytes:
+    """Returns compact UTF-8. A lone surrogate has no UTF-8 form, so it becomes a JSON escape."""
+    return _JSON.encode(value).encode("utf-8", "backslashreplace")
 
 
 def encode(record: Record) -> bytes:
@@ -75,14 +84,16 @@ def _corrupt(why: str) -> DamagedBatch:
     return DamagedBatch(Code.CORRUPT_BATCH, why)
 
 
-def decode_record(data: bytes, offset: int) -> Record:
+def decode_record(data: bytes, offset: int, append_time: int = 0) -> Record:
     fields = Fields(data)
     flags, stamp = fields.numbers("BQ")
     key = fields.sized() if flags & KEY else None
     headers = [(fields.text(), fields.sized()) for _ in range(fields.number("H") if flags & HEADERS else 0)]
     if flags > 7 or stamp >= 2**53 or flags & NO_VALUE and fields.left:
         raise struct.error("a record is malformed")
-    return Record(None if flags & NO_VALUE else fields.take(fields.left), key, stamp, offset, headers)
+    record = Record(None if flags & NO_VALUE else data[fields.at :], key, stamp, offset, headers)
+    record.append_time = append_time
+    return record
 
 
 def has_valid_header(batch: bytes) -> bool:
@@ -93,14 +104,14 @@ def decode_batch(batch: bytes) -> list[Record]:
     """Returns the records of a batch. Raises DamagedBatch if the batch is corrupt."""
     if not has_valid_header(batch):
         raise _corrupt("its checksum is wrong")
-    first, _, body_crc, size, count, packing = unpack_from(">QQIIIH", batch, 24)
+    first, append_time, body_crc, size, count, packing = unpack_from(">QQIIIH", batch, 24)
     if (body_crc, size) != (zlib.crc32(batch[44:]), len(batch) - 72):
         raise _corrupt("its checksum is wrong")
     records: list[Record] = []
     try:
         body = Fields(unpack_body(batch[72:], packing))
         while body.left:
-            records.append(decode_record(body.sized("I"), first + len(records)))
+            records.append(decode_record(body.sized("I"), first + len(records), append_time))
     except (struct.error, zlib.error) as error:
         raise _corrupt("it is truncated or malformed") from error
     if not records or len(records) != count:

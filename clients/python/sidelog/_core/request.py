@@ -27,6 +27,7 @@ class Request(Generic[T]):
     jobs_payload: bytes | None = None  # replaces `payload` if the server has the feature JOBS
     deadline: float = float("inf")  # the caller's limit on the monotonic clock, including all retries
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
+    handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
 
 

@@ -6,6 +6,8 @@ import enum
 import json
 from typing import Any, NamedTuple
 
+from .records import encode_json
+
 _REASON_LENGTH_MAX = 200
 
 
@@ -35,9 +37,7 @@ def encode_result(value: object, size_max: int | None) -> Result | None:
         if isinstance(value, (bytes, bytearray, memoryview)):
             result = Result(ResultKind.BYTES, bytes(value))
         else:
-            result = Result(
-                ResultKind.JSON, json.dumps(value, separators=(",", ":"), allow_nan=False).encode()
-            )
+            result = Result(ResultKind.JSON, encode_json(value))
     except Exception as error:
         return missing_result(f"the result is not JSON: {error}")
     if len(result.data) > size_max:

@@ -96,7 +96,7 @@ class RetryPolicy:
         request = self._request
         self.failing_since = min(self.failing_since, now)
         error.outcome_unknown |= request.was_in_doubt
-        if error.outcome_unknown and not request.is_repeatable:
+        if (error.outcome_unknown and not request.is_repeatable) or error.code == request.handled_code:
             return None
         delay = error.retry_after or random.uniform(0, self._backoff)
         deadline = min(self.failing_since, self._began_at + request.wait) + self._patience

@@ -1,21 +1,25 @@
-"""Reads the state, outcome and result of a job, waits for its outcome, and cancels it."""
+"""Reads the state, outcome and result of jobs, and changes single jobs."""
 
 from __future__ import annotations
 
+import enum
 from dataclasses import dataclass, replace
 from datetime import datetime
 from struct import pack
-from typing import Any, Callable
+from typing import Any, Literal, NamedTuple
 
 from . import wire
 from .errors import Code, Error, Refused, TimedOut
-from .request import Operation, Request, send
+from .identity import KnownLogs, send_pinned
+from .request import Operation, Request
 from .results import Result, ResultKind, decode_result
 from .wire import NO_EXT, NONE, U64_MAX, Feature, Fields, datetime_of, ranged, text
 
 RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
-_CANCEL = 2
-_WAIT_MAX = 5.0  # seconds that the server holds one request
+ListedState = Literal["waiting", "held", "delayed", "dying", "dead"]
+_LISTED_STATES = {"waiting": 1, "held": 2, "delayed": 3, "dying": 4, "dead": 5}
+_PAGE_SIZE = 1000
+_TLV_COMPLETION = 0x10
 _STATES = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
 _OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
 _RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
@@ -31,7 +35,7 @@ class JobStatus:
 
     offset: int
     state: str  # not-reached, waiting, held, delayed, dying, dead or finished
-    attempts: int
+    attempts: int  # for a finished job, 0 means unknown
     error: str  # of the last failed attempt
     worker: str | None  # the worker that holds the job
     held_since: datetime | None
@@ -42,6 +46,9 @@ class JobStatus:
     result: Any = None  # what the handler returned
     result_state: str | None = None  # present, empty, missing or forbidden; None if no result is kept
     result_error: str | None = None  # why the result is missing
+    # The start and the end of the attempt that succeeded. Only a group that keeps results knows them.
+    claimed_at: datetime | None = None
+    settled_at: datetime | None = None
 
 
 class NoResult(Error):
@@ -52,29 +59,62 @@ class NoResult(Error):
         self.status = status
 
 
-def describe_job(log: str, group: str, offset: int) -> Operation[JobStatus]:
-    job = _encode_job(log, group, offset)
+class JobAction(enum.IntEnum):
+    RUN = 1
+    CANCEL = 2
+    RETRY = 3
+    DISCARD = 4
+
+
+class JobTarget(NamedTuple):
+    """Identifies a job in requests."""
+
+    log: str
+    head: bytes
+    pin: bytes
+
+
+def job_target(known: KnownLogs, log: str, group: str, offset: int) -> JobTarget:
+    if offset is None:
+        raise ValueError(
+            "offset must be a whole number, not None; describe_scheduled has a delayed job's offset"
+        )
+    head = text(log) + text(group) + pack(">QQ", ranged("offset", offset, 0, U64_MAX), NONE)
+    return JobTarget(log, head, known.pin_for(log, offset))
+
+
+def describe_job(job: JobTarget) -> Operation[JobStatus]:
     try:
-        return (yield from send(_status_request(job, 0)))
+        return (yield from send_pinned(status_request(job, 0)))
     except Refused as error:
         if error.code != Code.UNSUPPORTED_FEATURE:
             raise
-    return (yield from send(Request(wire.DESCRIBE_JOB, job + NO_EXT, _parse_description, Feature.JOBS)))
+    request = Request(wire.DESCRIBE_JOB, job.head + job.pin, _parse_description, Feature.JOBS)
+    return (yield from send_pinned(request))
 
 
-def wait_for_job(log: str, group: str, offset: int, time_left: Callable[[], float]) -> Operation[JobStatus]:
-    job = _encode_job(log, group, offset)
-    while True:
-        status = yield from send(_status_request(job, max(0, min(time_left(), _WAIT_MAX))))
-        if status.outcome is not None or time_left() <= 0:
-            return status
+def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Operation[list[JobStatus]]:
+    def parse(fields: Fields) -> tuple[list[JobStatus], int]:
+        return [_with_outcome(_parse_job(fields)) for _ in range(fields.number("H"))], fields.number("Q")
+
+    if state not in _LISTED_STATES:
+        raise ValueError(f"state must be one of {', '.join(_LISTED_STATES)}, not {state!r}")
+    jobs: list[JobStatus] = []
+    count_max, cursor = wire.count_limit(limit), 0
+    while cursor != NONE and len(jobs) < count_max:
+        query = pack(">BQH", _LISTED_STATES[state], cursor, min(count_max - len(jobs), _PAGE_SIZE))
+        page, cursor = yield Request(
+            wire.LIST_JOBS, text(log) + text(group) + query + NO_EXT, parse, Feature.JOBS
+        )
+        jobs += page
+    return jobs
 
 
-def job_result(log: str, group: str, offset: int, time_left: Callable[[], float]) -> Operation[Any]:
-    status = yield from wait_for_job(log, group, offset, time_left)
+def result_in(status: JobStatus) -> Any:
+    """Returns the result at the end of a wait, or raises the reason why there is none."""
     if status.outcome is None:
         raise TimedOut(
-            Code.TIMED_OUT, f"job {offset} has not ended in time; its state is {status.state}", True
+            Code.TIMED_OUT, f"job {status.offset} has not ended in time; its state is {status.state}", True
         )
     if status.outcome != "done":
         cause = f"; its last error was {status.error}" if status.error else ""
@@ -86,17 +126,14 @@ def job_result(log: str, group: str, offset: int, time_left: Callable[[], float]
     return status.result
 
 
-def cancel_job(log: str, group: str, offset: int) -> Operation[None]:
-    payload = _encode_job(log, group, offset) + pack(">B", _CANCEL) + NO_EXT
-    yield Request(wire.CHANGE_JOB, payload, Fields.end, Feature.JOBS)
+def change_job(job: JobTarget, action: JobAction) -> Operation[None]:
+    request = Request(wire.CHANGE_JOB, job.head + pack(">B", action) + job.pin, Fields.end, Feature.JOBS)
+    request.is_repeatable = action == JobAction.CANCEL  # the other actions could apply to a later attempt
+    yield from send_pinned(request)
 
 
-def _encode_job(log: str, group: str, offset: int) -> bytes:
-    return text(log) + text(group) + pack(">QQ", ranged("offset", offset, 0, U64_MAX), NONE)
-
-
-def _status_request(job: bytes, wait: float) -> Request[JobStatus]:
-    payload = job + pack(">I", wire.milliseconds("wait", wait, 1)) + NO_EXT
+def status_request(job: JobTarget, wait: float) -> Request[JobStatus]:
+    payload = job.head + pack(">I", wire.milliseconds("wait", wait, 1)) + job.pin
     return Request(wire.JOB_STATUS, payload, _parse_status, Feature.JOBS | Feature.OUTCOMES, wait)
 
 
@@ -114,16 +151,23 @@ def _parse_job(fields: Fields) -> JobStatus:
 
 def _parse_description(fields: Fields) -> JobStatus:
     job, _ = _parse_job(fields), fields.end()
+    return _with_outcome(job)
+
+
+def _with_outcome(job: JobStatus) -> JobStatus:
     return replace(job, outcome={"dead": "dead", "finished": "unknown"}.get(job.state))
 
 
 def _parse_status(fields: Fields) -> JobStatus:
     job, outcome = _parse_job(fields), fields.number("B")
-    result, _ = Result(fields.number("B"), fields.sized("I")), fields.end()
+    result, ext = Result(fields.number("B"), fields.sized("I")), fields.end()
+    _attempts, claimed_ms, settled_ms = Fields(ext.get(_TLV_COMPLETION, bytes(18))).numbers("HQQ")
     return replace(
         job,
         outcome=_OUTCOMES.get(outcome, "unknown"),
         result=decode_result(result),
         result_state=_RESULT_STATES.get(result.kind, "missing"),
         result_error=result.data.decode(errors="replace") if result.kind == ResultKind.MISSING else None,
+        claimed_at=datetime_of(claimed_ms) if claimed_ms else None,
+        settled_at=datetime_of(settled_ms) if settled_ms else None,
     )

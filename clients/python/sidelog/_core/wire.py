@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import enum
+import functools
 import math
 import struct
 from datetime import datetime, timedelta, timezone
 from struct import pack
-from typing import Any, Union
+from typing import Any, Collection, Iterable, Union
 
 HELLO, AUTH, PING, GOAWAY, CANCEL, CREATE_LOG = 0x01, 0x02, 0x03, 0x04, 0x05, 0x11
 PRODUCE, INIT_PRODUCER, SCHEDULE, CANCEL_SCHEDULED, APPEND_ONCE = 0x20, 0x21, 0x24, 0x25, 0x28
@@ -18,8 +19,13 @@ DESCRIBE_LOG, JOB_STATUS, COMPLETE = 0x13, 0x47, 0x48
 CANCEL_SCHEDULED_KEY, DESCRIBE_SCHEDULED = 0x27, 0x3A
 SET_CRON, DELETE_CRON, RUN_CRON, LIST_CRONS = 0x19, 0x1A, 0x1B, 0x1C
 APPEND_IF, SET_KEY_INDEX, DESCRIBE_KEY_INDEX, FETCH_KEY = 0x2A, 0x2B, 0x2C, 0x39
+DELETE_LOG, LIST_LOGS, TRIM, ALTER_LOG = 0x12, 0x14, 0x15, 0x16
+SET_KEY_WINDOW, SET_BUDGET, DESCRIBE_BUDGET = 0x29, 0x2D, 0x2E
+RUN_SCHEDULED, LIST_SCHEDULED = 0x26, 0x38
+DELETE_GROUP, INSPECT_GROUPS, PURGE_GROUP = 0x41, 0x52, 0x53
+RETRY_DEAD, LIST_JOBS, DISCARD_DEAD = 0x46, 0x54, 0x57
 RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's class
-RESPONSE = 1
+RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
 NONE, NO_EXT = 2**64 - 1, b"\0\0"
 U64_MAX = 2**53 - 1  # the protocol's limit for every u64 except NONE
@@ -42,6 +48,13 @@ class Feature(enum.IntFlag):
     CRON = 64
     OUTCOMES = 128
     SCHEDULE_IDS = 256
+    BUDGET = 512
+    APPEND_ID_CHECK = 1024
+
+
+@functools.lru_cache(maxsize=None)
+def _codec_of(layout: str) -> struct.Struct:
+    return struct.Struct(f">{layout}")
 
 
 class Fields:
@@ -51,16 +64,18 @@ class Fields:
         self.data, self.at = data, 0
 
     def numbers(self, layout: str) -> tuple[Any, ...]:
-        return struct.unpack(f">{layout}", self.take(struct.calcsize(f">{layout}")))
+        codec = _codec_of(layout)
+        return codec.unpack(self.take(codec.size))
 
     def number(self, layout: str) -> int:
         return int(self.numbers(layout)[0])
 
     def take(self, size: int) -> bytes:
-        if size > self.left:
+        start, end = self.at, self.at + size
+        if end > len(self.data):
             raise struct.error("it is too short")
-        self.at += size
-        return self.data[self.at - size : self.at]
+        self.at = end
+        return self.data[start:end]
 
     @property
     def left(self) -> int:
@@ -109,6 +124,22 @@ def ranged(what: str, number: int, lowest: int, highest: int) -> int:
     if not isinstance(number, int) or not lowest <= number <= highest:
         raise ValueError(f"{what} must be a whole number from {lowest:,} to {highest:,}, not {number!r}")
     return number
+
+
+def count_limit(limit: int | None) -> int:
+    return U64_MAX if limit is None else ranged("limit", limit, 1, U64_MAX)
+
+
+def check_names(kind: str, given: Iterable[str], expected: Collection[str]) -> None:
+    for name in given:
+        if name not in expected:
+            raise TypeError(f"{name!r} is not a {kind} setting; expected {', '.join(expected)}")
+
+
+def unix_ms_of(what: str, moment: datetime | None) -> int:
+    if not isinstance(moment, datetime) or moment.utcoffset() is None:
+        raise ValueError(f"{what} must be a datetime with a time zone, such as datetime.now(timezone.utc)")
+    return max(0, math.ceil(moment.timestamp() * 1000))
 
 
 def milliseconds(what: str, duration: Duration, days_max: float) -> int:

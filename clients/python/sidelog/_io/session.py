@@ -13,6 +13,7 @@ from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
 from .connection import Connection
 from .dialer import Dialer
+from .waits import JobWaits
 
 
 def deadline_after(timeout: Duration | None) -> float:
@@ -38,6 +39,13 @@ class Session:
         self._connections: list[Connection] = []  # the last is the current one, and the others are draining
         self._dialing: asyncio.Task[Connection | Error] | None = None
         self._closings = 0
+        self._waits: JobWaits | None = None
+
+    @property
+    def waits(self) -> JobWaits:
+        if self._waits is None:
+            self._waits = JobWaits(self.call)
+        return self._waits
 
     async def call(self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
@@ -102,6 +110,9 @@ class Session:
     def close(self) -> None:
         """Fails the requests in flight. A later request opens a new connection."""
         self._closings += 1
+        if self._waits is not None:
+            self._waits.close()
+            self._waits = None
         if self._dialing is not None:
             self._dialing.cancel()
             self._dialing = None

@@ -1,0 +1,71 @@
+"""Offsets and ids after their log was replaced, and repeated requests."""
+
+import json
+import pickle
+
+import pytest
+
+import sidelog
+
+
+def replace(log):
+    with sidelog.connect() as other:
+        other.ask(0x12, sidelog.text(log) + sidelog.NO_EXT)
+        other.create_log(log)
+        other.ensure_group(log, "g")
+        other.cancel_job(log, "g", other.append(log, "another job").offset)
+
+
+@pytest.mark.parametrize("call", ["describe_job", "wait_for_job", "job_result", "cancel_job", "retry_job"])
+def test_an_old_offset_does_not_name_a_job_of_the_new_log(log, call):
+    with sidelog.connect() as client:
+        offset = client.append(log, "job").offset
+        assert type(offset) is int
+        replace(log)
+        client.append(log, "a later job")
+        with pytest.raises(sidelog.Refused, match="LOG_CHANGED: .*forget"):
+            getattr(client, call)(log, "g", offset)
+        client.forget(log)
+        assert client.describe_job(log, "g", offset).outcome == "canceled"
+
+
+@pytest.mark.parametrize("call", ["describe_scheduled", "cancel_scheduled", "run_scheduled", "trim_log"])
+def test_an_old_id_is_refused(client, log, call):
+    scheduled_id = client.append(log, "job", after=3600).scheduled_id
+    replace(log)
+    with pytest.raises(sidelog.Refused, match="LOG_CHANGED"):
+        getattr(client, call)(log, scheduled_id)
+
+
+def test_receipts_from_the_new_log_work_without_forget(client, log):
+    replace(log)
+    client.set_cron(log, "yearly", "@yearly")
+    receipt = pickle.loads(pickle.dumps(client.append(log, "job")))
+    offsets = [
+        receipt.offset,
+        client.append(log, "job", idempotency_key="k").offset,
+        client.run_cron(log, "yearly"),
+    ]
+    assert json.dumps(offsets) == "[1, 2, 3]"
+    assert [client.describe_job(log, "g", offset).outcome for offset in offsets] == [None] * 3
+    assert client.cancel_scheduled(log, client.append(log, "job", after=3600).scheduled_id)
+
+
+@pytest.mark.parametrize("after", [None, 3600])
+def test_trace_headers_do_not_count_in_the_fingerprint(client, log, after):
+    def is_duplicate(**headers):
+        return client.append(log, "tea", headers=headers, after=after, idempotency_key="k").duplicate
+
+    assert not is_duplicate(shop="a", traceparent="1")
+    assert is_duplicate(TraceParent="2", shop="a", baggage="x")
+    assert is_duplicate(shop="a")
+    with pytest.raises(sidelog.Refused, match="IDEMPOTENCY_KEY_REUSED"):
+        is_duplicate(shop="b", traceparent="1")
+
+
+@pytest.mark.parametrize("headers", [{}, {"traceparent": "1"}])
+def test_a_request_of_the_previous_library_is_recognized(client, log, headers, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr("sidelog._core.append.untraced_fingerprint", lambda *_: sidelog.NO_EXT)
+        client.append(log, '["th\\u00e9"]', headers=headers, idempotency_key="k")
+    assert client.append(log, ["thé"], headers=headers, idempotency_key="k").duplicate
