@@ -14,6 +14,7 @@ import { answer, API_PATH, refuse, STREAM_PATH } from './answer.ts';
 import { Budget, oldSpaceSize } from './budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
+import { Encodings } from './encodings.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
@@ -44,11 +45,13 @@ export class Api {
 
   constructor(ports: ApiPorts) {
     this.spool = new SpoolWatch(ports.forwards?.configured ?? [], ports.logger);
+    const outgoing = new Budget(4 * ports.maxBatch, OUTGOING_SIZE_MAX, ports.memoryBudget);
     this.#shared = {
       ports,
       spool: this.spool,
       incoming: new Budget(4 * ports.maxBatch, INCOMING_SIZE_MAX, ports.memoryBudget),
-      outgoing: new Budget(4 * ports.maxBatch, OUTGOING_SIZE_MAX, ports.memoryBudget),
+      outgoing,
+      encodings: new Encodings(outgoing),
       waiting: 0,
       waitingMax: Math.floor(this.#callsMax * WAITING_SHARE),
     };

@@ -4,19 +4,20 @@ import type { Socket } from 'node:net';
 import type { ForwardControl } from '../features/forwards/control.ts';
 import type { MemoryBudget } from '../node/memory-budget.ts';
 import type { Logger } from '../text/logger.ts';
+import { isTls } from '../tls/node-tls.ts';
 import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
 import type { Logs, LogService, ReadResult } from '../wire/session/logs.ts';
 import type { Admission, Identity } from '../wire/session/ports.ts';
-import { answer } from './answer.ts';
+import { answer, beginAnswer } from './answer.ts';
 import { readBody, TOO_MUCH_AT_ONCE } from './body.ts';
 import type { Receiver } from './body.ts';
 import type { Budget } from './budget.ts';
-import { scan, weightOf } from './chunk.ts';
-import type { Chunk, ScannedRecord } from './chunk.ts';
+import type { Encoded, Encoder, Encodings } from './encodings.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, notNow, quoted, unauthorized } from './http-error.ts';
 import type { Headers } from './http-error.ts';
 import type { SqsFront } from './sqs/port.ts';
+import { sizeOfParts, writeParts } from './write-parts.ts';
 
 export interface ApiPorts {
   readonly service: LogService;
@@ -50,6 +51,7 @@ export interface Shared {
   readonly incoming: Budget;
   /** The budget for responses that their clients have not read yet. */
   readonly outgoing: Budget;
+  readonly encodings: Encodings;
   /** The number of requests that are waiting for records, and its limit. */
   waiting: number;
   readonly waitingMax: number;
@@ -62,6 +64,7 @@ export type Methods = Readonly<Record<string, (call: Call) => Promise<void> | vo
 const RECORD_OVERHEAD_SIZE = 64;
 /** The minimum rate at which a client must read a large response: 8 KB per second. */
 const ANSWER_BYTES_PER_MS = 8;
+const TOO_MUCH_TO_SEND = 'the server is sending too much at once: try again';
 const NO_QUERY = new URLSearchParams();
 
 export class Call implements Receiver {
@@ -78,6 +81,7 @@ export class Call implements Receiver {
   readonly #shared: Shared;
   #held = 0;
   #isWaiting = false;
+  #encoded: Encoded | null = null;
 
   constructor(
     shared: Shared,
@@ -163,27 +167,24 @@ export class Call implements Receiver {
     if (refusal !== undefined) throw unauthorized(refusal.message, refusal.code);
   }
 
-  /** Visits the records of a read, or resolves with null if the outgoing budget is exhausted. */
-  async scanIfRoom(
-    read: ReadResult,
-    countMax: number,
-    visit: (record: ScannedRecord) => void,
-  ): Promise<Chunk | null> {
-    const { outgoing } = this.#shared;
-    const weight = weightOf(read);
-    if (!outgoing.take(weight)) return null;
-    try {
-      return await scan(read, countMax, visit);
-    } finally {
-      outgoing.release(weight);
-    }
+  /** Encodes the records of a read, or resolves with null if the outgoing budget is exhausted. */
+  encodeIfRoom(read: ReadResult, encoder: Encoder): Promise<Encoded | null> {
+    return this.#shared.encodings.acquire(read, encoder);
   }
 
-  /** Like `scanIfRoom`, but rejects with HttpError 503 if there is no room. */
-  async scan(read: ReadResult, countMax: number, visit: (record: ScannedRecord) => void): Promise<Chunk> {
-    const chunk = await this.scanIfRoom(read, countMax, visit);
-    if (chunk === null) throw notNow('the server is sending too much at once: try again');
-    return chunk;
+  /**
+   * Encodes the records of the request's only read, and releases them when the request ends. Rejects with
+   * HttpError 503 if there is no room.
+   */
+  async encode(read: ReadResult, encoder: Encoder): Promise<Omit<Encoded, 'release'>> {
+    this.#encoded = await this.encodeIfRoom(read, encoder);
+    if (this.#encoded === null) throw notNow(TOO_MUCH_TO_SEND);
+    return this.#encoded;
+  }
+
+  /** Call this before building a response of about `size` bytes. Throws HttpError 503. */
+  requireRoomToSend(size: number): void {
+    if (!this.hasRoomToSend(size)) throw notNow(TOO_MUCH_TO_SEND);
   }
 
   /** Whether the outgoing budget has room for a response of this size. */
@@ -194,27 +195,41 @@ export class Call implements Receiver {
     return hasRoom;
   }
 
-  /**
-   * Charges response bytes to the outgoing budget and gives the client time to read them. Returns a function
-   * that releases the bytes.
-   */
-  sending(size: number): () => void {
-    const { outgoing } = this.#shared;
-    outgoing.add(size);
-    this.ports.allow(this.request.socket, size / ANSWER_BYTES_PER_MS);
-    return () => outgoing.release(size);
+  /** Writes bytes that are already charged to the budget, and gives the client time to read them. */
+  write(parts: readonly Buffer[], isLast = false): Promise<void> {
+    this.ports.allow(this.request.socket, sizeOfParts(parts) / ANSWER_BYTES_PER_MS);
+    return writeParts(this.response, parts, isLast);
   }
 
-  /** Sends a 200 response with records. */
+  /** Sends a 200 response whose records come from `encode`. */
+  answerEncoded(headers: Headers, parts: readonly Buffer[]): void {
+    const { response } = this;
+    if (response.destroyed || response.headersSent) return;
+    headers['Content-Length'] = String(sizeOfParts(parts));
+    beginAnswer(response, 200, headers);
+    // The response takes over the encoding, so that a slow reader does not count as a request in progress.
+    response.once('close', this.#encoded!.release);
+    this.#encoded = null;
+    void this.write(parts, true);
+  }
+
+  /** Sends a 200 response with records, and charges it to the outgoing budget until it has been sent. */
   answerRecords(headers: Headers, body: Buffer): void {
     if (this.response.destroyed) return;
-    this.response.once('close', this.sending(body.length));
+    const { outgoing } = this.#shared;
+    // TLS keeps an encrypted copy.
+    const size = body.length * (isTls(this.request.socket) ? 2 : 1);
+    outgoing.add(size);
+    this.response.once('close', () => outgoing.release(size));
+    this.ports.allow(this.request.socket, body.length / ANSWER_BYTES_PER_MS);
     answer(this.response, 200, headers, body);
   }
 
   /** Releases the request's resources. Call it once, when the handler is done. */
   end(): void {
     this.logs.end();
+    this.#encoded?.release();
+    this.#encoded = null;
     this.#shared.incoming.release(this.#held);
     if (this.#isWaiting) this.#shared.waiting--;
   }

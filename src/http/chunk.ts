@@ -63,7 +63,7 @@ export async function scan(
   countMax: number,
   visit: (record: ScannedRecord) => void,
 ): Promise<Chunk> {
-  const { startOffset, logStart, committedEnd } = read;
+  const { startOffset } = read;
   const record = new ScannedRecord();
   let nextOffset = startOffset;
   let size = 0;
@@ -96,6 +96,12 @@ export async function scan(
     // Serve the records before the error. The next read will report it.
     if (!(failure instanceof ProtocolError) || nextOffset === startOffset) throw failure;
   }
+  return chunkOf(read, nextOffset);
+}
+
+/** Describes the part of a read that ends before `nextOffset`. */
+export function chunkOf(read: ReadResult, nextOffset: number): Chunk {
+  const { startOffset, logStart, committedEnd } = read;
   const isAtEnd = nextOffset >= committedEnd;
   const closed = isAtEnd && read.closed;
   const upToDate = closed || (isAtEnd && read.isConfirmed);

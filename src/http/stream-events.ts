@@ -3,17 +3,16 @@
 // Invariants: the response headers are written after the first read, so an error gets its proper status. The
 // id of every event is the offset that follows it, so a browser that reconnects sees no gaps or duplicates.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Writer } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { From } from '../wire/ops.ts';
 import type { LogState, ReadStart } from '../wire/session/logs.ts';
 import { answer, beginAnswer } from './answer.ts';
-import { NO_BODY } from './body.ts';
 import type { Call } from './call.ts';
 import type { Chunk } from './chunk.ts';
 import { HttpError, httpErrorOf } from './http-error.ts';
 import type { Headers } from './http-error.ts';
-import { dataEvent, formatOf } from './stream-format.ts';
+import { eventEncoder } from './stream-encoders.ts';
+import { formatOf } from './stream-format.ts';
 import { formatOffset, nextCursor } from './stream-offset.ts';
 import { findStart, offsetAsked, readStream } from './stream-read.ts';
 
@@ -91,28 +90,23 @@ async function sendNext(
   waitMs: number,
   wasUpToDate: boolean,
 ): Promise<Chunk | null> {
-  const read = await readStream(call, state, start, waitMs);
-  call.identifyAgain();
-  const format = formatOf(state.contentType);
-  const values = new Writer();
-  const chunk = await call.scanIfRoom(read, Infinity, (record) =>
-    format.add(values, record.value() ?? NO_BODY),
-  );
-  if (chunk === null) return null;
-  if (!call.response.headersSent) beginEvents(call, format.base64);
-  const offset = formatOffset(state.logUid, chunk.nextOffset);
-  const control = Buffer.from(controlEvent(call, offset, chunk));
-  if (chunk.nextOffset > chunk.startOffset) {
-    const body = format.finish(values);
-    await send(call, [
-      dataEvent(format.base64 ? Buffer.from(body.toString('base64')) : body, offset),
-      control,
-    ]);
-  } else {
+  const encoded = await readStream(call, state, start, waitMs).then((read) => {
+    call.identifyAgain();
+    return call.encodeIfRoom(read, eventEncoder(state));
+  });
+  if (encoded === null) return null;
+  try {
+    const { chunk, bytes } = encoded;
+    if (!call.response.headersSent) beginEvents(call, formatOf(state.contentType).base64);
+    const control = Buffer.from(controlEvent(call, formatOffset(state.logUid, chunk.nextOffset), chunk));
     const hasNews = waitMs === 0 || chunk.closed || chunk.upToDate !== wasUpToDate;
-    await send(call, [hasNews ? control : HEARTBEAT]);
+    await call.write(
+      chunk.nextOffset > chunk.startOffset ? [bytes, control] : [hasNews ? control : HEARTBEAT],
+    );
+    return chunk;
+  } finally {
+    encoded.release();
   }
-  return chunk;
 }
 
 function controlEvent({ query, ports }: Call, offset: string, { upToDate, closed }: Chunk): string {
@@ -123,22 +117,6 @@ function controlEvent({ query, ports }: Call, offset: string, { upToDate, closed
     ...(upToDate ? { upToDate } : {}),
   };
   return `event: control\ndata:${JSON.stringify(control)}\nid: ${offset}${closed ? CLOSED_SUFFIX : ''}\n\n`;
-}
-
-/** Writes the events. Resolves when the client can accept more data or has disconnected. */
-async function send(call: Call, events: readonly Buffer[]): Promise<void> {
-  const { response } = call;
-  const bytes = Buffer.concat(events);
-  if (response.write(bytes) || response.destroyed) return;
-  const release = call.sending(bytes.length);
-  await new Promise<void>((resolve) => {
-    const done = (): void => {
-      response.off('drain', done).off('close', done);
-      resolve();
-    };
-    response.on('drain', done).on('close', done);
-  });
-  release();
 }
 
 function beginEvents({ response }: Call, isBase64: boolean): void {

@@ -2,16 +2,15 @@
 // also the simple interface for curl.
 import type { IncomingMessage } from 'node:http';
 import { isTls } from '../tls/node-tls.ts';
-import { Writer } from '../wire/bytes.ts';
 import type { LogRef } from '../wire/session/logs.ts';
 import { hasDueHeader, refuseDueTime } from './schedules/add.ts';
 import { answer, answerJson } from './answer.ts';
-import { NO_BODY } from './body.ts';
 import type { Call, Methods } from './call.ts';
 import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
 import { HttpError } from './http-error.ts';
 import type { Headers } from './http-error.ts';
 import { bufferChangeOf, describeBuffer } from './stream-buffer.ts';
+import { bodyEncoder } from './stream-encoders.ts';
 import { sendEvents } from './stream-events.ts';
 import { formatOf } from './stream-format.ts';
 import { propertyHeaders } from './stream-headers.ts';
@@ -61,9 +60,7 @@ async function get(call: Call): Promise<void> {
   const { state, start } = await findStart(call, wanted);
   const read = await readStream(call, state, start, live === null ? 0 : LONG_POLL_MS);
   if (live !== null) call.identifyAgain();
-  const format = formatOf(state.contentType);
-  const body = new Writer();
-  const chunk = await call.scan(read, Infinity, (record) => format.add(body, record.value() ?? NO_BODY));
+  const { chunk, bytes } = await call.encode(read, bodyEncoder(state));
   const headers: Headers = { 'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset) };
   if (chunk.upToDate) headers['Stream-Up-To-Date'] = 'true';
   if (chunk.closed) headers['Stream-Closed'] = 'true';
@@ -79,8 +76,8 @@ async function get(call: Call): Promise<void> {
     if (isCertain && isUnchanged(request.headers, (sent) => sent === tag))
       return answer(response, 304, headers);
   }
-  headers['Content-Type'] = format.type;
-  call.answerRecords(headers, format.finish(body));
+  headers['Content-Type'] = formatOf(state.contentType).type;
+  call.answerEncoded(headers, [bytes]);
 }
 
 async function head({ request, response, logs, log }: Call): Promise<void> {

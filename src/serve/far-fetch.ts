@@ -23,6 +23,12 @@ const SMALL_SIZE = 32 * 1024;
 
 type Found = FetchResponse & { readonly closed?: number };
 
+/**
+ * The requests of the FETCHes that one append has woken. Equal FETCHes of one identity share a request, so the
+ * records cross the network once. A later FETCH must not join them, because it could miss a later append.
+ */
+type SharedRequests = Map<string, Promise<Found>>;
+
 const layoutOf = (op: Op) => (op === Op.FETCH ? fetchResponse : fetchStreamResponse);
 
 /** `op` is FETCH or FETCH_STREAM. Rejects with ProtocolError. */
@@ -104,16 +110,23 @@ export class FarFetch implements Fetching, Waiting {
   }
 
   /** They take turns like reads from disk, 8 large ones or 128 small ones at once: their answers share a connection with acks. */
-  advance(): void {
+  advance(shared?: SharedRequests): void {
     this.#stopWaiting();
     if (this.#isDone) return;
-    if (this.#client.mayRead) this.#client.whileBusy(this.#ask(), () => {}, this.#request.maxBytes > SMALL_SIZE ? 1 / 4 : 1 / 64);
+    if (this.#client.mayRead) this.#client.whileBusy(this.#ask(shared), () => {}, this.#request.maxBytes > SMALL_SIZE ? 1 / 4 : 1 / 64);
     else this.#client.postpone(this);
   }
 
-  #ask(): Promise<void> {
+  #ask(shared?: SharedRequests): Promise<void> {
+    const key = shared === undefined ? '' : JSON.stringify([this.#client.session.identity, this.#request]);
+    const fetching = shared?.get(key) ?? this.#fetch();
+    shared?.set(key, fetching);
+    return fetching.then((found) => this.#take(found), (error: ProtocolError) => this.#refused(error));
+  }
+
+  #fetch(): Promise<Found> {
     const errand = new Errand(this.#service, this.#client.session.identity);
-    return fetchBy(errand, this.#op, this.#request).then((found) => this.#take(found), (error: ProtocolError) => this.#refused(error)).then(() => errand.end());
+    return fetchBy(errand, this.#op, this.#request).finally(() => errand.end());
   }
 
   #take(found: Found): void {
@@ -150,7 +163,8 @@ export class FarFetch implements Fetching, Waiting {
     watches.set(key, watch);
     void watch.run(this.#op, this.#request, end).then(() => {
       watches.delete(key);
-      for (const fetch of watch.fetches) fetch.advance();
+      const shared: SharedRequests = new Map();
+      for (const fetch of watch.fetches) fetch.advance(shared);
     });
   }
 

@@ -17,6 +17,7 @@ import { BadRunError } from './run-format.ts';
 /** The limits of one read-ahead. */
 const READ_AHEAD_BATCHES = 16;
 const READ_AHEAD_BYTES = 256 * 1024;
+const LARGE_BATCH_SIZE = 32 * 1024;
 
 /** The index no longer covers the range, because it was closed or is being rebuilt. Wait, then search again. */
 export class IndexNotReadyError extends Error {
@@ -146,6 +147,9 @@ export class KeySearch {
     const turn = gate.enter();
     if (turn !== null) await turn;
     try {
+      // Cached batches need no I/O. Without this pause, hundreds of waiting readers would copy a large record
+      // in one turn, before any of their responses is sent and freed.
+      if (turn !== null && size > LARGE_BATCH_SIZE) await replica.context.yieldTurn();
       return await reader.batchWith(offset, position, size);
     } finally {
       gate.leave();

@@ -10,7 +10,6 @@ import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import type { Field } from '../fields.ts';
 import { LOG_UID, queryOf, text, whole } from '../fields.ts';
-import { notNow } from '../http-error.ts';
 import { formatJsonRecord } from '../record-json.ts';
 import { READ_QUERY } from '../logs/record-routes.ts';
 import { groupOf, refuseOptionsInBody } from './group-routes.ts';
@@ -68,7 +67,7 @@ async function claim(call: Call): Promise<void> {
     // Check the memory budget for responses against the records' stored size. The JSON of a single record can
     // exceed the whole budget, so by that size the record could never be claimed.
     const size = records.reduce((sum, { record }) => sum + record.length, 0);
-    if (!call.hasRoomToSend(size)) throw notNow('the server is sending too much at once: try again');
+    call.requireRoomToSend(size);
     const body = `{"records":[${records.map(jsonOfClaimed).join(',')}],${JSON.stringify(facts).slice(1)}\n`;
     isSent = !call.response.destroyed && !call.response.headersSent;
     call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(body));

@@ -9,7 +9,7 @@ import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { answer, answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { LOG_UID, oneOf, queryOf, type Values, whole } from '../fields.ts';
-import { HttpError, notNow, quoted } from '../http-error.ts';
+import { HttpError, quoted } from '../http-error.ts';
 import { READ_QUERY } from '../logs/record-routes.ts';
 import { groupOf, refuseOptionsInBody } from './group-routes.ts';
 
@@ -70,8 +70,7 @@ async function get(call: Call): Promise<void> {
     leftMs: () => (logs.draining ? 0 : untilMs - performance.now()),
   });
   if (wait > 0) call.identifyAgain();
-  if (!call.hasRoomToSend(status.result.length))
-    throw notNow('the server is sending too much at once: try again');
+  call.requireRoomToSend(status.result.length);
   call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(`${statusJson(status)}\n`));
 }
 

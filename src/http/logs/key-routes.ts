@@ -32,6 +32,7 @@ export async function readByKey(call: Call, query: ReadQuery): Promise<void> {
   const page = await call.logs.invoke(FETCH_KEY, request).catch((error: unknown) => {
     throw rangeError(error, from, 'from=earliest');
   });
+  call.requireRoomToSend(page.records.reduce((size, { record }) => size + record.length, 0));
   const body = new Writer();
   const scanned = new ScannedRecord();
   writeAscii(body, '{"records":[');

@@ -2,7 +2,6 @@
 import { readJson } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
 import { parseQueryTime } from '../../text/units.ts';
-import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
@@ -15,6 +14,7 @@ import { checkName } from '../call.ts';
 import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { refuseConditions } from '../conditions.ts';
+import type { Encoder } from '../encodings.ts';
 import { LOG_UID, oneOf, queryOf, text, whole } from '../fields.ts';
 import { HttpError, quoted } from '../http-error.ts';
 import { itemsOf, jsonOf } from '../json-body.ts';
@@ -32,6 +32,7 @@ import { CONDITION_QUERY, KEY_READ_QUERY } from './key-fields.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 import { secondsField, TIME_PATTERN } from '../time-fields.ts';
 
+const RECORDS_START = Buffer.from('{"records":[');
 const LIMIT_DEFAULT = 1000;
 const WAIT_MS_MAX = 60_000;
 /** The maximum number of headers in one record. Each uses far more heap than its few bytes of JSON. */
@@ -101,23 +102,34 @@ async function read(call: Call): Promise<void> {
   // The offset is past this node's end of the log, but this node may lag, so confirm with the leader.
   if (from.from === From.OFFSET && from.value! > state.nextOffset)
     state = await call.logs.confirmedState(state);
-  const found = await call.logs
-    .read(state, from, { maxBytes: CHUNK_SIZE, waitMs })
-    .catch((error: unknown) => {
+  // The callback keeps the batches out of this function, which would hold them while it waits below.
+  const { chunk, bytes } = await call.logs.read(state, from, { maxBytes: CHUNK_SIZE, waitMs }).then(
+    (found) => {
+      if (waitMs > 0) call.identifyAgain();
+      return call.encode(found, jsonEncoder(state.logUid, limit));
+    },
+    (error: unknown) => {
       throw readError(error, from);
-    });
-  if (waitMs > 0) call.identifyAgain();
-  const body = new Writer();
-  writeAscii(body, '{"records":[');
-  const chunk = await call.scan(found, limit, (record) => {
-    if (record.offset !== found.startOffset) writeAscii(body, ',');
-    writeJsonRecord(body, record);
-  });
+    },
+  );
   const { nextOffset, logStart, committedEnd, closed } = chunk;
   const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
   const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: formatUid(state.logUid) };
-  writeAscii(body, `],${JSON.stringify(end).slice(1)}\n`);
-  call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
+  const rest = Buffer.from(`],${JSON.stringify(end).slice(1)}\n`);
+  call.answerEncoded({ 'Content-Type': JSON_TYPE }, [RECORDS_START, bytes, rest]);
+}
+
+/** Encodes the elements of the array `records`. */
+function jsonEncoder(logUid: Buffer, countMax: number): Encoder {
+  return {
+    id: `json ${formatUid(logUid)}`,
+    countMax,
+    add(body, record) {
+      if (body.length > 0) writeAscii(body, ',');
+      writeJsonRecord(body, record);
+    },
+    finish: (body) => body.view(),
+  };
 }
 
 /**

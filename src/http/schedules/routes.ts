@@ -59,6 +59,7 @@ async function list(call: Call): Promise<void> {
   const { limit = SCHEDULED_LISTED_DEFAULT, cursor: after, logUid } = queryOf(call, LIST_QUERY);
   const range = { maxRecords: limit, afterDue: after?.due ?? 0, afterId: after?.id ?? 0 };
   const page = await call.logs.invoke(ops.LIST_SCHEDULED, { log: call.log, logUid, ...range });
+  call.requireRoomToSend(page.records.reduce((size, { record }) => size + record.length, 0));
   const last = page.flags === LIST_HAS_MORE ? page.records.at(-1) : undefined;
   const cursor = last === undefined ? null : `${last.due}-${last.id}`;
   answerRecords(call, { ...summaryOf(page), records: page.records.map(jsonOf), cursor });
@@ -69,6 +70,7 @@ async function get(call: Call): Promise<void> {
   const fields = { ...refIn(call), afterDue: 0, afterId: 0, maxRecords: 1, id };
   const [record] = (await call.logs.invoke(ops.LIST_SCHEDULED, fields)).records;
   if (record === undefined) throw await notListed(call, id);
+  call.requireRoomToSend(record.record.length);
   answerRecords(call, jsonOf(record));
 }
 

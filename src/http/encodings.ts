@@ -1,0 +1,105 @@
+// Encodes the records of a read once for all concurrent responses that send them in the same form. An append
+// wakes all readers at the end of a log, and a copy for each of them would multiply the append's size.
+//
+// Invariants: an encoding is charged to the outgoing budget from before its first byte is copied until its last
+// user releases it. Only the encoding is shared: each reader makes its own read, which checks its permission.
+import { baseOffset, batchSize, bodyCrc } from '../wire/batch.ts';
+import { Writer } from '../wire/bytes.ts';
+import type { ReadResult } from '../wire/session/logs.ts';
+import type { Budget } from './budget.ts';
+import { type Chunk, chunkOf, type ScannedRecord, scan, weightOf } from './chunk.ts';
+
+/** How the records of one log become the bytes of a response. */
+export interface Encoder {
+  /** Identifies the log and the form. Encoders with the same id must produce the same bytes. */
+  readonly id: string;
+  readonly countMax: number;
+  add(body: Writer, record: ScannedRecord): void;
+  finish(body: Writer, nextOffset: number): Buffer;
+}
+
+export interface Encoded {
+  readonly chunk: Chunk;
+  readonly bytes: Buffer;
+  /** Call this once, when the bytes have been sent or are not needed. */
+  release(): void;
+}
+
+interface Encoding {
+  readonly bytes: Buffer;
+  readonly nextOffset: number;
+}
+
+interface Entry {
+  encoding: Promise<Encoding> | null;
+  chargedBytes: number;
+  users: number;
+}
+
+export class Encodings {
+  readonly #budget: Budget;
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+  }
+
+  /** Resolves with null if the budget has no room. Rejects with ProtocolError if the records are unreadable. */
+  async acquire(read: ReadResult, encoder: Encoder): Promise<Encoded | null> {
+    const key = keyOf(read, encoder);
+    const entry = this.#entries.get(key) ?? this.#reserve(key, weightOf(read));
+    if (entry === null) return null;
+    entry.users++;
+    try {
+      entry.encoding ??= this.#encode(entry, read, encoder);
+      const { bytes, nextOffset } = await entry.encoding;
+      return { chunk: chunkOf(read, nextOffset), bytes, release: () => this.#release(key, entry) };
+    } catch (error) {
+      this.#release(key, entry);
+      throw error;
+    }
+  }
+
+  #reserve(key: string, size: number): Entry | null {
+    if (!this.#budget.take(size)) return null;
+    const entry = { encoding: null, chargedBytes: size, users: 0 };
+    this.#entries.set(key, entry);
+    return entry;
+  }
+
+  async #encode(entry: Entry, read: ReadResult, encoder: Encoder): Promise<Encoding> {
+    const body = new Writer();
+    const { nextOffset } = await scan(read, encoder.countMax, (record) => {
+      encoder.add(body, record);
+      // Escaping can make a record several times as large as it is in the log.
+      if (body.buffer.length > entry.chargedBytes) this.#charge(entry, body.buffer.length);
+    });
+    const bytes = encoder.finish(body, nextOffset);
+    this.#charge(entry, bytes.length);
+    return { bytes, nextOffset };
+  }
+
+  #charge(entry: Entry, size: number): void {
+    this.#budget.add(size - entry.chargedBytes);
+    entry.chargedBytes = size;
+  }
+
+  #release(key: string, entry: Entry): void {
+    if (--entry.users > 0) return;
+    this.#entries.delete(key);
+    this.#budget.release(entry.chargedBytes);
+  }
+}
+
+/** The checksums are part of the key, because a log without fsync can reuse offsets after its node crashes. */
+function keyOf({ startOffset, batches }: ReadResult, { id, countMax }: Encoder): string {
+  let lastOffset = -1;
+  let checksum = 0;
+  for (const run of batches) {
+    for (let at = 0; at < run.length; at += batchSize(run, at)) {
+      lastOffset = baseOffset(run, at);
+      checksum = (Math.imul(checksum, 31) + bodyCrc(run, at)) | 0;
+    }
+  }
+  return `${id} ${countMax} ${startOffset} ${lastOffset} ${checksum}`;
+}
