@@ -1,11 +1,13 @@
 // The Idempotency-Key header on HTTP appends: a request that is repeated within the log's window stores
 // nothing. If a key cannot be stored, it is ignored, as in older builds, and the response says so.
 import type { IncomingHttpHeaders } from 'node:http';
-import { digestOf, fingerprintOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../../wire/idempotency.ts';
-import { NONE } from '../../wire/limits.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../../wire/idempotency.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { Append, LogRef, Logs } from '../../wire/session/logs.ts';
 import type { AppendStreamResponse } from '../../wire/stream.ts';
 import { isNoted, NO_NOTE, Outcome } from '../../wire/stream.ts';
+import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { Headers } from '../http-error.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { batchOf } from '../new-batch.ts';
@@ -63,16 +65,26 @@ export function idempotencyOf(
 }
 
 /**
- * Fingerprints the records of `batch` without the trace context. A retry has its own trace, but is still a
- * duplicate.
+ * Calls `store` with the request's key and a fingerprint that ignores the trace context, because a retry has its
+ * own trace. `batch` was built from `source`. `digest` turns encoded records into a fingerprint.
  */
-export function untracedFingerprint(
+export function storeUntraced<T>(
   headers: IncomingHttpHeaders,
-  batch: Buffer,
-  source: RecordSource,
-): Buffer {
-  const isTraced = traceOf(headers) !== undefined;
-  return fingerprintOf(isTraced ? batchOf(source, NO_NOTE, undefined, batch.length) : batch);
+  { batch, source }: { batch: Buffer; source: RecordSource },
+  digest: (records: Buffer) => Buffer,
+  store: (idempotency: Idempotency | null) => Promise<T>,
+): Promise<T> {
+  const key = idempotencyKeyOf(headers);
+  if (key === undefined) return store(null);
+  const given = traceOf(headers) === undefined ? batch : batchOf(source, NO_NOTE, undefined, batch.length);
+  const asGiven = { key, fingerprint: digest(given.subarray(BATCH_HEADER_SIZE)) };
+  const untraced = untracedRecords(given);
+  if (untraced === null) return store(asGiven);
+  return store({ key, fingerprint: digest(untraced) }).catch((error: unknown) => {
+    if (!hasCode(error, ErrorCode.IDEMPOTENCY_KEY_REUSED)) throw error;
+    // Releases up to 0.5 count the records' own trace headers, and one of them may have stored the key.
+    return store(asGiven);
+  });
 }
 
 /**

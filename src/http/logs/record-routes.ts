@@ -3,6 +3,7 @@ import { readJson } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
 import { parseQueryTime } from '../../text/units.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { RecordBytes } from '../../wire/record.ts';
@@ -27,7 +28,7 @@ import { noteOf, traceOf } from '../stream-headers.ts';
 import { formatUid } from '../stream-offset.ts';
 import { rangeError } from '../stream-read.ts';
 import { refusalOf } from '../stream-write.ts';
-import { appendOnce, idempotencyOf, keyHeaders, untracedFingerprint } from './idempotency.ts';
+import { appendOnce, keyHeaders, storeUntraced } from './idempotency.ts';
 import { CONDITION_QUERY, KEY_READ_QUERY } from './key-fields.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 import { secondsField, TIME_PATTERN } from '../time-fields.ts';
@@ -173,9 +174,10 @@ async function append(call: Call): Promise<void> {
     return (await import('./key-routes.ts')).appendIfUnchanged(call, query, batch);
   }
   if (due !== null) return scheduleRecords(call, { log, logUid }, { batch, expectedOffset }, source, due);
-  const idempotency = idempotencyOf(headers, () => untracedFingerprint(headers, batch, source));
   const count = batchCount(batch, 0);
-  const acked = await appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency);
+  const acked = await storeUntraced(headers, { batch, source }, digestOf, (idempotency) =>
+    appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency),
+  );
   if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);
   const duplicate = acked.outcome === Outcome.DUPLICATE;
   // The log remembers a producer's last request, but not the offsets of its records.

@@ -2,21 +2,20 @@
 // Sidelog-After headers. The responses contain ids, because the records have no offsets yet.
 import type { IncomingHttpHeaders } from 'node:http';
 import { receiptFlagsOf } from '../../wire/described-schedules.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import { NONE } from '../../wire/limits.ts';
 import { SCHEDULE } from '../../wire/operations/schedules.ts';
 import type { DueTime, ScheduleResponse } from '../../wire/schedules.ts';
 import { fingerprintOfSchedule, SCHEDULE_REPLACE, timeFieldsOf } from '../../wire/schedules.ts';
 import type { Append, LogRef } from '../../wire/session/logs.ts';
-import { isNoted, NO_NOTE } from '../../wire/stream.ts';
+import { isNoted } from '../../wire/stream.ts';
 import { answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { type Field, oneOf, type Values } from '../fields.ts';
 import type { Headers } from '../http-error.ts';
 import { HttpError } from '../http-error.ts';
 import type { Idempotency } from '../logs/idempotency.ts';
-import { idempotencyOf } from '../logs/idempotency.ts';
+import { storeUntraced } from '../logs/idempotency.ts';
 import type { RecordSource } from '../new-batch.ts';
-import { batchOf } from '../new-batch.ts';
 import { durationField, timeField } from '../time-fields.ts';
 
 const AT = timeField(
@@ -106,12 +105,12 @@ export async function scheduleRecords(
       `at and after do not go with ${others}: to repeat safely, send an Idempotency-Key`,
     );
   }
-  // Fingerprint without the trace context: a retry has its own trace, but is still a duplicate.
-  const idempotency = idempotencyOf(call.request.headers, () => {
-    const untraced = batchOf(source, NO_NOTE, undefined, batch.length);
-    return fingerprintOfSchedule(timeFieldsOf(due), untraced.subarray(BATCH_HEADER_SIZE));
-  });
-  const { scheduled, headers } = await schedule(call, ref, batch, due, idempotency);
+  const { scheduled, headers } = await storeUntraced(
+    call.request.headers,
+    { batch, source },
+    (records) => fingerprintOfSchedule(timeFieldsOf(due), records),
+    (idempotency) => schedule(call, ref, batch, due, idempotency),
+  );
   answerJson(call.response, 202, { ...scheduled, logUid: scheduled.logUid.toString('hex') }, headers);
 }
 
