@@ -69,13 +69,19 @@ export class PlainSchemas {
     if (properties === undefined) {
       return { type: 'object', additionalProperties: this.convert((additionalProperties ?? {}) as Schema) };
     }
-    const fields = Object.entries(properties as Properties).map(([name, one]) => [name, this.convert(one)]);
+    const isRequest = additionalProperties === false;
+    const fields = Object.entries(properties as Properties).map(([name, exact]) => {
+      const field = this.convert(exact);
+      // A Java client sends an empty list for an unset one, unless the list is nullable.
+      const isOptionalList = field.type === 'array' && !(required as string[]).includes(name);
+      return [name, isRequest && isOptionalList ? { ...field, nullable: true } : field];
+    });
     return {
       type: 'object',
       properties: Object.fromEntries(fields),
       required: (required as string[]).length > 0 ? required : undefined,
       // Without an explicit `true`, a Java client rejects a response to which a later release adds a field.
-      additionalProperties: additionalProperties !== false,
+      additionalProperties: !isRequest,
     };
   }
 
