@@ -1,0 +1,31 @@
+// The only edits that library-tests.mjs makes to a release's tests. A new row may change the expected text of
+// an error, and nothing else. Any other failure means that a library has broken a released program.
+// Each row has a file, the released source text, and its replacement.
+
+const ERROR_TEXTS = [
+  // Since 0.5, a stack trace follows the message of a failed job.
+  ['test/libraries/scenarios.ts', 'the root$/)', 'the root$/m)'],
+  ['docs/guides/python.md', '["dead-error"].decode())', '["dead-error"].decode().splitlines()[0])'],
+];
+
+// The releases contradict each other here: since 0.5, an append without an offset continues in a log that was
+// replaced. The older tests get the line that 0.5 has.
+const CHANGED_BY_A_RELEASE = [
+  [
+    'test/client/client.test.ts',
+    "of [client.produce('t', value('b')), client.fetch(",
+    "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
+  ],
+];
+
+// This test passes objects of an internal class to the library, so it is not registered.
+const USES_INTERNALS = [
+  ['test/workers/results.test.ts', "test('a caller awaits what the", "void ('a caller awaits what the"],
+];
+
+export const TEST_EDITS = [...ERROR_TEXTS, ...CHANGED_BY_A_RELEASE, ...USES_INTERNALS];
+
+/** By release. These files need the values of `ErrorCode` to be numbers. Since 0.2 they are names. */
+export const OMITTED_FILES = new Map([
+  ['0.1', ['client', 'producer', 'subscription'].map((name) => `test/client/${name}.test.ts`)],
+]);

@@ -1,0 +1,131 @@
+// Runs each release's own library tests against the current libraries. The tests, their runner and the server
+// come from the release, so that only the libraries differ.
+//
+//   node test/releases/library-tests.mjs [WORD...]   only the suites whose name, such as 0.5.0/go, has a word
+//   node test/releases/library-tests.mjs latest/     the suites of the latest release
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { CACHE } from '../../.ci/cache.mjs';
+import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
+import { OMITTED_FILES, TEST_EDITS } from './library-test-edits.mjs';
+
+const SUITE_TIMEOUT_MS = 900_000;
+const LIBRARY_PATHS = ['examples/clients', 'clients/python/sidelog', 'clients/python/pyproject.toml'];
+const PYTHON_TESTS = ['libraries/python', 'libraries/habits'];
+/** The files that test the TypeScript library through `connect`. The others test its internals. */
+const TYPESCRIPT_TESTS = [
+  'client/arguments',
+  'client/client',
+  'client/closing',
+  'client/cluster',
+  'client/direct',
+  'client/environment',
+  'client/failover',
+  'client/producer',
+  'client/real',
+  'client/replaced',
+  'client/subscription',
+  'client/tls',
+  'workers/client',
+  'workers/deploy',
+  'workers/leases',
+  'workers/managing',
+  'workers/older-server',
+  'workers/outcomes',
+  'workers/priority',
+  'workers/results',
+];
+
+/** A suite's command gets those of its paths that the release has. */
+const uvu = (names) => ({
+  paths: names.map((name) => `test/${name}.test.ts`),
+  command: [process.execPath, 'test/run.mjs'],
+});
+const pytest = { paths: ['clients/python/tests'], command: ['python3', '-B', '-m', 'pytest', '-q'] };
+const SUITES = {
+  typescript: uvu(TYPESCRIPT_TESTS),
+  python: uvu([...PYTHON_TESTS, 'clients/python']),
+  'gevent-python': { ...uvu(PYTHON_TESTS), hasGevent: true },
+  pytest,
+  'gevent-pytest': { ...pytest, hasGevent: true },
+  go: uvu(['libraries/go']),
+  'go-test': { paths: ['clients/go/check.sh'], command: ['bash'] },
+  guides: uvu(['libraries/guides']),
+};
+
+function replaceLibraries(folder) {
+  for (const path of LIBRARY_PATHS) {
+    rmSync(join(folder, path), { recursive: true, force: true });
+    cpSync(path, join(folder, path), { recursive: true });
+  }
+  const entry = ['src/client/client.ts', 'src/wire/client/client.ts'].find((path) =>
+    existsSync(join(folder, path)),
+  );
+  writeFileSync(join(folder, entry), `export * from ${JSON.stringify(resolve('src/client/client.ts'))};\n`);
+  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+}
+
+function editTests(folder) {
+  for (const [path, before, after] of TEST_EDITS) {
+    const file = join(folder, path);
+    if (existsSync(file)) writeFileSync(file, readFileSync(file, 'utf8').split(before).join(after));
+  }
+}
+
+function environmentFor(folder, { hasGevent }) {
+  const env = {
+    ...process.env,
+    PATH: `${join(CACHE, 'python-tools/bin')}:${process.env.PATH}`,
+    // Some of the tests build older releases from the history.
+    GIT_DIR: execFileSync('git', ['rev-parse', '--absolute-git-dir'], { encoding: 'utf8' }).trim(),
+  };
+  if (!hasGevent) return env;
+  // The tests set PYTHONPATH to this folder. Python would only report an import error in sitecustomize.
+  const site = join(folder, 'examples/clients');
+  execFileSync('python3', ['-c', 'import gevent'], { env });
+  cpSync('test/releases/gevent-site.py', join(site, 'sitecustomize.py'));
+  return { ...env, PYTHONPATH: site };
+}
+
+function runSuite(source, suite, paths) {
+  const cwd = mkdtempSync(join(tmpdir(), 'sidelog-release-'));
+  try {
+    cpSync(source, cwd, { recursive: true });
+    replaceLibraries(cwd);
+    editTests(cwd);
+    const [program, ...args] = [...suite.command, ...paths];
+    const env = environmentFor(cwd, suite);
+    const options = { cwd, env, encoding: 'utf8', timeout: SUITE_TIMEOUT_MS, maxBuffer: 64 << 20 };
+    const { status, stdout, stderr, error } = spawnSync(program, args, options);
+    console.log(`${stdout}${stderr}${error ?? ''}`.trimEnd().replace(/^/gm, '  '));
+    const summary = String(stdout).trimEnd().split('\n').at(-1);
+    const count = (word) => Number(new RegExp(`(\\d+) ${word}`).exec(summary)?.[1] ?? 0);
+    const failed = Math.max(count('failed'), status === 0 ? 0 : 1);
+    return { passed: count('passed'), failed, skipped: count('skipped') };
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
+if (!hasHistory()) {
+  console.log(`# skipped: ${NO_HISTORY}\n0 passed, 0 failed, 1 skipped`);
+  process.exit(0);
+}
+
+const words = process.argv.slice(2).map((word) => word.replace(/^latest/, RELEASES.at(-1).version));
+const totals = { passed: 0, failed: 0, skipped: 0 };
+for (const { version, commit } of RELEASES) {
+  for (const [name, suite] of Object.entries(SUITES)) {
+    if (words.length > 0 && !words.some((word) => `${version}/${name}`.includes(word))) continue;
+    const source = buildRelease(commit);
+    const omitted = OMITTED_FILES.get(version) ?? [];
+    const paths = suite.paths.filter((path) => existsSync(join(source, path)) && !omitted.includes(path));
+    if (paths.length === 0) continue;
+    console.log(`${version}/${name}`);
+    for (const [key, count] of Object.entries(runSuite(source, suite, paths))) totals[key] += count;
+  }
+}
+console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
+process.exitCode = totals.failed > 0 || totals.passed === 0 ? 1 : 0;
