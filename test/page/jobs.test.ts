@@ -341,7 +341,10 @@ inBrowser('shows an exact result, folds helper logs, and reports an unreachable 
   const body = `{"token":"${token}","result":{"id":12345678901234567890,"html":"${MARKUP}"}}`;
   await fetch(`http://${address}/v1/logs/default/groups/mail/settle`, { method: 'POST', body });
   await browser.open(`http://${address}/#/default?group=mail&open=0`);
-  await browser.sees('#job', /Outcome done .* Result \{ "id": 12345678901234567890, "html": "<img src=x /);
+  await browser.sees(
+    '#job',
+    /Outcome done .* Attempts 1 Started .* Finished .* Result \{ "id": 12345678901234567890, "html": "<img src=x /,
+  );
   await browser.click('sidelog');
   await browser.sees('#pushes', /send hooks → http:\S+ \w+ /);
   await call(address, 'POST', 'hooks/records', { value: 'job' });
