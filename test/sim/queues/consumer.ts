@@ -96,6 +96,9 @@ export class Consumer {
     if (prng.chance(0.05)) await this.#changeVisibility(receipt, LONG_VISIBILITY_MS);
     const isLate = prng.chance(0.05) || receipt.hiddenUntilMs > this.#stage.nowMs + 3_000;
     await this.#stage.sleep(prng.next(isLate ? LONG_VISIBILITY_MS : 20));
+    if (this.#stage.nowMs > receipt.hiddenUntilMs && prng.chance(0.5)) {
+      await this.#changeVisibility(receipt, LONG_VISIBILITY_MS);
+    }
     await this.#delete(receipt);
   }
 
@@ -106,6 +109,7 @@ export class Consumer {
     const outcome = await this.#app.call(EXTEND.op, EXTEND.request, request, EXTEND.response);
     if (!outcome.ok) return this.#app.recover(EXTEND.op, outcome);
     if (outcome.value.outcomes[0] !== Outcome.OK) return;
+    if (this.#stage.nowMs > receipt.hiddenUntilMs) receipt.resumedMs = this.#stage.nowMs;
     receipt.hiddenUntilMs = sentMs + leaseMs * CERTAIN_SHARE;
     this.#shop.history.check(receipt);
   }

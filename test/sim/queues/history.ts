@@ -20,6 +20,8 @@ export interface Receipt {
   readonly receive: { readonly askedMs: number; readonly receivedMs: number };
   /** The message is certainly hidden until then, counted from when the request was sent. */
   hiddenUntilMs: number;
+  /** When a late change of visibility succeeded. The message may have been visible before. */
+  resumedMs?: number;
   /** True once the consumer has sent a request that deletes the message or makes it visible. */
   isGivenUp: boolean;
 }
@@ -59,8 +61,14 @@ export class QueueHistory {
       if (other.receive === receipt.receive) continue;
       const [earlier, later] = other.claim < receipt.claim ? [other, receipt] : [receipt, other];
       const isOver = earlier.isGivenUp || earlier.hiddenUntilMs <= later.receive.receivedMs;
+      // Another message of the FIFO group may have been in flight before a late change of visibility.
+      const { resumedMs = -Infinity } = earlier;
+      const wasInGap =
+        later.offset !== earlier.offset &&
+        later.receive.askedMs <= resumedMs &&
+        (later.isGivenUp || later.hiddenUntilMs <= resumedMs);
       demand(
-        isOver,
+        isOver || wasInGap,
         'one consumer',
         () => `${describe(later)} follows ${describe(earlier)}, which is hidden`,
       );

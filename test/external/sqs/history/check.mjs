@@ -44,15 +44,18 @@ function deliveriesOf(events) {
     .filter(({ op }) => op === 'receive')
     .map((receipt) => {
       const own = uses.get(receipt.handle) ?? [];
+      let hiddenFrom = receipt.ended;
       let hiddenUntil = receipt.began + receipt.visibilityMs;
       for (const { began, ended, visibilityMs } of own.filter(({ op }) => op === 'change')) {
+        // Before a late change, the message may have been visible.
+        if (ended > hiddenUntil - SLACK_MS) hiddenFrom = ended;
         hiddenUntil =
           ended === undefined ? Math.min(hiddenUntil, began + visibilityMs) : began + visibilityMs;
       }
       const deletions = own.some(({ isRefused }) => isRefused) ? [] : own.filter(({ op }) => op === 'delete');
       const deletedFrom = Math.min(...deletions.map(({ began }) => began));
       const deletedBy = Math.min(...deletions.flatMap(({ ended }) => ended ?? []));
-      return { ...receipt, hiddenUntil, deletedFrom, deletedBy };
+      return { ...receipt, hiddenFrom, hiddenUntil, deletedFrom, deletedBy };
     });
 }
 
@@ -104,7 +107,7 @@ function* violationsOfGroup(deliveries) {
       yield `${one.body} overtook ${before[0].body} of its group`;
     const outUntil = Math.min(one.hiddenUntil - SLACK_MS, one.deletedFrom);
     for (const other of deliveries) {
-      if (other.body !== one.body && other.began >= one.ended && other.ended <= outUntil)
+      if (other.body !== one.body && other.began >= one.hiddenFrom && other.ended <= outUntil)
         yield `${other.body} was out beside ${one.body} of its group`;
     }
   }
