@@ -15,7 +15,7 @@ interface FieldRule {
   readonly names?: readonly string[];
 }
 
-const FIELDS: readonly FieldRule[] = [
+export const FIELDS: readonly FieldRule[] = [
   { label: 'minute', min: 0, max: 59 },
   { label: 'hour', min: 0, max: 23 },
   { label: 'day of month', min: 1, max: 31 },
@@ -107,6 +107,16 @@ export class Expression {
   #timeAt(index: number): number {
     const perHour = this.#minutes.length;
     return this.#hours[Math.floor(index / perHour)]! * 60 + this.#minutes[index % perHour]!;
+  }
+}
+
+export function isExpression(text: string): boolean {
+  try {
+    new Expression(text);
+    return true;
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    return false;
   }
 }
 

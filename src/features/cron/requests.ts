@@ -12,8 +12,9 @@ import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
 import { contentOf } from '../../wire/groups.ts';
 import type { CronLeader } from './leader.ts';
 import * as runs from './runs.ts';
+import { storedSchedule } from './spelling.ts';
 import { CLOCK_ERROR_MS } from './stats.ts';
-import { normalized, type Timetable, timetableOf } from './timetable.ts';
+import { type Timetable, timetableOf } from './timetable.ts';
 
 /** A page of LIST_CRONS ends at this size, which fits the smallest frame limit that a client can have. */
 const PAGE_BYTES_MAX = 64 * 1024;
@@ -33,7 +34,7 @@ export interface CronCall {
 export async function set(call: CronCall, request: wire.SetCronRequest): Promise<wire.SetCronResponse> {
   const { replica, deadlineMs } = call;
   const { modules, context } = replica;
-  const schedule = normalized(request);
+  const schedule = storedSchedule(request);
   const timetable = timetableOf(schedule);
   checkRecord(request.record);
   requireFsync(replica, 'repeat or lose a cron run');
