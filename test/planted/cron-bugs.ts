@@ -9,8 +9,8 @@ export const cronBugs: readonly Patch[] = [
   },
   {
     file: 'src/features/cron/leader.ts',
-    find: 'modules.appendWith(CRONS, { type: CronChangeType.ADVANCE, progress }, batchOf(row, run));',
-    replace: `const [change, batch] = [{ type: CronChangeType.ADVANCE, progress }, batchOf(row, run)];
+    find: 'modules.appendWith(CRONS, change, batchOf(row, run), undefined, dueAppendTime(this.#replica, run.due));',
+    replace: `const batch = batchOf(row, run);
     if (!MUT('cron-advances-after-its-record')) return modules.appendWith(CRONS, change, batch);
     modules.view(CRONS).apply(change);
     this.#replica.appendRecords(batch, 0, batch.length, this.#replica.nextAppendTime);

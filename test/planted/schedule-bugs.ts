@@ -22,9 +22,9 @@ export const scheduleBugs: readonly Patch[] = [
   },
   {
     file: 'src/features/schedules/delivery.ts',
-    find: 'const { batch, count, runs } = await this.#nextBatch();',
+    find: 'const { batch, count, runs, due } = await this.#nextBatch();',
     replace:
-      "if (MUT('restored-cursor-believed') && this.#cursor.next > outbox.start.next) { journal.book.entered(this.#cursor.next); continue; } const { batch, count, runs } = await this.#nextBatch();",
+      "if (MUT('restored-cursor-believed') && this.#cursor.next > outbox.start.next) { journal.book.entered(this.#cursor.next); continue; } const { batch, count, runs, due } = await this.#nextBatch();",
   },
   {
     file: 'src/features/schedules/core/schedule-index.ts',

@@ -2,6 +2,7 @@
 //
 // Invariant: a run's record and the advance of its cron take effect together (`appendWith`), so a crash or a
 // leader change can neither repeat nor lose a run.
+import { dueAppendTime } from '../../node/due-append-time.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { writeError } from '../../replica/admission.ts';
 import { admitsRecords } from '../../replica/budget.ts';
@@ -112,7 +113,8 @@ export class CronLeader implements LeaderTask {
       return;
     }
     const progress = { ...planned, runs: row.runs + 1, lastDue: run.due, lastOffset: overlay.nextOffset };
-    modules.appendWith(CRONS, { type: CronChangeType.ADVANCE, progress }, batchOf(row, run));
+    const change = { type: CronChangeType.ADVANCE, progress };
+    modules.appendWith(CRONS, change, batchOf(row, run), undefined, dueAppendTime(this.#replica, run.due));
   }
 
   #replan(row: CronRow, timetable: Timetable, nowMs: number): void {

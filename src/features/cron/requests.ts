@@ -1,4 +1,5 @@
 // Executes the requests about crons on a log's leader. Each function rejects with ProtocolError.
+import { dueAppendTime } from '../../node/due-append-time.ts';
 import { requireFsync, requireRoom, requireWritable, writeError } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { CRONS, CronChangeType, type CronProgress, type CronRow } from '../../replica/modules/crons.ts';
@@ -87,7 +88,8 @@ export async function run(call: CronCall, { name }: { name: string }): Promise<{
   requireRoom(replica, batch.length);
   const offset = overlay.nextOffset;
   const progress = { ...runs.progressOf(row), lastDue: due, lastOffset: offset };
-  modules.appendWith(CRONS, { type: CronChangeType.ADVANCE, progress }, batch);
+  const change = { type: CronChangeType.ADVANCE, progress };
+  modules.appendWith(CRONS, change, batch, undefined, dueAppendTime(replica, due));
   await modules.committed(deadlineMs);
   return { offset };
 }

@@ -127,12 +127,13 @@ export class Delivery {
         await this.#enter({ isQuestion: true, expected: outbox.start, next: outbox.start, batch: NO_BYTES });
       } else {
         if (this.#committedNumber <= outbox.start.next) await this.#commit();
-        const { batch, count, runs } = await this.#nextBatch();
+        const { batch, count, runs, due } = await this.#nextBatch();
         await this.#enter({
           isQuestion: false,
           expected: this.#cursor,
           next: outbox.cursorAfter(count),
           batch,
+          due,
           runs: journal.hasVersion4 ? runs : undefined,
         });
       }
@@ -174,7 +175,7 @@ export class Delivery {
   }
 
   /** Builds the next batch from the first `count` ids of the outbox. `count` is at least 1. */
-  async #nextBatch(): Promise<{ batch: Buffer; count: number; runs: IdRun[] }> {
+  async #nextBatch(): Promise<{ batch: Buffer; count: number; runs: IdRun[]; due: number }> {
     const journal = this.#journal;
     const { table, outbox } = journal.book;
     const countMax = Math.min(this.#committedNumber - outbox.start.next, BATCH_RECORDS_MAX);
@@ -183,6 +184,7 @@ export class Delivery {
     let storedOffset = -1;
     const runs: IdRun[] = [];
     let count = 0;
+    let due = 0;
     for (; count < countMax && runs.length < CHANGE_RUNS_MAX; count++) {
       const slot = table.find(outbox.ids[count]!);
       if (slot === NO_SLOT) continue;
@@ -196,10 +198,13 @@ export class Delivery {
       const end = recordEnd(stored!.body, start);
       if (builder.count > 0 && builder.size + end - start > this.#batchBytesMax) break;
       builder.addEncoded(stored!.body, start, end);
+      due = Math.max(due, table.dues[slot]!);
       addToRuns(runs, outbox.ids[count]!);
     }
     if (builder.count < count) this.#sayLost(count - builder.count);
-    return { batch: builder.count === 0 ? NO_BYTES : builder.finish(), count, runs };
+    // A record that is released on request is not due yet.
+    due = Math.min(due, journal.context.dueClock.nowMs() ?? 0);
+    return { batch: builder.count === 0 ? NO_BYTES : builder.finish(), count, runs, due };
   }
 
   async #giveUp(error: ProtocolError): Promise<void> {

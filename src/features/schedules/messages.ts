@@ -1,5 +1,17 @@
 // The private ops between the leader of a target and that of its schedule log, which may be the same node.
-import { answer, id16, layoutWithTail, list, name, str, struct, u8, u32, u64 } from '../../wire/layout.ts';
+import {
+  answer,
+  id16,
+  layoutWithTail,
+  list,
+  name,
+  str,
+  struct,
+  tlv,
+  u8,
+  u32,
+  u64,
+} from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import type { ScheduleCursor } from '../../replica/modules/schedule.ts';
 import { type IdRun, idRun } from '../../replica/modules/schedule-history.ts';
@@ -35,15 +47,17 @@ export const askRequest = layoutWithTail(
 export type AskRequest = Values<typeof askRequest>;
 
 const ENTER_FIELDS = { log: name, series: str, isQuestion: flag, expected: cursor, next: cursor };
+/** The latest due time in the batch. Release 0.5 neither sends nor reads it. */
+const ENTER_TLVS = { due: tlv(0x10, false, u64) };
 
 /**
  * ENTER_SCHEDULED: if the cursor equals `expected`, appends the batch and moves the cursor to `next`. With
  * `isQuestion`, the request only reads the cursor. A log of another series responds with LOG_NOT_FOUND.
  */
-export const enterRequest = layoutWithTail(ENTER_FIELDS, {}, 'batch');
+export const enterRequest = layoutWithTail(ENTER_FIELDS, ENTER_TLVS, 'batch');
 
 /** ENTER_SCHEDULED_IDS, from active version 4: the same, with the ids of the batch for the target's history. */
-export const enterIdsRequest = layoutWithTail({ ...ENTER_FIELDS, runs: list(idRun) }, {}, 'batch');
+export const enterIdsRequest = layoutWithTail({ ...ENTER_FIELDS, runs: list(idRun) }, ENTER_TLVS, 'batch');
 export type EnterRequest = Values<typeof enterRequest> & { readonly runs?: IdRun[] | undefined };
 
 /** The cursor after the request. */

@@ -1,5 +1,6 @@
 // The role of a target's leader: it checks a client's request against the target's rules before the request
 // is forwarded to the schedule log, and it appends the records that are due.
+import { dueAppendTime } from '../../node/due-append-time.ts';
 import {
   requireFsync,
   requireRoom,
@@ -69,7 +70,7 @@ export async function enter(
     change: historyChangeOf(replica, runs, overlay.nextOffset),
   };
   if (batch.length === 0) modules.stage(SCHEDULE, change);
-  else modules.appendWith(SCHEDULE, change, batch, history);
+  else modules.appendWith(SCHEDULE, change, batch, history, dueAppendTime(replica, request.due ?? 0));
   await modules.committed(deadlineMs);
   return { cursor: next, batchBytesMax };
 }

@@ -70,15 +70,18 @@ export class ModuleWrites implements PendingVisitor<Waiter> {
     this.#stage(module, change);
   }
 
-  /** Appends a validated batch and a change atomically. `also` is a change of a second module. */
+  /**
+   * Appends a validated batch and a change atomically. `also` is a change of a second module. `appendTime`
+   * must not be before the replica's `nextAppendTime`.
+   */
   appendWith<State extends ModuleState<Change>, Change, Other>(
     module: StateModule<State, Change>,
     change: Change,
     batch: Buffer,
     also?: { module: StateModule<ModuleState<Other>, Other>; change: Other },
+    appendTime: number = this.#replica.nextAppendTime,
   ): void {
     const replica = this.#replica;
-    const appendTime = replica.nextAppendTime;
     this.flush(appendTime);
     this.view(module).apply(change);
     const changes = [encode(module, change)];
