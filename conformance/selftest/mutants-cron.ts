@@ -11,8 +11,8 @@ export const cronMutants: readonly Fault[] = [
   {
     faults: { 'cron-never-skips': 'a run is appended although the previous one is unfinished' },
     file: 'src/features/cron/leader.ts',
-    find: 'if (isUnfinished(group, row.lastOffset)) {',
-    replace: "if (!MUT('cron-never-skips') && isUnfinished(group, row.lastOffset)) {",
+    find: 'if (unfinishedRuns(this.#replica, row).length > 0) {',
+    replace: "if (!MUT('cron-never-skips') && unfinishedRuns(this.#replica, row).length > 0) {",
   },
   {
     faults: { 'cron-missed-not-counted': 'the runs that a downtime has missed are not counted' },

@@ -7,12 +7,12 @@ import type { LeaderTask } from '../../node/leader-work.ts';
 import { writeError } from '../../replica/admission.ts';
 import { admitsRecords } from '../../replica/budget.ts';
 import { CRONS, CronChangeType, type CronProgress, type CronRow } from '../../replica/modules/crons.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
-import { batchOf, dueRunOf, isUnfinished, planFrom, progressOf } from './runs.ts';
+import { batchOf, dueRunOf, planFrom, progressOf } from './runs.ts';
 import { type Alarm, CLOCK_ERROR_MS, type CronStats, OPEN_BEFORE_MS, statsOf } from './stats.ts';
 import { type Timetable, timetableOf } from './timetable.ts';
+import { unfinishedRuns } from './unfinished.ts';
 
 /** An idle node ticks about once a second. A run that is due sooner than this cannot wait for a tick. */
 const SOON_MS = 1_500;
@@ -107,8 +107,7 @@ export class CronLeader implements LeaderTask {
     const { modules, overlay } = this.#replica;
     const run = dueRunOf(row, timetable, nowMs);
     const planned = { ...progressOf(row), ...planFrom(timetable, nowMs), missed: row.missed + run.missed };
-    const group = row.skipWhile === '' ? undefined : modules.view(GROUPS).get(row.skipWhile);
-    if (isUnfinished(group, row.lastOffset)) {
+    if (unfinishedRuns(this.#replica, row).length > 0) {
       this.#stage({ ...planned, skipped: row.skipped + 1 });
       return;
     }

@@ -1,4 +1,5 @@
 // Executes the requests about crons on a log's leader. Each function rejects with ProtocolError.
+import { TASKS_VERSION } from '../../node/active-version.ts';
 import { dueAppendTime } from '../../node/due-append-time.ts';
 import { requireFsync, requireRoom, requireWritable, writeError } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
@@ -16,14 +17,18 @@ import * as runs from './runs.ts';
 import { storedSchedule } from './spelling.ts';
 import { CLOCK_ERROR_MS } from './stats.ts';
 import { type Timetable, timetableOf } from './timetable.ts';
+import { unfinishedRuns } from './unfinished.ts';
 
 /** A page of LIST_CRONS ends at this size, which fits the smallest frame limit that a client can have. */
 const PAGE_BYTES_MAX = 64 * 1024;
+/** A cron tracks its last run and at most this many earlier unfinished runs. */
+const OVERLAPS_MAX = 100;
 const NO_RECORD = Buffer.alloc(0);
 
 export interface CronCall {
   readonly replica: LogReplica;
   readonly deadlineMs: number;
+  readonly activeVersion: number;
   /** Returns the log's task. The log must have a cron, and this node must accept writes for it. */
   leader(): CronLeader;
   /** Returns the time of the due clock. Throws ProtocolError if that clock was never set. */
@@ -75,7 +80,7 @@ export async function remove(call: CronCall, { name }: { name: string }): Promis
   return {};
 }
 
-/** A manual run leaves the schedule and the counters as they are, and ignores `skipWhile`. */
+/** A manual run leaves the schedule and the counters as they are, and is never skipped. */
 export async function run(call: CronCall, { name }: { name: string }): Promise<{ offset: number }> {
   const { replica, deadlineMs } = call;
   const { modules, overlay } = replica;
@@ -87,9 +92,14 @@ export async function run(call: CronCall, { name }: { name: string }): Promise<{
   const batch = runs.batchOf(row, { due });
   requireRoom(replica, batch.length);
   const offset = overlay.nextOffset;
-  const progress = { ...runs.progressOf(row), lastDue: due, lastOffset: offset };
+  const offsets = unfinishedRuns(replica, row).slice(0, OVERLAPS_MAX);
+  // Below active version 5 a cron can track only one run, so it keeps the older one.
+  const keepsLastRun = offsets.length > 0 && call.activeVersion < TASKS_VERSION;
+  const progress = { ...runs.progressOf(row), ...(!keepsLastRun && { lastDue: due, lastOffset: offset }) };
+  const overlap = { module: CRONS, change: { type: CronChangeType.OVERLAP, name, offsets } };
+  const also = offsets.length === 0 || keepsLastRun ? undefined : overlap;
   const change = { type: CronChangeType.ADVANCE, progress };
-  modules.appendWith(CRONS, change, batch, undefined, dueAppendTime(replica, due));
+  modules.appendWith(CRONS, change, batch, also, dueAppendTime(replica, due));
   await modules.committed(deadlineMs);
   return { offset };
 }

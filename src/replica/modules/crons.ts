@@ -3,15 +3,17 @@
 //   1 SET      definition  bytes record  progress
 //   2 ADVANCE  str name  progress
 //   3 DELETE   str name
+//   4 OVERLAP  str name  list of u64 offset     (active version 5)
 //
 //   definition  str name  str expression  u64 every_ms  str zone  str skip_while
 //   progress    u64 next_due  u64 last_due  u64 last_offset  u64 runs  u64 missed  u64 skipped  u64 planned_at
 //
-// The snapshot section is a list of SET changes without the type, in order of creation.
+// The snapshot section is a list of SET changes without the type, in order of creation. If any cron has
+// overlapping runs, a list of OVERLAP changes without the type follows.
 import { type Codec, type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
 import { cronDefinitionFields, cronProgressFields } from '../../wire/cron.ts';
 import { FieldError } from '../../wire/errors.ts';
-import { bytes, name, struct, u64, type Values } from '../../wire/layout.ts';
+import { bytes, listOf, name, struct, u64, type Values } from '../../wire/layout.ts';
 import { StateError } from '../control.ts';
 import type { ModuleState, StateModule } from './module.ts';
 import { ownCopy } from './origins.ts';
@@ -23,16 +25,18 @@ const progressFields = {
 };
 const progressCodec = struct({ name, ...progressFields });
 const rowCodec = struct({ ...cronDefinitionFields, record: bytes, ...progressFields });
+const overlapCodec = struct({ name, offsets: listOf(u64) });
 
 export type CronProgress = Values<typeof progressCodec>;
 export type CronRow = Readonly<Values<typeof rowCodec>>;
 
-export const CronChangeType = { SET: 1, ADVANCE: 2, DELETE: 3 } as const;
+export const CronChangeType = { SET: 1, ADVANCE: 2, DELETE: 3, OVERLAP: 4 } as const;
 
 export type CronChange =
   | { readonly type: typeof CronChangeType.SET; readonly row: CronRow }
   | { readonly type: typeof CronChangeType.ADVANCE; readonly progress: CronProgress }
-  | { readonly type: typeof CronChangeType.DELETE; readonly name: string };
+  | { readonly type: typeof CronChangeType.DELETE; readonly name: string }
+  | { readonly type: typeof CronChangeType.OVERLAP; readonly name: string; readonly offsets: number[] };
 
 function readRow(r: Reader): CronRow {
   const row = rowCodec.read(r);
@@ -44,6 +48,7 @@ const cronChange: Codec<CronChange> = {
     w.u8(change.type);
     if (change.type === CronChangeType.SET) rowCodec.write(w, change.row);
     else if (change.type === CronChangeType.ADVANCE) progressCodec.write(w, change.progress);
+    else if (change.type === CronChangeType.OVERLAP) overlapCodec.write(w, change);
     else w.str(change.name);
   },
   read(r: Reader): CronChange {
@@ -51,12 +56,14 @@ const cronChange: Codec<CronChange> = {
     if (type === CronChangeType.SET) return { type, row: readRow(r) };
     if (type === CronChangeType.ADVANCE) return { type, progress: progressCodec.read(r) };
     if (type === CronChangeType.DELETE) return { type, name: r.str('name') };
+    if (type === CronChangeType.OVERLAP) return { type, ...overlapCodec.read(r) };
     throw new FieldError('type');
   },
 };
 
 export class CronTable implements ModuleState<CronChange> {
   readonly #rows = new Map<string, CronRow>();
+  readonly #overlaps = new Map<string, number[]>();
 
   get isEmpty(): boolean {
     return this.#rows.size === 0;
@@ -74,23 +81,38 @@ export class CronTable implements ModuleState<CronChange> {
     return this.#rows.values();
   }
 
+  /** Returns the offsets of the earlier runs that were unfinished when the cron's last run was appended. */
+  overlapsOf(name: string): readonly number[] {
+    return this.#overlaps.get(name) ?? [];
+  }
+
   apply(change: CronChange): void {
     if (change.type === CronChangeType.SET) {
       this.#rows.set(change.row.name, change.row);
     } else if (change.type === CronChangeType.ADVANCE) {
       const { progress } = change;
-      this.#rows.set(progress.name, { ...this.#existing(progress.name), ...progress });
+      const row = this.#existing(progress.name);
+      if (progress.lastOffset !== row.lastOffset) this.#overlaps.delete(row.name);
+      this.#rows.set(row.name, { ...row, ...progress });
+    } else if (change.type === CronChangeType.OVERLAP) {
+      this.#overlaps.set(this.#existing(change.name).name, change.offsets);
     } else {
+      this.#overlaps.delete(change.name);
       this.#rows.delete(this.#existing(change.name).name);
     }
   }
 
   write(w: Writer): void {
     writeList(w, [...this.#rows.values()], rowCodec.write);
+    const overlaps = Array.from(this.#overlaps, ([name, offsets]) => ({ name, offsets }));
+    if (overlaps.length > 0) writeList(w, overlaps, overlapCodec.write);
   }
 
   read(r: Reader): void {
     for (const row of readList(r, 'crons', readRow)) this.#rows.set(row.name, row);
+    if (r.remaining === 0) return;
+    for (const { name, offsets } of readList(r, 'overlaps', overlapCodec.read))
+      this.#overlaps.set(name, offsets);
   }
 
   #existing(name: string): CronRow {
