@@ -35,7 +35,7 @@ export const scheduleMutants: readonly Fault[] = [
   {
     faults: { 'canceled-key-expires': 'the key of a canceled record is forgotten after the window' },
     file: 'src/features/schedules/journal.ts',
-    find: 'known.isCanceled && key.due > nowMs',
-    replace: "!MUT('canceled-key-expires') && known.isCanceled && key.due > nowMs",
+    find: 'key.due > nowMs',
+    replace: "!MUT('canceled-key-expires') && key.due > nowMs",
   },
 ];

@@ -1,6 +1,6 @@
 // The idempotency keys of scheduled records that were delivered or canceled. They are stored on the schedule
 // log, in the state module that all appends use, and stay valid for the target's key window. The key of a
-// canceled record is also kept in a second table until the record's due time.
+// record that was canceled or run early is also kept in a second table until the record's due time.
 import { findKey, stageKey, stageKeyWindow } from '../../replica/idempotency.ts';
 import { rowOf, type StoredKey } from '../../replica/modules/key-rows.ts';
 import { KEYS } from '../../replica/modules/keys.ts';
@@ -56,13 +56,13 @@ export class FinishedKeys {
     stageKey(this.#replica, stored, stored);
   }
 
-  /** Finds a key that was passed to `keepCanceled`, regardless of the window. */
-  findCanceled(hash: number): KnownKey | null {
+  /** Finds a key that was passed to `keepUntilDue`, regardless of the window. */
+  findKept(hash: number): KnownKey | null {
     return knownOf(hash, this.#replica.modules.view(CANCELED_KEYS).rows.find(storedForm(hash)));
   }
 
-  /** Keeps the key of a canceled record at least until its due time, unless the table overflows. */
-  keepCanceled(key: KnownKey, nowMs: number): void {
+  /** Keeps a key at least until its due time, unless the table overflows. */
+  keepUntilDue(key: KnownKey, nowMs: number): void {
     const { modules } = this.#replica;
     const { rows } = modules.view(CANCELED_KEYS);
     let dropped = Math.max(0, rows.size + 1 - IDEMPOTENCY_KEYS_MAX);

@@ -211,7 +211,7 @@ export class Journal {
     const known = { ...key, isCanceled: removal === 'canceled' };
     this.finishedKeys.add(known);
     const nowMs = this.context.dueClock.nowMs() ?? 0;
-    if (known.isCanceled && key.due > nowMs && this.hasVersion4) this.finishedKeys.keepCanceled(known, nowMs);
+    if (key.due > nowMs && this.hasVersion4) this.finishedKeys.keepUntilDue(known, nowMs);
   }
 
   /** Reads ahead only when access is sequential. */

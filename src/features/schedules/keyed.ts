@@ -36,9 +36,9 @@ export function repeatOf(
   const known = findKey(journal, identity.hash);
   if (known !== null) return known.fingerprint === identity.fingerprint ? duplicateOf(known) : keyReused();
   if ((request.flags & wire.SCHEDULE_AFTER) !== 0 || request.time <= nowMs) return null;
-  const canceled = journal.finishedKeys.findCanceled(identity.hash);
-  if (canceled?.fingerprint !== identity.fingerprint || canceled.due !== request.time) return null;
-  if (request.acceptsCanceled) return duplicateOf(canceled);
+  const kept = journal.finishedKeys.findKept(identity.hash);
+  if (kept?.fingerprint !== identity.fingerprint || kept.due !== request.time) return null;
+  if (request.acceptsCanceled || !kept.isCanceled) return duplicateOf(kept);
   return new ProtocolError(ErrorCode.IDEMPOTENCY_KEY_REUSED, { message: WAS_CANCELED });
 }
 

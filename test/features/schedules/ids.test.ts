@@ -85,6 +85,18 @@ test('a canceled key blocks the identical request until its time, across a resta
   assert.is((await shop.add('run', due, 'k')).isDuplicate, false);
 });
 
+test('the key of a record that was run early blocks the identical request until its time', async () => {
+  const shop = await Shop.start();
+  const due = { at: shop.nowMs + 2 * HOUR };
+  const { firstId } = await shop.add('run', due, 'k');
+  await shop.run(shop.schedules.run(JOBS, [firstId]));
+  await shop.advance(HOUR, MINUTE);
+  shop.world = await shop.world.restart();
+  assert.is((await shop.add('run', due, 'k')).isDuplicate, true);
+  await shop.advance(HOUR + MINUTE, MINUTE);
+  assert.equal(await shop.entered(), ['run']);
+});
+
 test('replace restarts a delay, schedules a canceled key again, and is refused after a release', async () => {
   const shop = await Shop.start();
   await replace(shop, 'a', 1000);
