@@ -4,13 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 )
 
 // A Receipt tells what became of an append.
 type Receipt struct {
-	Offset      uint64    // of a record that is not scheduled
-	ScheduledID uint64    // of one that is
+	Offset      uint64    // NoOffset if the record is scheduled
+	ScheduledID uint64    // identifies a scheduled record; see DescribeScheduled
 	Due         time.Time // zero unless it is scheduled
 	Duplicate   bool      // its idempotency key was known, and this is the first answer
 	Canceled    bool      // it duplicates a scheduled record that was canceled, so nothing is scheduled
@@ -21,9 +22,10 @@ type Receipt struct {
 type AppendOption func(*appendOptions) error
 
 type appendOptions struct {
-	due      message // flags and time, as SCHEDULE has them
-	key      []byte
-	replaces bool
+	due         message // flags and time, as SCHEDULE has them
+	key         []byte
+	replaces    bool
+	fingerprint message // an optional field, or nil for the server's default
 }
 
 func (o *appendOptions) setDue(due message) error {
@@ -46,7 +48,7 @@ func After(delay time.Duration) AppendOption {
 }
 
 // IdempotencyKey makes the call safe to repeat, also by another process: within the log's window it stores nothing
-// more. The same key with another record is IdempotencyKeyReused.
+// more. The same key with another record is IdempotencyKeyReused. Trace headers such as traceparent may differ.
 func IdempotencyKey(key string) AppendOption {
 	return func(o *appendOptions) error {
 		if len(key) == 0 || len(key) > 256 {
@@ -81,13 +83,14 @@ func (c *Client) Append(ctx context.Context, log string, record Record, options 
 	if err != nil {
 		return Receipt{}, err
 	}
+	o.fingerprint = fingerprintField(record, o)
 	pool := c.poolOf(log)
 	for {
 		pin, err := pool.pinFor(ctx, o)
 		if err != nil {
 			return Receipt{}, err
 		}
-		receipt, err := pool.appendTo(ctx, pin, body, o)
+		receipt, err := pool.appendWithFallback(ctx, pin, body, o)
 		if pin == nil || !errors.Is(err, LogChanged) || errors.Is(err, ErrOutcomeUnknown) {
 			return receipt, err
 		}
@@ -101,7 +104,7 @@ func (p *producerPool) appendTo(ctx context.Context, pin, body message, o append
 	case o.due != nil:
 		return p.schedule(ctx, pin, body, o)
 	case o.key != nil:
-		return p.appendOnce(ctx, pin, body, o.key)
+		return p.appendOnce(ctx, pin, body, o)
 	}
 	offset, err := p.send(ctx, pin, body)
 	return Receipt{Offset: offset}, err
@@ -118,7 +121,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 			return Receipt{}, err
 		}
 	}
-	ext := message{}.raw(pin).raw(critical(tlvKey, message{}.bytes(key)))
+	ext := message{}.raw(pin).raw(critical(tlvKey, message{}.bytes(key))).raw(o.fingerprint)
 	if o.key != nil {
 		ext = ext.u16(tlvAcceptsCanceled).sized([]byte{1})
 	}
@@ -133,6 +136,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 		flags, id, _, dueMs := answer.u8(), answer.u64(), answer.u32(), answer.u64()
 		uid, _ = answer.take(16), answer.end()
 		receipt = Receipt{
+			Offset:      NoOffset,
 			ScheduledID: id,
 			Due:         time.UnixMilli(int64(dueMs)),
 			Duplicate:   flags&flagDuplicate != 0 && o.key != nil,
@@ -141,18 +145,23 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 		}
 	}
 	if err = p.client.call(ctx, r); err == nil {
-		p.learn(critical(tlvLogUID, uid))
+		pin = critical(tlvLogUID, uid)
+		p.learn(pin)
+		p.client.remember(p.log, pin)
 	}
 	return receipt, err
 }
 
-func (p *producerPool) appendOnce(ctx context.Context, pin, body message, key []byte) (receipt Receipt, err error) {
+func (p *producerPool) appendOnce(ctx context.Context, pin, body message, o appendOptions) (receipt Receipt, err error) {
 	r := &request{op: opAppendOnce, needs: featureIdempotency, acceptsNewCluster: true, isUnsafeToRepeat: pin == nil}
-	r.payload = message{}.text(p.log).bytes(key).u64(none).u64(noFence).sized(pin).raw(encodeBatch(body, 1, sequence{}))
+	r.payload = message{}.text(p.log).bytes(o.key).u64(none).u64(noFence).
+		sized(append(slices.Clip(pin), o.fingerprint...)).raw(encodeBatch(body, 1, sequence{}))
 	var ext map[uint16][]byte
 	r.parse = func(answer *reader) { receipt, ext = readReceipt(answer) }
 	if err = p.client.call(ctx, r); err == nil {
-		p.learn(sameLog(ext, pin))
+		pin = sameLog(ext, pin)
+		p.learn(pin)
+		p.client.remember(p.log, pin)
 	}
 	return receipt, err
 }

@@ -11,7 +11,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
@@ -33,8 +33,8 @@ type Client struct {
 	Patience  time.Duration // how long a request is retried; 0 means one minute
 
 	// OnLogReplaced is called once when Append finds a new log under a name that it has used before, as after
-	// a sidecar has restarted with an empty data directory. Offsets and IDs of the old log are then invalid.
-	// The default logs a warning with slog.
+	// a sidecar has restarted with an empty data directory. Offsets and IDs of the old log are then invalid;
+	// see Forget. The default logs a warning with slog.
 	OnLogReplaced func(log string)
 
 	envTLS *tls.Config // the value that FromEnv stored in TLS
@@ -44,6 +44,7 @@ type Client struct {
 	turn         int        // index of the address that was connected last
 	cluster      clusterID  // zero accepts any cluster
 	firstCluster clusterID
+	waits        *waitLimiter // nil before the first WaitForJob
 
 	present      atomic.Pointer[connection]
 	leader       atomic.Pointer[string]    // tried first, once
@@ -52,6 +53,9 @@ type Client struct {
 	pools        sync.Map // log name to *producerPool
 	readClusters sync.Map // log name to the clusterID of its latest read
 	keyedPins    sync.Map // log name to the log_uid field of FetchKey and AppendIf
+	identities   sync.Map // log name to the log_uid field of calls that take an offset or ID
+	lookups      sync.Map // log name to *identityLookup
+	warnings     sync.Map // the set of warnings that were logged
 }
 
 var errClosed = permanent(ClientClosed, "the client was closed")
@@ -73,12 +77,18 @@ func FromEnv() (*Client, error) {
 	}
 	if cert, key := os.Getenv("SIDELOG_TLS_CERT"), os.Getenv("SIDELOG_TLS_KEY"); cert != "" && key != "" {
 		files.Cert, files.Key = cert, key
+	} else if cert != "" {
+		client.warnIgnored("SIDELOG_TLS_CERT", "SIDELOG_TLS_KEY is not set")
+	} else if key != "" {
+		client.warnIgnored("SIDELOG_TLS_KEY", "SIDELOG_TLS_CERT is not set")
 	}
 	if wantsTLS || files.Dir != "" || files.CA != "" || client.hasHTTPSAddress() {
 		if client.TLS, err = files.load(nil); err != nil {
 			return nil, err
 		}
 		client.TLSFiles, client.envTLS = files, client.TLS
+	} else if files.Cert != "" {
+		client.warnIgnored("SIDELOG_TLS_CERT", "TLS is off: set SIDELOG_TLS=true")
 	}
 	return client, nil
 }
@@ -104,6 +114,10 @@ func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closings.Add(1)
+	if c.waits != nil {
+		close(c.waits.closed)
+		c.waits = nil
+	}
 	if c.dialing != nil {
 		c.dialing.cancel()
 		c.dialing = nil
@@ -113,16 +127,10 @@ func (c *Client) Close() {
 	}
 }
 
-// CreateLog makes a log with the server's default settings, unless there is one of that name.
-func (c *Client) CreateLog(ctx context.Context, log string) error { return c.createLog(ctx, log, 0) }
-
-func (c *Client) createLog(ctx context.Context, log string, compressions uint8) error {
-	const fsync, otherSettings = 1, 29
-	payload := message{}.text(log).u8(fsync).raw(make([]byte, otherSettings)).u8(compressions).sized(nil)
-	parse := func(r *reader) { r.take(16); r.end() }
-	err := c.call(ctx, &request{op: opCreateLog, payload: payload, parse: parse, acceptsNewCluster: true})
-	if errors.Is(err, LogExists) {
-		return nil
+// warnIgnored logs each distinct warning once.
+func (c *Client) warnIgnored(name, reason string) {
+	text := "sidelog: " + name + " is ignored because " + reason
+	if _, wasLogged := c.warnings.LoadOrStore(text, true); !wasLogged {
+		slog.Warn(text)
 	}
-	return err
 }

@@ -209,7 +209,7 @@ func (c *connection) readFrames() error {
 		}
 		var err error
 		if flags&flagResponse != 0 {
-			err = c.takeAnswer(op, status, id, payload)
+			err = c.takeAnswer(op, flags, status, id, payload)
 		} else {
 			err = c.takeRequest(op, id, &reader{rest: payload})
 		}
@@ -220,7 +220,7 @@ func (c *connection) readFrames() error {
 	}
 }
 
-func (c *connection) takeAnswer(op uint8, status uint16, id uint32, payload []byte) error {
+func (c *connection) takeAnswer(op, flags uint8, status uint16, id uint32, payload []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.slots[id]
@@ -235,7 +235,11 @@ func (c *connection) takeAnswer(op uint8, status uint16, id uint32, payload []by
 		}
 		s.err, c.draining = refusal, c.draining || refusal.Class&classFatal != 0
 	}
-	s.payload = payload
+	if op != opListLogs {
+		s.payload = payload
+	} else if s.payload = append(s.payload, payload...); flags&flagMore != 0 && status == 0 {
+		return nil // More frames of the list follow.
+	}
 	delete(c.slots, id)
 	close(s.filled)
 	return nil

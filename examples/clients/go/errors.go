@@ -50,6 +50,8 @@ const (
 	NoKeyIndex             Code = "NO_KEY_INDEX"
 )
 
+const tooManyInflight Code = "TOO_MANY_INFLIGHT"
+
 // The client's own codes.
 const (
 	ConnectFailed     Code = "CONNECT_FAILED"
@@ -93,7 +95,7 @@ type ServerError struct {
 	conflict string // the encoded detail of KeyChanged
 }
 
-func (e *ServerError) Error() string { return fmt.Sprintf("error %d: %s", e.Code, e.Message) }
+func (e *ServerError) Error() string { return fmt.Sprintf("%v: %s", e.Unwrap(), e.Message) }
 
 // Unwrap returns the error's Code.
 func (e *ServerError) Unwrap() error {
@@ -143,6 +145,7 @@ type localError struct {
 	error
 }
 
+func (e *localError) Error() string   { return string(e.code) + ": " + e.error.Error() }
 func (e *localError) Unwrap() []error { return []error{e.code, e.error} }
 func (e *localError) retriable() bool { return e.mayPass }
 

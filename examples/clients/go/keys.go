@@ -13,7 +13,6 @@ import (
 // CreateLogWithKeyIndex is CreateLog for a log that supports FetchKey and AppendIf. It also enables the index of
 // an existing log, which must accept only uncompressed batches.
 func (c *Client) CreateLogWithKeyIndex(ctx context.Context, log string) error {
-	const uncompressedOnly = 1
 	// This check comes first, so that a server without key indexes is not left with a new log.
 	var isEnabled bool
 	describe := &request{op: opDescribeKeyIndex, needs: featureKeys, acceptsNewCluster: true}
@@ -22,7 +21,7 @@ func (c *Client) CreateLogWithKeyIndex(ctx context.Context, log string) error {
 	if err := c.call(ctx, describe); isEnabled || err != nil && !errors.Is(err, LogNotFound) {
 		return err
 	}
-	if err := c.createLog(ctx, log, uncompressedOnly); err != nil {
+	if err := c.createLog(ctx, log, LogSettings{KeyIndex: true}); err != nil {
 		return err
 	}
 	payload := message{}.text(log).flag(true).sized(nil)
@@ -31,7 +30,7 @@ func (c *Client) CreateLogWithKeyIndex(ctx context.Context, log string) error {
 
 // FetchKeyOptions may be left at its zero value, which reads the whole history of a key.
 type FetchKeyOptions struct {
-	From  uint64 // the first offset to consider
+	From  uint64 // the first offset to consider, or Earliest for the records that retention has kept
 	Last  bool   // return only the newest record
 	Limit int    // return at most this many records; 0 means no limit
 }
@@ -44,10 +43,10 @@ type KeyHistory struct {
 }
 
 // FetchKey returns the records of one key, including all that were acknowledged before the call. The error is
-// OffsetOutOfRange if retention may have removed some of them.
+// OffsetOutOfRange if retention may have removed some of them, unless From is Earliest.
 //
 // FetchKey and AppendIf use the log that this client first saw under the name, because an offset is valid in one
-// log only. If that log is replaced, they fail with LogChanged or WrongCluster.
+// log only. If that log is replaced, they fail with LogChanged or WrongCluster until you call Forget.
 func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKeyOptions) (KeyHistory, error) {
 	const flagLinearizable, flagLast = 1, 2
 	if options.Limit < 0 {
@@ -60,15 +59,24 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 	var history KeyHistory
 	for from := cmp.Or(options.From, none); !history.IsComplete && len(history.Records) < limit; {
 		pin := c.keyedPin(log)
+		if pin == nil && options.From != 0 && options.From != Earliest {
+			pin = c.identityOf(log)
+		}
 		var page KeyHistory
 		var seen message
-		r := &request{op: opFetchKey, needs: featureKeys}
+		r := &request{op: opFetchKey, needs: featureKeys, acceptsNewCluster: c.isForgotten(log)}
 		r.payload = message{}.text(log).bytes([]byte(key)).u8(flags).u64(from).
 			u16(uint16(min(limit-len(history.Records), math.MaxUint16))).u32(0).sized(pin)
 		r.parse = func(answer *reader) { page, seen = readKeyPage(answer), sameLog(answer.end(), pin) }
 		if err := c.call(ctx, r); err != nil {
-			return KeyHistory{}, err
+			start, isTrimmed := startAfter(err, from)
+			if !isTrimmed || options.From != Earliest || len(history.Records) > 0 {
+				return KeyHistory{}, err
+			}
+			from = start
+			continue
 		}
+		c.remember(log, seen)
 		// If a concurrent call has seen another log, the next request fails with LogChanged.
 		if first, _ := c.keyedPins.LoadOrStore(log, seen); bytes.Equal(first.(message), seen) {
 			page.Records = append(history.Records, page.Records...)
@@ -78,16 +86,27 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 	return history, nil
 }
 
+// startAfter returns the log's start if err reports that retention has moved it past from.
+func startAfter(err error, from uint64) (start uint64, isTrimmed bool) {
+	var refusal *ServerError
+	if !errors.As(err, &refusal) || !errors.Is(refusal, OffsetOutOfRange) {
+		return 0, false
+	}
+	return refusal.RangeStart, from == none || refusal.RangeStart > from
+}
+
 func readKeyPage(r *reader) (page KeyHistory) {
 	next, _, committedEnd := r.u64(), r.u64(), r.u64()
 	page.NextOffset, page.IsComplete = next, next >= committedEnd
 	for range r.u16() {
-		offset, _ := r.u64(), r.take(16) // append_time, term
+		offset, appendTime := r.u64(), r.time()
+		r.u64() // term
 		record, err := decodeRecord((&reader{rest: r.bytes()}).bytes(), offset)
 		if err != nil {
 			r.fail()
 			break
 		}
+		record.AppendTime = appendTime
 		page.Records = append(page.Records, record)
 	}
 	return page
@@ -99,7 +118,8 @@ type Conditions struct {
 	// It must include the key of every record.
 	UnchangedSince map[string]uint64
 	// AppendID lets the caller repeat a call whose outcome is unknown. Choose a random number below 2^53.
-	// With 0, the client chooses one for its own retries.
+	// With 0, the client chooses one for its own retries. Reusing an ID with other keys or another number of
+	// records fails with IdempotencyKeyReused.
 	AppendID uint64
 }
 
@@ -117,7 +137,8 @@ type KeyChangedError struct {
 }
 
 func (e *KeyChangedError) Error() string {
-	return fmt.Sprintf("the key %.100q has a newer record at offset %d, so nothing was appended", e.Key, e.Offset)
+	const format = "%s: the key %.100q has a newer record at offset %d, so nothing was appended"
+	return fmt.Sprintf(format, KeyChanged, e.Key, e.Offset)
 }
 
 // Unwrap returns KeyChanged.
@@ -137,7 +158,7 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 		}
 		body = body.raw(encoded)
 	}
-	pin, err := c.requireKeyedPin(ctx, log)
+	pin, err := c.requireKeyedPin(ctx, log, when)
 	if err != nil {
 		return BatchReceipt{}, err
 	}
@@ -178,11 +199,16 @@ func (c *Client) keyedPin(log string) message {
 }
 
 // requireKeyedPin identifies the log with an empty read at its end, unless the client has seen it already.
-func (c *Client) requireKeyedPin(ctx context.Context, log string) (message, error) {
+func (c *Client) requireKeyedPin(ctx context.Context, log string, when Conditions) (message, error) {
 	if pin := c.keyedPin(log); pin != nil {
 		return pin, nil
 	}
 	probe := &reading{client: c, log: log}
+	for _, since := range when.UnchangedSince {
+		if since != 0 { // The offset comes from an earlier call, so it belongs to the remembered log.
+			probe.sameLog = c.identityOf(log)
+		}
+	}
 	if _, err := probe.fetch(ctx, fromEnd, 0); err != nil {
 		return nil, certainError{err}
 	}

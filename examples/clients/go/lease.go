@@ -34,12 +34,15 @@ func readClaim(r *reader) (leases []*lease, backlog uint64) {
 	const flagAlone, tlvTimeout, tlvResultSizeMax = 1, 0x10, 0x11
 	length, maxAttempts, backlog := milliseconds(r.u32()), int(r.u16()), r.u64()
 	for range r.u16() {
-		token, offset, _, attempt, flags := r.take(40), r.u64(), r.take(16), int(r.u16()), r.u8()
+		token, offset, appendTime := r.take(40), r.u64(), r.time()
+		r.u64() // term
+		attempt, flags := int(r.u16()), r.u8()
 		record, err := decodeRecord((&reader{rest: r.bytes()}).bytes(), offset)
 		if err != nil || length == 0 {
 			r.fail()
 			return nil, 0
 		}
+		record.AppendTime = appendTime
 		fence := (&reader{rest: token[20:]}).u64()
 		leases = append(leases, &lease{
 			job:       Job{Record: record, Attempt: attempt, MaxAttempts: maxAttempts, Fence: fence},

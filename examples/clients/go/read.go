@@ -11,7 +11,7 @@ import (
 // Earliest makes a read begin with the first record that is left.
 const Earliest uint64 = math.MaxUint64
 
-const fromOffset, fromEarliest, fromEnd = 0, 1, 2
+const fromOffset, fromEarliest, fromEnd, fromTime = 0, 1, 2, 3
 
 // A ReadOption is Follow or OnDamage.
 type ReadOption func(*reading)
@@ -32,6 +32,9 @@ func (c *Client) Consume(log string, from uint64, each func(Record) error) error
 
 // Read calls each for the records from an offset on, or from Earliest, up to the end or the first error.
 func (c *Client) Read(ctx context.Context, log string, from uint64, each func(Record) error, with ...ReadOption) error {
+	if err := checkOffset(from); err != nil {
+		return err
+	}
 	r := &reading{client: c, log: log, next: from}
 	if from != Earliest {
 		r.cluster = c.clusterOfOffsets(log)
@@ -86,6 +89,7 @@ func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*read
 	const linearizable = 1 // answer with all that was acknowledged before, whichever node it is
 	const minBytes, maxBytes = 1, 1 << 20
 	q, batches := &request{op: opFetch, cluster: r.cluster}, &reader{}
+	q.acceptsNewCluster = r.client.isForgotten(r.log)
 	if r.follows {
 		q.wait, q.patience = longPoll, math.MaxInt64
 	}
@@ -97,6 +101,7 @@ func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*read
 		r.sameLog = sameLog(answer.ext(), r.sameLog)
 		batches.rest = answer.rest
 		r.client.readClusters.Store(r.log, q.cluster)
+		r.client.remember(r.log, r.sameLog)
 	}
 	return batches, r.client.call(ctx, q)
 }

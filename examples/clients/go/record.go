@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
+	"time"
 )
 
 const (
@@ -19,6 +20,8 @@ type Record struct {
 	Time       uint64 // milliseconds since 1970, 0 = unknown
 	Offset     uint64 // its number in the log, which gives it
 	Headers    []Header
+	// AppendTime is when the server appended the record. Reads and workers set it, and appends ignore it.
+	AppendTime time.Time
 }
 
 // A Header is a named value beside a record's own. Names may repeat, and their order is kept.
@@ -88,7 +91,7 @@ func readBatch(r *reader) (records []Record, next uint64, err error) {
 	batch := r.rest
 	magic, headCRC := string(r.take(4)), r.u32()
 	r.take(16) // index, term
-	first, _, bodyCRC, size, count, packing := r.u64(), r.u64(), r.u32(), r.u32(), r.u32(), r.u16()
+	first, appendTime, bodyCRC, size, count, packing := r.u64(), r.time(), r.u32(), r.u32(), r.u32(), r.u16()
 	r.take(18) // epoch, producer_id, seq
 	packed := r.take(size)
 	if r.err != nil || magic != "SLB1" || headCRC != crc32.ChecksumIEEE(batch[8:batchHead]) {
@@ -107,6 +110,7 @@ func readBatch(r *reader) (records []Record, next uint64, err error) {
 		if err != nil {
 			return nil, next, err
 		}
+		record.AppendTime = appendTime
 		records = append(records, record)
 	}
 	if count == 0 || len(records) != int(count) {

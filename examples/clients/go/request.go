@@ -12,7 +12,8 @@ import (
 const (
 	commitTimeout = 5 * time.Second
 	answerTimeout = commitTimeout + 10*time.Second
-	longPoll      = 20 * time.Second // of a read at the end, and of a claim
+	resultTimeout = answerTimeout + 20*time.Second // the server can wait 20 s to store a result
+	longPoll      = 20 * time.Second               // of a read at the end, and of a claim
 )
 
 // A request holds a payload and the rules for sending it again.
@@ -30,6 +31,8 @@ type request struct {
 	needsAnswer bool
 	// The request is not resent after an attempt with an unknown outcome.
 	isUnsafeToRepeat bool
+	// The caller handles TOO_MANY_INFLIGHT itself.
+	handlesWaitLimit bool
 	// The request refers to no offset or ID, so it may go to a cluster that has replaced the known one.
 	acceptsNewCluster bool
 	cluster           clusterID // the only cluster that may receive the request; zero means any
@@ -75,6 +78,9 @@ func (c *Client) call(ctx context.Context, r *request) error {
 			return err
 		}
 		if r.isUnsafeToRepeat && errors.Is(err, ErrOutcomeUnknown) {
+			return err
+		}
+		if r.handlesWaitLimit && errors.Is(err, tooManyInflight) {
 			return err
 		}
 		if !sleep(ctx, wait) {

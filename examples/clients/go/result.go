@@ -3,7 +3,6 @@ package sidelog
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
@@ -45,7 +44,7 @@ func encodeResult(value any, sizeMax int) (result *jobResult) {
 	}()
 	if data, isBytes := value.([]byte); isBytes {
 		result = &jobResult{resultBytes, bytes.Clone(data)}
-	} else if data, err := json.Marshal(value); err == nil {
+	} else if data, err := marshalJSON(value); err == nil {
 		result = &jobResult{resultJSON, data}
 	} else {
 		return missingResult("the result is not JSON: %v", err)
@@ -108,6 +107,8 @@ const (
 // DecodeResult stores the job's result in the value that into points to. A *[]byte receives the raw result, and
 // any other type is decoded from JSON. An empty result leaves the value unchanged. The error is NoResult if the
 // job is not done or its result is not available.
+//
+// In an interface value, a number becomes a float64, or a json.Number if a float64 would change an integer.
 func (s JobStatus) DecodeResult(into any) error {
 	switch {
 	case s.Outcome == "":
@@ -129,7 +130,7 @@ func (s JobStatus) DecodeResult(into any) error {
 		*raw = s.Result
 		return nil
 	}
-	return json.Unmarshal(s.Result, into)
+	return unmarshalJSON(s.Result, into)
 }
 
 func (s *JobStatus) readResult(r *reader) {

@@ -42,7 +42,7 @@ var jobOutcomes = []Outcome{"", OutcomeDone, OutcomeDead, OutcomeCanceled, Outco
 // A JobStatus is the result of DescribeJob and WaitForJob.
 type JobStatus struct {
 	State     JobState
-	Attempts  int
+	Attempts  int           // for a finished job, 0 means unknown
 	Remaining time.Duration // of the lease or the delay
 	Worker    string        // the worker that holds the job
 	Time      time.Time     // when the job was claimed, is due, or died; zero if unknown
@@ -53,61 +53,68 @@ type JobStatus struct {
 	Result      []byte // see DecodeResult
 	ResultState ResultState
 	ResultError string // why the result is missing
+
+	// The times of the attempt that succeeded. They are zero unless the group has kept the job's result.
+	ClaimedAt, SettledAt time.Time
 }
+
+// A jobRef names a job. pin is the log_uid field, or nil for whichever log has the name.
+type jobRef struct {
+	log, group string
+	offset     uint64
+	pin        message
+}
+
+// head returns the fields that every request about one job begins with.
+func (j jobRef) head() message { return message{}.text(j.log).text(j.group).u64(j.offset).u64(none) }
 
 // DescribeJob returns the status of the job at an offset.
 func (c *Client) DescribeJob(ctx context.Context, log, group string, offset uint64) (JobStatus, error) {
-	job := message{}.text(log).text(group).u64(offset).u64(none)
+	if err := checkOffset(offset); err != nil {
+		return JobStatus{}, err
+	}
+	job := jobRef{log, group, offset, c.identityOf(log)}
 	s, err := c.jobStatus(ctx, job, 0)
 	if !errors.Is(err, UnsupportedFeature) {
 		return s, err
 	}
-	parse := func(r *reader) { s, _ = readJob(r), r.end() }
-	err = c.call(ctx, &request{op: opDescribeJob, payload: job.sized(nil), parse: parse, needs: featureJobs})
-	s.Outcome = map[JobState]Outcome{JobDead: OutcomeDead, JobFinished: OutcomeUnknown}[s.State]
-	return s, err
-}
-
-// WaitForJob returns the status of a job once it has an Outcome, or the context's error if that ends first.
-func (c *Client) WaitForJob(ctx context.Context, log, group string, offset uint64) (JobStatus, error) {
-	const waitMax = 5 * time.Second // the server holds one request for at most this long
-	for {
-		s, err := c.jobStatus(ctx, message{}.text(log).text(group).u64(offset).u64(none), waitMax)
-		if err != nil || s.Outcome != "" {
-			return s, err
-		}
-	}
-}
-
-func (c *Client) jobStatus(ctx context.Context, job message, wait time.Duration) (s JobStatus, err error) {
-	r := &request{op: opJobStatus, needs: featureJobs | featureOutcomes, wait: wait}
-	r.payload = message{}.raw(job).u32(uint32(wholeMs(wait))).sized(nil)
+	r := &request{op: opDescribeJob, payload: job.head().sized(job.pin), needs: featureJobs}
 	r.parse = func(answer *reader) {
-		s = readJob(answer)
-		s.Outcome = jobOutcomes[min(int(answer.u8()), len(jobOutcomes)-1)]
-		s.readResult(answer)
+		_, s = readJob(answer)
 		answer.end()
 	}
-	err = c.call(ctx, r)
+	err = c.callPinned(ctx, log, r)
 	return s, err
 }
 
-func readJob(r *reader) (s JobStatus) {
-	r.u64() // offset
-	s.State, s.Attempts, s.Remaining, _ = jobStates[r.u8()], int(r.u16()), milliseconds(r.u32()), r.u32()
-	s.Worker = string(r.sized())
-	if ms := r.u64(); ms != 0 {
-		s.Time = time.UnixMilli(int64(ms))
+func (c *Client) jobStatus(ctx context.Context, job jobRef, wait time.Duration) (s JobStatus, err error) {
+	const tlvCompletion = 0x10
+	r := &request{op: opJobStatus, needs: featureJobs | featureOutcomes, wait: wait, handlesWaitLimit: wait > 0}
+	r.payload = job.head().ms(wait).sized(job.pin)
+	r.parse = func(answer *reader) {
+		_, s = readJob(answer)
+		s.Outcome = jobOutcomes[min(int(answer.u8()), len(jobOutcomes)-1)]
+		s.readResult(answer)
+		completion := &reader{rest: answer.end()[tlvCompletion]}
+		completion.u16() // attempts
+		s.ClaimedAt, s.SettledAt = completion.time(), completion.time()
 	}
-	r.u64() // letter_offset
-	s.Reason, s.LastError = string(r.sized()), string(r.sized())
-	return s
+	err = c.callPinned(ctx, job.log, r)
+	return s, err
 }
 
-// CancelJob prevents further attempts of a job, and cancels the context of its running handler. The error is
-// WrongState if the job is already finished or dead.
-func (c *Client) CancelJob(ctx context.Context, log, group string, offset uint64) error {
-	const actionCancel = 2
-	payload := message{}.text(log).text(group).u64(offset).u64(none).u8(actionCancel).sized(nil)
-	return c.call(ctx, &request{op: opChangeJob, payload: payload, parse: readEmpty, needs: featureJobs})
+// readJob sets the outcome that follows from the state alone.
+func readJob(r *reader) (offset uint64, s JobStatus) {
+	offset = r.u64()
+	s.State, s.Attempts, s.Remaining, _ = jobStates[r.u8()], int(r.u16()), r.ms(), r.u32()
+	s.Worker, s.Time = string(r.sized()), r.time()
+	r.u64() // letter_offset
+	s.Reason, s.LastError = string(r.sized()), string(r.sized())
+	switch s.State {
+	case JobDead:
+		s.Outcome = OutcomeDead
+	case JobFinished:
+		s.Outcome = OutcomeUnknown
+	}
+	return offset, s
 }

@@ -66,6 +66,9 @@ func (f *TLSFiles) load(base *tls.Config) (*tls.Config, error) {
 
 // tlsConfig returns the configuration for one new connection, or nil for plaintext.
 func (c *Client) tlsConfig(address string) (config *tls.Config, err error) {
+	if c.TLSFiles != nil && c.TLS != nil && c.TLS != c.envTLS {
+		c.warnIgnored("TLSFiles", "TLS is set")
+	}
 	switch {
 	case c.TLSFiles != nil && c.TLS == c.envTLS:
 		if config, err = c.TLSFiles.load(c.TLS); err != nil {

@@ -14,7 +14,11 @@ const (
 	opGoAway             uint8 = 0x04
 	opCancel             uint8 = 0x05
 	opCreateLog          uint8 = 0x11
+	opDeleteLog          uint8 = 0x12
 	opDescribeLog        uint8 = 0x13
+	opListLogs           uint8 = 0x14
+	opTrim               uint8 = 0x15
+	opAlterLog           uint8 = 0x16
 	opSetCron            uint8 = 0x19
 	opDeleteCron         uint8 = 0x1a
 	opRunCron            uint8 = 0x1b
@@ -23,33 +27,46 @@ const (
 	opInitProducer       uint8 = 0x21
 	opSchedule           uint8 = 0x24
 	opCancelScheduled    uint8 = 0x25
+	opRunScheduled       uint8 = 0x26
 	opCancelScheduledKey uint8 = 0x27
 	opAppendOnce         uint8 = 0x28
+	opSetKeyWindow       uint8 = 0x29
 	opAppendIf           uint8 = 0x2a
 	opSetKeyIndex        uint8 = 0x2b
 	opDescribeKeyIndex   uint8 = 0x2c
+	opSetBudget          uint8 = 0x2d
+	opDescribeBudget     uint8 = 0x2e
 	opFetch              uint8 = 0x30
 	opPutPosition        uint8 = 0x35
 	opGetPosition        uint8 = 0x36
+	opListScheduled      uint8 = 0x38
 	opFetchKey           uint8 = 0x39
 	opDescribeScheduled  uint8 = 0x3a
 	opCreateGroup        uint8 = 0x40
+	opDeleteGroup        uint8 = 0x41
 	opDescribeGroups     uint8 = 0x42
 	opClaim              uint8 = 0x43
 	opSettle             uint8 = 0x44
 	opExtend             uint8 = 0x45
+	opRetryDead          uint8 = 0x46
 	opJobStatus          uint8 = 0x47
 	opComplete           uint8 = 0x48
 	opDefineGroup        uint8 = 0x50
 	opAlterGroup         uint8 = 0x51
+	opInspectGroups      uint8 = 0x52
+	opPurgeGroup         uint8 = 0x53
+	opListJobs           uint8 = 0x54
 	opDescribeJob        uint8 = 0x55
 	opChangeJob          uint8 = 0x56
+	opDiscardDead        uint8 = 0x57
 
 	featureGroups, featureJobs, featureSchedules, featureIdempotency = 2, 4, 8, 16
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
+	featureBudget, featureAppendIDCheck                              = 512, 1024
 
-	flagResponse           = 1
+	flagResponse, flagMore = 1, 2
 	tlvLogUID, tlvCritical = 2, 0x8000
+	tlvResults             = 0x10
 	none                   = math.MaxUint64
 	maxFrame               = 64 << 20
 )
@@ -77,17 +94,7 @@ func (m message) flag(isSet bool) message {
 	return m.u8(0)
 }
 
-// optional writes a presence flag, followed by the value if it is present.
-func (m message) optional(isPresent bool, value message) message {
-	if !isPresent {
-		return m.u8(0)
-	}
-	return m.u8(1).raw(value)
-}
-
-func (m message) optionalMs(d time.Duration) message {
-	return m.optional(d != 0, message{}.u32(uint32(wholeMs(d))))
-}
+func (m message) ms(d time.Duration) message { return m.u32(uint32(wholeMs(d))) }
 
 func readEmpty(r *reader) { r.end() }
 
@@ -135,6 +142,15 @@ func (r *reader) u32() uint32   { return uint32(r.number(4)) }
 func (r *reader) u64() uint64   { return r.number(8) }
 func (r *reader) sized() []byte { return r.take(uint32(r.u16())) }
 func (r *reader) bytes() []byte { return r.take(r.u32()) }
+
+func (r *reader) flag() bool        { return r.u8() != 0 }
+func (r *reader) ms() time.Duration { return milliseconds(r.u32()) }
+func (r *reader) time() time.Time   { return optionalTime(r.u64()) }
+
+// longMs reads a u64 of milliseconds, and caps it at the longest Duration.
+func (r *reader) longMs() time.Duration {
+	return time.Duration(min(r.u64(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond
+}
 
 func (r *reader) ext() map[uint16][]byte {
 	block, found := &reader{rest: r.sized()}, map[uint16][]byte{}

@@ -320,6 +320,9 @@ func (w *worker) settle(l *lease, s settlement, lose func(why string)) {
 func (w *worker) sendSettlement(l *lease, s settlement, lose func(why string)) error {
 	var outcome uint8
 	r := &request{op: opSettle, needs: featureGroups, patience: stopPatience}
+	if l.resultSizeMax > 0 {
+		r.timeout = resultTimeout
+	}
 	if s.action == actionSnooze {
 		r.needs |= featureJobs
 	}

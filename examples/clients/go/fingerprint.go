@@ -1,0 +1,56 @@
+package sidelog
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+func isTraceHeader(header Header) bool {
+	name := strings.Map(lowerASCII, header.Name)
+	switch name {
+	case "traceparent", "tracestate", "baggage", "b3",
+		"uber-trace-id", "x-amzn-trace-id", "x-cloud-trace-context", "sentry-trace":
+		return true
+	}
+	return strings.HasPrefix(name, "x-b3-") || strings.HasPrefix(name, "x-datadog-")
+}
+
+func lowerASCII(r rune) rune {
+	if 'A' <= r && r <= 'Z' {
+		return r + 'a' - 'A'
+	}
+	return r
+}
+
+// fingerprintField returns the fingerprint that the server would compute if the record had no trace headers,
+// which differ between retries. It returns nil if the server's default applies. The record must be valid.
+func fingerprintField(record Record, o appendOptions) message {
+	const tlvOfAppendOnce, tlvOfSchedule = 4, 8
+	if o.key == nil || !slices.ContainsFunc(record.Headers, isTraceHeader) {
+		return nil
+	}
+	record.Headers = slices.DeleteFunc(slices.Clone(record.Headers), isTraceHeader)
+	body, _ := record.encode()
+	hash, kind := sha256.New(), uint16(tlvOfAppendOnce)
+	if o.due != nil {
+		due := &reader{rest: o.due}
+		fmt.Fprintf(hash, "%d %d ", due.u8(), due.u64())
+		kind = tlvOfSchedule
+	}
+	hash.Write(body)
+	return critical(kind, hash.Sum(nil)[:16])
+}
+
+// appendWithFallback also recognizes a key that an older library stored with the server's default fingerprint.
+func (p *producerPool) appendWithFallback(ctx context.Context, pin, body message, o appendOptions) (Receipt, error) {
+	receipt, err := p.appendTo(ctx, pin, body, o)
+	if o.fingerprint == nil || !errors.Is(err, IdempotencyKeyReused) {
+		return receipt, err
+	}
+	o.fingerprint = nil
+	return p.appendTo(ctx, pin, body, o)
+}
