@@ -16,18 +16,27 @@ import (
 
 type command struct {
 	N, Count, Parallel           int
-	From, Offset                 uint64
+	Offset, ID                   uint64
+	From                         start
 	Do, Token, CA, Log, Value    string
 	Name, Position, Group, Error string
 	Addresses, Values            []string
 	Key                          *string
 	Headers                      [][2]string
 	IdempotencyKey               string `json:"idempotency_key"`
-	AfterMs                      int    `json:"after_ms"`
+	AfterMs                      *int   `json:"after_ms"`
 	GraceMs                      int    `json:"grace_ms"`
 	LeaseMs                      int    `json:"lease_ms"`
 	MaxAttempts                  uint16 `json:"max_attempts"`
 	Variables                    map[string]string
+
+	Settings                        settings
+	Prefix, State, Expression, Zone string
+	At                              *int64
+	Replace, Last                   bool
+	EveryMs                         *int   `json:"every_ms"`
+	SkipWhile                       string `json:"skip_while"`
+	UnchangedSince                  uint64 `json:"unchanged_since"`
 }
 
 type fields = map[string]any
@@ -65,7 +74,7 @@ func connect(c command) error {
 	return err
 }
 
-func appendRecord(c command, answer fields) error {
+func (c command) record() sidelog.Record {
 	record := sidelog.Record{Value: []byte(c.Value)}
 	if c.Key != nil {
 		record.Key = []byte(*c.Key)
@@ -73,13 +82,28 @@ func appendRecord(c command, answer fields) error {
 	for _, pair := range c.Headers {
 		record.Headers = append(record.Headers, sidelog.Header{Name: pair[0], Value: []byte(pair[1])})
 	}
+	return record
+}
+
+func appendRecord(c command, answer fields) error {
 	var options []sidelog.AppendOption
+	if c.AfterMs != nil {
+		options = append(options, sidelog.After(*duration(c.AfterMs)))
+	}
+	if c.At != nil {
+		options = append(options, sidelog.At(time.UnixMilli(*c.At)))
+	}
+	if c.Replace {
+		options = append(options, sidelog.Replace())
+	}
 	if c.IdempotencyKey != "" {
 		options = append(options, sidelog.IdempotencyKey(c.IdempotencyKey))
 	}
-	receipt, err := client.Append(ctx, c.Log, record, options...)
-	if err == nil {
-		answer["offset"] = receipt.Offset
+	receipt, err := client.Append(ctx, c.Log, c.record(), options...)
+	if err == nil && receipt.Due.IsZero() {
+		answer["offset"], answer["duplicate"] = receipt.Offset, receipt.Duplicate
+	} else if err == nil {
+		answer["id"], answer["duplicate"] = receipt.ScheduledID, receipt.Duplicate
 	}
 	return err
 }
@@ -100,8 +124,19 @@ func produce(c command) (err error) {
 	return nil
 }
 
+func recordFields(r sidelog.Record) fields {
+	headers := [][2]string{}
+	for _, header := range r.Headers {
+		headers = append(headers, [2]string{header.Name, string(header.Value)})
+	}
+	return fields{
+		"offset": r.Offset, "value": text(r.Value), "key": text(r.Key), "headers": headers,
+		"append_time": r.AppendTime.UnixMilli(),
+	}
+}
+
 func read(c command, answer fields) error {
-	records, damage, next := []fields{}, []sidelog.Code{}, c.From
+	records, damage, next := []fields{}, []sidelog.Code{}, uint64(c.From)
 	defer func() { answer["records"], answer["damage"] = records, damage }()
 	options := []sidelog.ReadOption{sidelog.OnDamage(func(err error) error {
 		damage = append(damage, sidelog.CodeOf(err))
@@ -111,18 +146,14 @@ func read(c command, answer fields) error {
 		options = append(options, sidelog.Follow())
 	}
 	each := func(r sidelog.Record) error {
-		headers := [][2]string{}
-		for _, header := range r.Headers {
-			headers = append(headers, [2]string{header.Name, string(header.Value)})
-		}
-		records = append(records, fields{"offset": r.Offset, "value": text(r.Value), "key": text(r.Key), "headers": headers})
+		records = append(records, recordFields(r))
 		if next = r.Offset + 1; len(records) == c.Count {
 			return errEnough
 		}
 		return nil
 	}
 	if c.Position == "" {
-		return client.Read(ctx, c.Log, c.From, each, options...)
+		return client.Read(ctx, c.Log, next, each, options...)
 	}
 	position, err := client.OpenPositionContext(ctx, c.Log, c.Position)
 	if err != nil {
@@ -149,12 +180,8 @@ func run(c command, answer fields) error {
 	switch c.Do {
 	case "connect":
 		return connect(c)
-	case "append":
+	case "append", "schedule", "enqueue":
 		return appendRecord(c, answer)
-	case "schedule":
-		after := sidelog.After(time.Duration(c.AfterMs) * time.Millisecond)
-		_, err := client.Append(ctx, c.Log, sidelog.Record{Value: []byte(c.Value)}, after)
-		return err
 	case "produce":
 		return produce(c)
 	case "read":
@@ -178,7 +205,7 @@ func run(c command, answer fields) error {
 	case "stop":
 		stop()
 	default:
-		answer["skip"] = "no command " + c.Do
+		return runCapability(c, answer)
 	}
 	return nil
 }
@@ -194,7 +221,7 @@ func main() {
 			if err := run(c, answer); err != nil && !errors.Is(err, errEnough) {
 				answer["error"] = fields{
 					"code": sidelog.CodeOf(err), "message": err.Error(), "retriable": sidelog.IsRetriable(err),
-					"outcome_unknown": errors.Is(err, sidelog.ErrOutcomeUnknown),
+					"outcome_unknown": errors.Is(err, sidelog.ErrOutcomeUnknown), "text": err.Error(),
 				}
 			}
 			say(answer)
