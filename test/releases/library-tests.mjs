@@ -12,6 +12,10 @@ import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
 import { OMITTED_FILES, TEST_EDITS } from './library-test-edits.mjs';
 
 const SUITE_TIMEOUT_MS = 900_000;
+/** Some tests run `git init` and `git commit`, which a variable such as GIT_DIR would redirect. */
+const ENV_WITHOUT_GIT = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')),
+);
 const LIBRARY_PATHS = ['examples/clients', 'clients/python/sidelog', 'clients/python/pyproject.toml'];
 const PYTHON_TESTS = ['libraries/python', 'libraries/habits'];
 /** The files that test the TypeScript library through `connect`. The others test its internals. */
@@ -75,12 +79,7 @@ function editTests(folder) {
 }
 
 function environmentFor(folder, { hasGevent }) {
-  const env = {
-    ...process.env,
-    PATH: `${join(CACHE, 'python-tools/bin')}:${process.env.PATH}`,
-    // Some of the tests build older releases from the history.
-    GIT_DIR: execFileSync('git', ['rev-parse', '--absolute-git-dir'], { encoding: 'utf8' }).trim(),
-  };
+  const env = { ...ENV_WITHOUT_GIT, PATH: `${join(CACHE, 'python-tools/bin')}:${process.env.PATH}` };
   if (!hasGevent) return env;
   // The tests set PYTHONPATH to this folder. Python would only report an import error in sitecustomize.
   const site = join(folder, 'examples/clients');
@@ -92,6 +91,8 @@ function environmentFor(folder, { hasGevent }) {
 function runSuite(source, suite, paths) {
   const cwd = mkdtempSync(join(tmpdir(), 'sidelog-release-'));
   try {
+    // Some tests build older releases, so the folder needs the history.
+    execFileSync('git', ['clone', '-q', '--shared', '--no-checkout', '.', cwd], { env: ENV_WITHOUT_GIT });
     cpSync(source, cwd, { recursive: true });
     replaceLibraries(cwd);
     editTests(cwd);
