@@ -5,12 +5,19 @@
 const ERROR_TEXTS = [
   // Since 0.5, a stack trace follows the message of a failed job.
   ['test/libraries/scenarios.ts', 'the root$/)', 'the root$/m)'],
+  ['test/workers/client.test.ts', 'assert.is(letters.broken,', "assert.is(letters.broken.split('\\n')[0],"],
   ['docs/guides/python.md', '["dead-error"].decode())', '["dead-error"].decode().splitlines()[0])'],
 ];
 
-// The releases contradict each other here: since 0.5, an append without an offset continues in a log that was
-// replaced. The older tests get the line that 0.5 has.
+// The releases contradict each other here, so the older tests check what the later ones do.
 const CHANGED_BY_A_RELEASE = [
+  // Since 0.4, `server.features` has more than two fields.
+  [
+    'test/workers/client.test.ts',
+    'client.server.features, { originCursor: false, groups: false }',
+    '[client.server.features.originCursor, client.server.features.groups], [false, false]',
+  ],
+  // Since 0.5, an append without an offset continues in a log that was replaced.
   [
     'test/client/client.test.ts',
     "of [client.produce('t', value('b')), client.fetch(",
