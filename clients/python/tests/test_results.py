@@ -106,3 +106,13 @@ async def test_a_wait_works_while_readers_use_all_long_polls(log):
         assert (await app.wait_for_job(log, "g", 0, max_wait=0.2)).outcome is None
         await app.append(log, "ends the reads")
         await reads
+
+
+def test_a_done_job_reports_when_it_ran(client, log):
+    client.ensure_group(log, "g", results=60)
+    client.append(log, "job")
+    assert client.describe_job(log, "g", 0).claimed_at is None
+    client.work(log, "g", lambda job: 1, until_empty=True)
+    job = client.describe_job(log, "g", 0)
+    assert job.attempts == 1
+    assert 0 <= (job.settled_at - job.claimed_at).total_seconds() < 60
