@@ -82,7 +82,7 @@ function jobResults(log: string, { modules }: ReplicaState): Links {
   return {
     ...NO_LINKS,
     outgoing: groups.map(({ name }) => linkTo(resultsLogOf(log, name))),
-    progress: groups.reduce((sum, { totals }) => sum + totals.done, 0),
+    progress: groups.reduce((sum, { totals, voids }) => sum + totals.done + (voids?.written ?? 0), 0),
   };
 }
 
