@@ -4,7 +4,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newId, yieldTurn } from '../../src/cli/offline/data-directory.ts';
 import { connect } from '../../src/client/client.ts';
-import { copyLogs } from '../../src/node/backup/copy-logs.ts';
+import { copyLogs, nameOf, tryCopy } from '../../src/node/backup/copy-logs.ts';
+import { LogFiles } from '../../src/node/files.ts';
 import { becomeRestored } from '../../src/node/recover.ts';
 import { NodeDisk } from '../../src/segment/node-disk.ts';
 import { QUEUE_GROUP } from '../../src/wire/groups.ts';
@@ -24,13 +25,15 @@ async function startQueues(deadLog) {
     await client.groups.create(log, QUEUE_GROUP, { from: 'earliest', ...redrive });
   }
   for (const value of BODIES) await client.produce('orders', { value });
-  const failAll = async () => {
-    const jobs = await client.claim('orders', QUEUE_GROUP, { limit: 100 });
-    for (const { token } of jobs) await client.settle('orders', QUEUE_GROUP, { token, action: 'dead' });
-    await until(async () => (await client.groups.describe('orders', QUEUE_GROUP)).backlog === 0);
-  };
-  await failAll();
-  return { server, client, failAll, redrive: () => client.groups.retryDead('orders', QUEUE_GROUP) };
+  await failAll(client);
+  const redrive = () => client.groups.retryDead('orders', QUEUE_GROUP);
+  return { server, client, redrive, failAll: () => failAll(client) };
+}
+
+async function failAll(client) {
+  const jobs = await client.claim('orders', QUEUE_GROUP, { limit: 100 });
+  for (const { token } of jobs) await client.settle('orders', QUEUE_GROUP, { token, action: 'dead' });
+  await until(async () => (await client.groups.describe('orders', QUEUE_GROUP)).backlog === 0);
 }
 
 /** Calls `beforeRead` with the log's name whenever the backup is about to list the log's segments. */
@@ -51,9 +54,10 @@ async function backUp({ server, client }, logs, beforeRead) {
   return { target, faults };
 }
 
-async function restoredBodies(target, logs) {
+async function restoredBodies(target, logs, use = async (_client) => {}) {
   await becomeRestored(target, false, newId);
   const client = await connect((await serve({ dataDir: target.root })).address);
+  await use(client);
   const jobs = [];
   for (const log of logs) jobs.push(...(await client.claim(log, QUEUE_GROUP, { limit: 100 })));
   await client.close();
@@ -80,6 +84,25 @@ test('a queue whose new segments are gone is copied again, and the other queue i
   });
   assert.equal([faults, reads], [[], ['dead', 'orders', 'dead', 'dead', 'orders']]);
   assert.equal(await restoredBodies(target, ['orders', 'dead']), BODIES);
+});
+
+test('after a restore, a message gets its dead letter although an earlier message died at its offset', async () => {
+  const queues = await startQueues('orders-dead');
+  const { target } = await backUp(queues, ['orders-dead'], () => {});
+  // Make the dead-letter queue's copy newer than the copy of its source.
+  const client = await connect(queues.server.address);
+  await client.produce('orders', { value: 'before' });
+  await failAll(client);
+  await client.close();
+  const source = new NodeDisk(queues.server.dataDir, 'mirror');
+  const found = (await new LogFiles(source).look()).find((log) => nameOf(log) === 'orders-dead');
+  await tryCopy({ source, target, yieldTurn, sleep }, found, [], 1);
+
+  const bodies = await restoredBodies(target, ['orders-dead'], async (restored) => {
+    await restored.produce('orders', { value: 'after' });
+    await failAll(restored);
+  });
+  assert.equal(bodies, [...BODIES, 'after', 'before'].sort());
 });
 
 test.run();

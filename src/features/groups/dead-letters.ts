@@ -99,7 +99,7 @@ export class DeadLetters {
     const offsets = group.deaths.slice(0, LETTERS_AT_ONCE);
     await replica.modules.committed(service.deadline());
     const { count, lost } = await this.#currentWriter().write({
-      series: group.series,
+      series: this.#writerSeries(logUid),
       first,
       offsets,
       inherited: inheritedSources(replica),
@@ -118,6 +118,17 @@ export class DeadLetters {
     if (!this.mayStage) return;
     this.#schedule.noticeTrims();
     this.#schedule.lettersWritten(count, lost);
+  }
+
+  /**
+   * A restored log reuses offsets and dead-letter numbers, and its dead-letter log may be newer. Without the
+   * log_uid, the writer could mistake another job's dead letter for the one that it has to write. Before active
+   * version 5, only a restored log adds the log_uid, so that older nodes recognize the writes to other logs.
+   */
+  #writerSeries(logUid: string): string {
+    const { table, replica } = this.#leader;
+    const addsUid = table.isV5 || replica.descriptor.formerUid !== undefined;
+    return addsUid ? `${this.#group.series}/${logUid}` : this.#group.series;
   }
 
   #currentWriter(): DeadLetterWriter {
