@@ -7,6 +7,7 @@ import { GroupWorld } from './delivery/group-world.ts';
 import { KeyIndexWorld } from './delivery/key-index-world.ts';
 import { KeyWorld } from './delivery/key-world.ts';
 import { type Focus, withFocus } from './focus.ts';
+import { MixWorld } from './mix/world.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { QueueWorld } from './queues/world.ts';
@@ -24,6 +25,7 @@ const KINDS = {
   'key-index': KeyIndexWorld,
   bucket: BucketWorld,
   rollouts: RolloutWorld,
+  mix: MixWorld,
 };
 
 export interface WorldWishes extends OptionWishes {

@@ -119,6 +119,7 @@ export class SimNode {
   #counted = true;
   #memoryPaused = false;
   #freezing = false;
+  #stall = { folder: '', untilUs: 0 };
   #drained: (() => void) | null = null;
 
   constructor(name: string, scheduler: Scheduler, trace: Trace, prng: Prng, options: SimNodeOptions, events: SimNodeEvents, peers: NodePeers | null) {
@@ -521,6 +522,11 @@ export class SimNode {
 
   // Disk
 
+  /** Delays all writes to files in `folder` until `ms` have passed. */
+  stallWrites(folder: string, ms: number): void {
+    this.#stall = { folder, untilUs: this.#scheduler.nowUs + ms * 1000 };
+  }
+
   #emptyDisk(): SimDisk {
     const { mapBackend, diskBytes } = this.#options;
     const disk = new SimDisk({
@@ -538,6 +544,9 @@ export class SimNode {
     if (this.#trace.lines !== null) this.#trace.line(`${this.name} disk ${operation.call} ${operation.path} ${operation.position}+${operation.length}`);
     this.#events.operation(this, operation);
     this.#trace.add(TraceKind.DISK, operation.number, operation.position, operation.length);
-    process.later(this.pace.duration(operation.call, operation.length), end);
+    const { folder, untilUs } = this.#stall;
+    const isStalled = untilUs > this.#scheduler.nowUs && operation.call === 'write' && operation.path.startsWith(folder);
+    const stallUs = isStalled ? untilUs - this.#scheduler.nowUs : 0;
+    process.later(stallUs + this.pace.duration(operation.call, operation.length), end);
   }
 }
