@@ -638,8 +638,8 @@ class Terms(NamedTuple):
 
     def payload_of(self, request: Request[T]) -> bytes:
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
-        payload = (request.jobs_payload if self.features & Feature.JOBS else None) or request.payload
-        if request.needs & ~self.features:
+        payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
+        if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
             raise refusal(Code.UNSUPPORTED_FEATURE, "the server is too old for this request: upgrade it")
         if len(payload) + 8 > self.max_frame:
             raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")
@@ -1021,6 +1021,16 @@ def new_thread_queue() -> Any:
     return queue.SimpleQueue() if monkey is None else monkey.get_original("queue", "SimpleQueue")()
 
 
+def new_thread_loop(default: Callable[[], asyncio.AbstractEventLoop]) -> asyncio.AbstractEventLoop:
+    if has_green_threads():
+        return GreenLoop()
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or not monkey.is_object_patched("selectors", "DefaultSelector"):
+        return default()
+    # gevent's selector would run a hub in a daemon thread, which can crash the interpreter at exit.
+    return asyncio.SelectorEventLoop(monkey.get_original("selectors", "DefaultSelector")())
+
+
 class _AsyncioState(NamedTuple):
     """What asyncio stores per OS thread."""
 
@@ -1129,7 +1139,7 @@ class LoopThread:
     """An event loop in its own thread."""
 
     def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
-        # The thread creates the loop, because gevent's selector works only in the thread that created it.
+        # The thread creates the loop, because under gevent a loop belongs to the greenlet that creates it.
         created: Future[asyncio.AbstractEventLoop] = Future()
         self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
         self.thread.start()
@@ -1144,7 +1154,7 @@ class LoopThread:
         self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
     ) -> None:
         try:
-            self.loop = GreenLoop() if has_green_threads() else new_loop()
+            self.loop = new_thread_loop(new_loop)
         except BaseException as error:
             return created.set_exception(error)
         created.set_result(self.loop)

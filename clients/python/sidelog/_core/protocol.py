@@ -29,8 +29,8 @@ class Terms(NamedTuple):
 
     def payload_of(self, request: Request[T]) -> bytes:
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
-        payload = (request.jobs_payload if self.features & Feature.JOBS else None) or request.payload
-        if request.needs & ~self.features:
+        payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
+        if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
             raise refusal(Code.UNSUPPORTED_FEATURE, "the server is too old for this request: upgrade it")
         if len(payload) + 8 > self.max_frame:
             raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")

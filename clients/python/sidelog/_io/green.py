@@ -14,7 +14,7 @@ import queue
 import selectors
 import sys
 import threading
-from typing import Any, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 _views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
 _traced_threads: set[int] = set()
@@ -28,6 +28,16 @@ def new_thread_queue() -> Any:
     """With `patch_all(thread=False)`, gevent still installs its queue, which cannot wake an OS thread."""
     monkey = None if has_green_threads() else sys.modules.get("gevent.monkey")
     return queue.SimpleQueue() if monkey is None else monkey.get_original("queue", "SimpleQueue")()
+
+
+def new_thread_loop(default: Callable[[], asyncio.AbstractEventLoop]) -> asyncio.AbstractEventLoop:
+    if has_green_threads():
+        return GreenLoop()
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or not monkey.is_object_patched("selectors", "DefaultSelector"):
+        return default()
+    # gevent's selector would run a hub in a daemon thread, which can crash the interpreter at exit.
+    return asyncio.SelectorEventLoop(monkey.get_original("selectors", "DefaultSelector")())
 
 
 class _AsyncioState(NamedTuple):

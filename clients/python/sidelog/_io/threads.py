@@ -10,7 +10,7 @@ from concurrent.futures import Future, wait
 from typing import Any, Callable
 
 from .._core.request import T
-from .green import GreenLoop, has_green_threads, new_thread_queue
+from .green import new_thread_loop, new_thread_queue
 
 
 def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
@@ -40,7 +40,7 @@ class LoopThread:
     """An event loop in its own thread."""
 
     def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
-        # The thread creates the loop, because gevent's selector works only in the thread that created it.
+        # The thread creates the loop, because under gevent a loop belongs to the greenlet that creates it.
         created: Future[asyncio.AbstractEventLoop] = Future()
         self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
         self.thread.start()
@@ -55,7 +55,7 @@ class LoopThread:
         self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
     ) -> None:
         try:
-            self.loop = GreenLoop() if has_green_threads() else new_loop()
+            self.loop = new_thread_loop(new_loop)
         except BaseException as error:
             return created.set_exception(error)
         created.set_result(self.loop)
