@@ -4,6 +4,7 @@ import { backupBugs } from './backup-bugs.ts';
 import { bucketBugs } from './bucket-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
+import { mixBugs } from './mix-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
 import { outcomeBugs } from './outcome-bugs.ts';
 import type { Patch } from './plant.ts';
@@ -25,6 +26,7 @@ export const bugs: readonly Patch[] = [
   ...bucketBugs,
   ...forwardBugs,
   ...backupBugs,
+  ...mixBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',
     replace: "new OffsetIndex(file, firstIndex, firstOffset, firstMs, MUT('index-trusted-by-length') ? file.blockCount * ENTRIES_PER_BLOCK : count)" },
   before('src/index/offset-index.ts', 'if (view.getUint16(12) !== INDEX_VERSION) return false;', "if (MUT('index-trusted-by-length')) return true;"),

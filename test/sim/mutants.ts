@@ -132,6 +132,10 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'letter-with-lost-answer-sent-again', 'a dead letter whose answer was lost goes to the hub again'),
   among('forwards', 'partly-accepted-sent-again', 'retry-dead sends partly accepted letters that were not named'),
   among('forwards', 'wait-ignores-letters', 'a wait ends while dead letters are still queued'),
+  among('mix', 'backup-ignores-redrives', 'a backup misses the messages that a redrive moves meanwhile'),
+  among('mix', 'result-dropped-after-4-s', 'a stall of 4 s drops the result of a successful job'),
+  among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
+  among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),
 ];
