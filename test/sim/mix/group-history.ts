@@ -60,7 +60,9 @@ export class GroupHistory {
     ]);
     demand(isPossible.get(outcome) ?? true, 'false status', () => `${what} without a cause`);
     const mayHaveEnded = outcome === JobOutcome.UNKNOWN && [...isPossible.values()].includes(true);
-    const hasEnded = isPossible.has(outcome) || mayHaveEnded;
+    // A job that is trimmed before its dead letter is written cannot be retried.
+    const mayLackRecord = outcome === JobOutcome.DEAD && this.#log.mayBeTrimmed(job);
+    const hasEnded = isPossible.has(outcome) || mayHaveEnded || mayLackRecord;
     demand(hasEnded || !isFinal, 'job lost', () => `${what}, and the group has nothing left to run`);
 
     if (outcome === JobOutcome.DONE) this.#checkOrigin(what, attempts, status.value);
