@@ -80,7 +80,7 @@ export class DiskDeployment implements Deployment {
   async #backUp(node: SimNode): Promise<SimDisk | null> {
     const { prng, stage } = this.#mix;
     const { process } = node;
-    const latencyUs = prng.pick([10_000, 50_000, 100_000]);
+    const latencyUs = prng.pick([20_000, 100_000, 200_000]);
     const source = new SimDisk({ schedule: (end) => stage.scheduler.after(prng.next(latencyUs), end) });
     source.media = node.disk.media;
     const target = new SimDisk();

@@ -39,12 +39,13 @@ export class Queues implements Feature {
 
   start(): void {
     const mix = this.#mix;
-    mix.whileFaulty(1_500, () => this.#send());
-    mix.whileFaulty(2_000, () => this.#startMoveTask(mix.prng.pick([0, 2, 5])));
+    mix.whileFaulty(800, () => this.#send());
+    mix.whileFaulty(2_000, () => this.#startMoveTask(mix.prng.pick([0, 2, 2, 3])));
     mix.whileFaulty(6_000, () =>
       mix.call((logs) => logs.invoke(ops.RETRY_DEAD, { ...SOURCE, maxRecords: 3 })),
     );
-    mix.forever(600, () => this.#receive());
+    // With a slow consumer, a moved message stays in the source long enough for a backup to miss it.
+    mix.forever(4_000, () => this.#receive());
   }
 
   async finish(): Promise<void> {
@@ -85,11 +86,11 @@ export class Queues implements Feature {
 
   async #receive(): Promise<void> {
     const mix = this.#mix;
-    const limits = { maxRecords: 10, maxBytes: 0, waitMs: 3_000, leaseMs: 0, isReceive: true };
+    const limits = { maxRecords: 30, maxBytes: 0, waitMs: 3_000, leaseMs: 0, isReceive: true };
     const { records } = (await mix.retry((logs) => logs.invoke(ops.CLAIM, { ...SOURCE, ...limits }))).value;
     const settlements = records.map(({ token, record, offset }) => {
       const body = String(contentOf(record)!.value);
-      const deletes = !mix.isFaulty || mix.prng.chance(0.2);
+      const deletes = !mix.isFaulty || mix.prng.chance(0.1);
       if (deletes) this.#deletions.push({ body, sentMs: mix.nowMs });
       mix.stage.say(`mix: ${body}@${offset} ${deletes ? 'is deleted' : 'fails'}`);
       return { token, action: deletes ? Settle.DONE : Settle.AGAIN, delayMs: NONE, error: '' };
