@@ -14,8 +14,17 @@ const ADJUSTABLE_LIMIT: Patch = {
     globalThis.setOutcomeRangesMax = (limit = 10_000) => { OUTCOME_RANGES_MAX = limit; };`,
 };
 
+/** The workers of a process share one scheduler. Each run needs its own, or it would depend on earlier runs. */
+const RESETTABLE_SCHEDULER: Patch = {
+  file: 'src/client/groups/scheduler.ts',
+  find: 'export const scheduler = new Scheduler();',
+  replace: `export let scheduler = new Scheduler();
+    globalThis.resetWorkerScheduler = () => { scheduler = new Scheduler(); };`,
+};
+
 /** Puts the client library and pushes on simulated time, and makes the limit of outcome ranges adjustable. */
 export function mixPlugin(bugs: readonly Patch[]): Plugin {
+  const patches = [...bugs, ADJUSTABLE_LIMIT, RESETTABLE_SCHEDULER];
   return {
     name: 'mix',
     setup({ onLoad, onResolve }) {
@@ -25,9 +34,7 @@ export function mixPlugin(bugs: readonly Patch[]): Plugin {
       onLoad({ filter: /\/src\/(client\/.*|features\/push\/.*|wire\/job-outcomes)\.ts$/ }, ({ path }) => {
         const errors: { text: string }[] = [];
         const source = readFileSync(path, 'utf8');
-        const planted = plant([...bugs, ADJUSTABLE_LIMIT], relative('.', path), source, (text) =>
-          errors.push({ text }),
-        );
+        const planted = plant(patches, relative('.', path), source, (text) => errors.push({ text }));
         return {
           contents: `import { ${NAMES} } from ${JSON.stringify(TIMERS)};${planted}`,
           loader: 'ts',

@@ -36,6 +36,8 @@ const FAULTY_SECONDS = 40;
 
 /** Defined by plugin.ts. Without an argument, it restores the limit that ships. */
 declare function setOutcomeRangesMax(limit?: number): void;
+/** Defined by plugin.ts. */
+declare function resetWorkerScheduler(): void;
 
 export class MixWorld {
   readonly scheduler;
@@ -60,6 +62,7 @@ export class MixWorld {
   run(): Promise<WorldResult> {
     const { stage, prng } = this.#mix;
     useScheduler(this.scheduler);
+    resetWorkerScheduler();
     // With a low limit, a few failures stand for the 10,000 after which a group forgets outcomes.
     if (prng.chance(0.3)) setOutcomeRangesMax(2);
     return stage.run(() => this.#play()).finally(() => setOutcomeRangesMax());
