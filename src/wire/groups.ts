@@ -366,6 +366,8 @@ export const claimRequest = layout(
 export const CLAIMED_ALONE = 1;
 /** Flag: the record was retried from the dead-letter log. */
 export const CLAIMED_RETRIED = 2;
+/** Private flag: a push of the record was interrupted. Unlike CLAIMED_ALONE, it is also set without isolation. */
+export const CLAIMED_INTERRUPTED = 0x80;
 
 export interface ClaimedRecord {
   token: Buffer;
@@ -399,7 +401,7 @@ const claimedRecord: Codec<ClaimedRecord> = {
     appendTime: r.u64('append_time'),
     term: r.u64('term'),
     attempt: r.u16('attempt'),
-    flags: r.u8('flags') & (CLAIMED_ALONE | CLAIMED_RETRIED),
+    flags: r.u8('flags') & (CLAIMED_ALONE | CLAIMED_RETRIED | CLAIMED_INTERRUPTED),
     record: r.bytes('record'),
   }),
 };

@@ -10,6 +10,7 @@ import {
   CLAIM_BYTES_MAX,
   CLAIM_RECORDS_MAX,
   CLAIMED_ALONE,
+  CLAIMED_INTERRUPTED,
   CLAIMED_OVERHEAD_SIZE,
   CLAIMED_RETRIED,
   makeToken,
@@ -448,7 +449,10 @@ function sizeOf({ start, end }: StoredRecord): number {
 
 function claimedRecord({ row, record }: Picked, token: Buffer, isolation: boolean): ClaimedRecord {
   const isAlone = mayCrashWorker(row) && isolation;
-  const flags = (isAlone ? CLAIMED_ALONE : 0) | (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED);
+  const flags =
+    (isAlone ? CLAIMED_ALONE : 0) |
+    (row.letterOffset === NONE ? 0 : CLAIMED_RETRIED) |
+    (row.wasInterrupted ? CLAIMED_INTERRUPTED : 0);
   const { appendTime, term } = record;
   return {
     token,

@@ -1,7 +1,7 @@
 // Attempts that fail together, as the requests of a push do when its application crashes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLAIMED_ALONE } from '../../../src/wire/groups.ts';
+import { CLAIMED_ALONE, CLAIMED_INTERRUPTED } from '../../../src/wire/groups.ts';
 import { AGAIN, ALREADY_SETTLED, OK, Worker, withGroup } from './support.ts';
 
 const test = suite('groups/interrupted');
@@ -19,7 +19,7 @@ test('a job gets an interrupted attempt back only once, and is claimed alone aft
   const claimed = await next.claim(2);
   assert.equal(
     claimed.map(({ offset, attempt, flags }) => [offset, attempt, flags]),
-    [[0, 1, CLAIMED_ALONE]],
+    [[0, 1, CLAIMED_ALONE | CLAIMED_INTERRUPTED]],
   );
   await interrupt(next, claimed);
   const { dead, backlog } = await next.show();
