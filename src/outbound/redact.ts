@@ -8,6 +8,8 @@ const RUN_SIZE = 6;
 /** Shorter values, such as the 1 of `X-Tenant: 1`, would only garble the text. */
 const SECRET_SIZE_MIN = 3;
 const HIDDEN = '[hidden]';
+/** A path segment such as `send-invoice` or `sendInvoice`. Generated keys have digits or longer runs. */
+const ROUTE_NAME = /^[A-Za-z][a-z]{1,13}(?:[-_.][a-z]{1,14}|[-_.]v\d|[A-Z][a-z]{2,13}){0,4}$/;
 
 export function redact(text: string, secrets: readonly string[]): string {
   const runs = new Set<string>();
@@ -48,10 +50,28 @@ function spellingsOf(secret: string): string[] {
 
 /** The parts of a URL that may be secret. Many webhook URLs have their key in the path. */
 export function secretsOfUrl(url: URL): string[] {
-  const segments = url.pathname.split('/').filter((segment) => segment.length >= RUN_SIZE);
+  const segments = longSegmentsOf(url).filter((segment) => !ROUTE_NAME.test(segment));
   const values = url.search.split('&').map((pair) => pair.slice(pair.indexOf('=') + 1));
   const written = [url.username, url.password, ...segments, ...values];
   return [...written, ...written.map(percentDecoded)];
+}
+
+/**
+ * Hides the path segments that `secretsOfUrl` omits, but only where the text quotes them as part of a path. Their
+ * words are likely to occur in an error message too.
+ */
+export function redactRouteNames(text: string, url: URL): string {
+  const names = longSegmentsOf(url).filter((segment) => ROUTE_NAME.test(segment));
+  if (names.length === 0) return text;
+  const longestFirst = names.sort((a, b) => b.length - a.length).join('|');
+  return text.replace(
+    new RegExp(`(?<=/|%2F|&#x2F;)(?:${longestFirst.replaceAll('.', '\\.')})`, 'gi'),
+    HIDDEN,
+  );
+}
+
+function longSegmentsOf(url: URL): string[] {
+  return url.pathname.split('/').filter((segment) => segment.length >= RUN_SIZE);
 }
 
 export function percentDecoded(text: string): string {

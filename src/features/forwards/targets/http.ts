@@ -12,6 +12,7 @@ import { bodyOf, haveSameHead, isJoinable, type JoinFormat } from './http-body.t
 import { Connections, type Route } from '../../../outbound/http-connections.ts';
 import {
   ANSWER_BODY_MS,
+  ANSWER_SIZE_MAX,
   HttpExchange,
   explain,
   type RawAnswer,
@@ -30,7 +31,7 @@ import {
   Unsendable,
 } from './http-request.ts';
 import { proxyHeadersOf } from '../../../outbound/proxy.ts';
-import { redact, secretsOfUrl } from '../../../outbound/redact.ts';
+import { redact, redactRouteNames, secretsOfUrl } from '../../../outbound/redact.ts';
 import { plainBodyOf, type RejectionReader, rejectionReaderFor } from './rejections.ts';
 
 declare const __SIDELOG_VERSION__: string;
@@ -181,6 +182,9 @@ export class NodeHttpUpstream implements HttpUpstream {
       const answer = await exchange.answer;
       const { status } = answer;
       if (!isSuccess(status) && !deadStatuses.some((dead) => dead === status)) pool.retire();
+      if (!exchange.isComplete && mayHideRejection(outgoing, answer)) {
+        throw new Error(`the upstream responded with ${status}, but the response was cut off`);
+      }
       return answer;
     } catch (error) {
       pool.retire();
@@ -201,6 +205,14 @@ function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }
 
+/** True if the missing part of an incomplete response may have reported rejected records. */
+function mayHideRejection({ readRejection }: Outgoing, answer: RawAnswer): boolean {
+  if (readRejection === null || !isSuccess(answer.status) || answer.body.length >= ANSWER_SIZE_MAX)
+    return false;
+  const body = plainBodyOf(answer);
+  return readRejection(body) === null && !/"errors"\s*:\s*false/.test(body.toString());
+}
+
 function keyOf(delivery: Delivery, head: Head): string {
   return ownKeyOf(head) ?? delivery.key ?? idempotencyKey(delivery);
 }
@@ -216,12 +228,19 @@ export function requestOptions(
 
 /**
  * Formats a response body as one printable line. Secrets are redacted before the text is truncated, so that
- * no part of one remains.
+ * no part of one remains. `showsRoute` keeps the path segments that are ordinary words.
  */
-export function shownBody(body: Buffer, { url, proxy }: Route, credentials: HttpCredentials): string {
+export function shownBody(
+  body: Buffer,
+  { url, proxy }: Route,
+  credentials: HttpCredentials,
+  showsRoute = false,
+): string {
   const secrets = [...credentials.secrets, ...secretsOfUrl(url), ...(proxy ? secretsOfUrl(proxy) : [])];
   const start = body.toString('utf8', 0, 4 * TEXT_SIZE_MAX);
-  const line = printable(redact(start, secrets).replace(/[\s\p{Cc}\uFFFD]+/gu, ' ')).trim();
+  const redacted = redact(start, secrets);
+  const text = showsRoute ? redacted : redactRouteNames(redacted, url);
+  const line = printable(text.replace(/[\s\p{Cc}\uFFFD]+/gu, ' ')).trim();
   const cut = Buffer.from(line).toString('utf8', 0, TEXT_SIZE_MAX);
   return cut.replace(/\uFFFD$/, '');
 }

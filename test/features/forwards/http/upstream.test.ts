@@ -172,6 +172,23 @@ test('a secret that a server echoes is hidden, also escaped, encoded or cut shor
   assert.is((await upstream.send(delivery(record('v')))).text, 'Basic [hidden]');
 });
 
+test('a bulk response that is cut off before it reports its errors is not a delivery', async () => {
+  const { receiver, upstream } = await setUp('/_bulk');
+  const sendCutOff = (start) => {
+    receiver.answer = (_, response) => response.write(start, () => response.destroy());
+    return upstream.send(delivery(record('v')));
+  };
+  assert.match(await faultOf(sendCutOff('{"took":3,')), 'the response was cut off');
+  assert.is((await sendCutOff('{"errors":false,')).status, 200);
+  assert.is((await sendCutOff('{"errors":true,')).isPartial, true);
+});
+
+test("the words of the target's path are hidden only where a response quotes the path", async () => {
+  const { receiver, upstream } = await setUp('/new-invoices');
+  receiver.refuseWith(400, 'invalid invoice at /new-invoices');
+  assert.is((await upstream.send(delivery(record('v')))).text, 'invalid invoice at /[hidden]');
+});
+
 test('a changed token is used without a restart, and nothing is sent while its file is wrong', async () => {
   const tokenFile = fileWith('first');
   const { receiver, upstream } = await setUp('', { tokenFile });
