@@ -364,8 +364,9 @@ groups:
         annotations:
           summary: "Push {{ $labels.log }}/{{ $labels.group }} sends no jobs: it is {{ $labels.state }}"
           description: >-
-            {{ $labels.instance }} cannot connect to the endpoint, or cannot use the group. Writes continue,
-            and jobs wait without using attempts. `sidelog status` shows the error.
+            {{ $labels.instance }} cannot connect to the endpoint, cannot use the group, or is backing off from
+            an endpoint that is down or overloaded. Writes continue, and jobs wait.
+            `sidelog status` shows the error.
 
       - alert: SidelogBucketBehind
         expr: sidelog_bucket_lag_seconds > 60

@@ -163,6 +163,12 @@ export class Access {
     return admission;
   }
 
+  /** Like `identify`, for a page that needs no identity. An unknown client gets null, and is not audited. */
+  identityIfKnown(request: IncomingMessage, transport: Transport): Identity | null {
+    const { identity, refusal } = this.#admitRequest(request, transport);
+    return refusal === undefined ? identity : null;
+  }
+
   #admitRequest({ socket, headers }: IncomingMessage, transport: Transport): Admission {
     const takesTokens = this.#files.tokens !== null;
     const bearer = takesTokens ? /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] : undefined;

@@ -21,6 +21,7 @@ export function describePushes({ pushes = [] }: Partial<Status>): string {
 }
 
 function errorLine({ log, group, state, lastError }: PushStatus): string {
-  const context = state === 'active' ? 'the last request failed' : 'jobs wait and use no attempts';
+  const isSending = state === 'active' || state === 'backing-off';
+  const context = isSending ? 'the last request failed' : 'jobs wait and use no attempts';
   return `${printable(`push ${log}/${group}: ${context}: ${lastError}`)}\n`;
 }

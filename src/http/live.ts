@@ -14,7 +14,7 @@ import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
 import { RemoteWork } from './live-work.ts';
 import { GROUPS_SHOWN, nodeStatus, slotsByName } from './status.ts';
-import type { SidecarFacts } from './status.ts';
+import type { SidecarFacts, Status } from './status.ts';
 import { busiest } from './work-status.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
@@ -35,14 +35,22 @@ export function pageDocument(): { html: string; policy: string } {
   return { html, policy: `${own.join('')}default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'` };
 }
 
+/** Returns the status with the text that this client may see, or the same object if there is nothing to add. */
+type StatusFor = (request: IncomingMessage, status: Status) => Status;
+type NodeSnapshot = Snapshot & { readonly status: Status };
+
 export class Live {
   readonly #ports: ApiPorts;
   readonly #facts: () => SidecarFacts;
+  readonly #statusFor: StatusFor;
+  /** The snapshot that `#last` encodes. */
+  #snapshot: NodeSnapshot | null = null;
   readonly #viewers = new Set<(event: string) => void>();
   /** The last sight, for who comes before the next; '' = it is being made, null = nobody watches. */
   #last: string | null = null;
 
-  constructor(ports: ApiPorts, facts: () => SidecarFacts) {
+  constructor(ports: ApiPorts, facts: () => SidecarFacts, statusFor: StatusFor) {
+    this.#statusFor = statusFor;
     this.#ports = ports;
     this.#facts = facts;
   }
@@ -61,7 +69,7 @@ export class Live {
       if (request.method === 'HEAD' || !maySee()) response.end();
       if (response.writableEnded || response.writableNeedDrain) return;
       this.#ports.allow(request.socket, EVERY_MS);
-      response.write(event);
+      response.write(isTrusted ? this.#eventFor(request, event) : event);
       // Apart from the sight, which must not wait for a log without a leader.
       if (window === null || isReading) return;
       isReading = true;
@@ -83,6 +91,12 @@ export class Live {
     return true;
   }
 
+  #eventFor(request: IncomingMessage, common: string): string {
+    const snapshot = this.#snapshot!;
+    const status = this.#statusFor(request, snapshot.status);
+    return status === snapshot.status ? common : eventOf({ ...snapshot, status });
+  }
+
   async #tell(): Promise<void> {
     this.#last = '';
     const { node, work, settings } = this.#facts();
@@ -95,11 +109,13 @@ export class Live {
       const sight = await sightOf(this.#facts(), remote);
       const others = sight.logs.filter(({ leader }) => leader !== sight.status.node);
       elsewhere = others.map(({ name }) => name).filter((name) => name !== CATALOG);
+      this.#snapshot = sight;
       this.#last = eventOf(sight);
       for (const viewer of this.#viewers) viewer(this.#last);
       await new Promise((resolve) => setTimeout(resolve, EVERY_MS).unref());
     }
     this.#last = null;
+    this.#snapshot = null;
   }
 
   async #recordsFor(request: IncomingMessage, window: RecordWindow): Promise<RecordsEvent> {
@@ -116,7 +132,7 @@ export class Live {
 
 const eventOf = (event: PageEvent): string => `data:${JSON.stringify(event)}\n\n`;
 
-async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<Snapshot> {
+async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSnapshot> {
   const { node } = facts;
   const status = nodeStatus(facts);
   const slots = slotsByName(node);

@@ -34,7 +34,16 @@ export function planMemory(processBytes: number | null): MemoryPlan {
 }
 
 /** The uses of memory that status and metrics report. */
-export const MEMORY_USES = ['tails', 'indexes', 'records', 'keys', 'unwritten', 'http', 'bucket'] as const;
+export const MEMORY_USES = [
+  'tails',
+  'indexes',
+  'records',
+  'keys',
+  'unwritten',
+  'http',
+  'bucket',
+  'pushes',
+] as const;
 export type MemoryUse = (typeof MEMORY_USES)[number];
 
 /** Memory that cannot be evicted. Its owner applies backpressure. */

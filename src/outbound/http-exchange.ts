@@ -39,6 +39,8 @@ export interface Waits {
   readonly answerBodyMs: number;
   /** The maximum number of bytes read from the response body. The default is ANSWER_SIZE_MAX. */
   readonly answerSizeMax?: number;
+  /** If true, the part of a 2xx response beyond `answerSizeMax` is read and discarded. */
+  readonly drainsSuccess?: boolean;
   /**
    * The size limit of the response body, for downloads. If it is set, `answerBodyMs` measures time without
    * progress.
@@ -49,6 +51,8 @@ export interface Waits {
 export class HttpExchange implements Dialer {
   /** Rejects only if no status was received. */
   readonly answer: Promise<RawAnswer>;
+  /** True if a timeout has ended the exchange, before or after the status. */
+  isTimedOut = false;
   readonly #request: ClientRequest;
   readonly #waits: Waits;
   readonly #chunks: Buffer[] = [];
@@ -67,7 +71,7 @@ export class HttpExchange implements Dialer {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    this.#timer = setTimeout(() => this.end(this.#timeout()), waits.timeoutMs);
+    this.#timer = setTimeout(() => this.#expire(), waits.timeoutMs);
     this.#request.on('response', (response) => this.#receive(response));
     this.#request.on('error', (error) => this.end(error));
     this.#request.on('close', () => {
@@ -113,9 +117,14 @@ export class HttpExchange implements Dialer {
   }
 
   #body(): Buffer {
-    const body = Buffer.concat(this.#chunks);
+    const body = Buffer.concat(this.#chunks.splice(0));
     const { downloadSizeMax, answerSizeMax = ANSWER_SIZE_MAX } = this.#waits;
     return downloadSizeMax === undefined ? body.subarray(0, answerSizeMax) : body;
+  }
+
+  #expire(): void {
+    this.isTimedOut = true;
+    this.end(this.#timeout());
   }
 
   #timeout(): Error {
@@ -145,13 +154,15 @@ export class HttpExchange implements Dialer {
     if (this.#isOver) return;
     this.#response = response;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.end(null), this.#waits.answerBodyMs);
+    this.#timer = setTimeout(() => this.#expire(), this.#waits.answerBodyMs);
     const { downloadSizeMax, answerSizeMax = ANSWER_SIZE_MAX } = this.#waits;
+    const sizeMax = downloadSizeMax ?? answerSizeMax;
+    const drains = this.#waits.drainsSuccess === true && response.statusCode! < 300;
     let size = 0;
     response.on('data', (chunk: Buffer) => {
+      if (size <= sizeMax) this.#chunks.push(chunk);
       size += chunk.length;
-      this.#chunks.push(chunk);
-      if (size > (downloadSizeMax ?? answerSizeMax)) this.end(null);
+      if (size > sizeMax && !drains) this.end(null);
       else if (downloadSizeMax !== undefined && !this.#isOver) this.#timer.refresh();
     });
     response.on('error', (error) => this.end(error));

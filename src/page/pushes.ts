@@ -11,6 +11,7 @@ const MOODS: Readonly<Record<PushView['state'], Mood>> = {
   active: 'good',
   unreachable: 'bad',
   blocked: 'bad',
+  'backing-off': 'bad',
 };
 
 const COLUMNS = [
@@ -32,6 +33,9 @@ export function stoppedPushOf(snapshot: Snapshot, queue: Queue): PushView | unde
 }
 
 export function problemOfPush({ state, lastError }: PushView): string {
+  if (state === 'backing-off') {
+    return `the push is backing off, because its endpoint is down or overloaded${lastError && `: ${lastError}`}`;
+  }
   const cause = state === 'blocked' ? 'the push cannot claim jobs' : 'the push cannot reach its endpoint';
   return `${cause}, so jobs wait and use no attempts${lastError && `: ${lastError}`}`;
 }

@@ -100,7 +100,7 @@ export interface PushView {
   readonly log: string;
   readonly group: string;
   readonly target: string;
-  readonly state: 'starting' | 'active' | 'unreachable' | 'blocked';
+  readonly state: 'starting' | 'active' | 'unreachable' | 'blocked' | 'backing-off';
   readonly openRequests: number;
   readonly done: number;
   readonly failed: number;

@@ -71,6 +71,8 @@ const CLOSE_MS_MIN = 500;
  * not be sent again.
  */
 const FORWARDS_SHARE = 0.2;
+/** Fraction of the grace period in which settlements still wait for a stalled results log. */
+const RESULTS_SHARE = 0.55;
 /** Part of the grace by whose end pushes have ended their requests and settled the jobs. */
 const PUSHES_SHARE = 0.65;
 /**
@@ -98,7 +100,7 @@ export interface Sidecar {
   readonly forwards: Forwards;
   /** An instance of a pool has neither groups nor pushes. */
   readonly groups?: Pick<Features['groups'], 'stats'>;
-  readonly pushes?: Pick<Pushes, 'probe'> | null;
+  readonly pushes?: Pick<Pushes, 'probe' | 'setPaused'> | null;
   /** Null without `--bucket` and `--bucket-pool`. */
   readonly bucket: {
     /** After the stop: whether the bucket has all that was acked. */
@@ -210,7 +212,7 @@ export class RunningSidecar implements Sidecar {
         settings,
         {
           ...probes,
-          status: () => this.#status(),
+          status: async (request?: IncomingMessage) => this.#statusFor(request, await this.#status()),
           isStandby: () => parts.bucket?.standbyState?.isStandby === true,
           timeMs: () => parts.node.context.clock.appendTimeMs(),
           may: (request, action) => access.mayUsePages(request, transportOf(request.socket), action),
@@ -242,7 +244,11 @@ export class RunningSidecar implements Sidecar {
 
   async #loadLive(ports: ApiPorts): Promise<Live> {
     const { Live } = await import('../http/live.ts');
-    return new Live(ports, () => this.#facts());
+    return new Live(
+      ports,
+      () => this.#facts(),
+      (request, status) => this.#statusFor(request, status),
+    );
   }
 
   #createListener(): Listener {
@@ -387,6 +393,7 @@ export class RunningSidecar implements Sidecar {
     this.#ticker?.wake();
     const { settings, node, lock, watch, bucket } = this.#parts;
     bucket?.owner.hurry();
+    this.groups.beginShutdown(settings.shutdownGrace * RESULTS_SHARE);
     const pushed = this.pushes && within(settings.shutdownGrace * PUSHES_SHARE, this.pushes.finish());
     if (settings.leaveOnTerm) {
       // Wait for the pushes first, because they cannot report job results once the node has left the cluster.
@@ -501,6 +508,15 @@ export class RunningSidecar implements Sidecar {
     const reading = replicas.opener.makeKnown(replicas.slots());
     if (reading !== null) await within(CLOSED_LOGS_MS, reading);
     return this.statusNow();
+  }
+
+  /** Adds the text that only some clients may see. `request` is undefined if its transport is not trusted. */
+  #statusFor(request: IncomingMessage | undefined, status: Status): Status {
+    const { access, pushes, service } = this.#parts;
+    if (request === undefined || pushes === null) return status;
+    const identity = access.identityIfKnown(request, transportOf(request.socket));
+    if (identity === null) return status;
+    return { ...status, pushes: pushes.withFullErrors(status.pushes, identity, service) };
   }
 
   statusNow(): Status {

@@ -9,10 +9,15 @@ export const pushBugs: readonly Patch[] = [
       if (MUT('not-found-is-done') && status === 404) return null;`,
   },
   {
-    file: 'src/features/push/push.ts',
-    find: 'if (!(error instanceof NotSent)) throw',
-    replace: `if (MUT('broken-connection-is-done') && !(error instanceof NotSent)) return null;
-      if (!(error instanceof NotSent)) throw`,
+    file: 'src/features/push/sender.ts',
+    find: 'if (response instanceof Error) throw',
+    replace: `if (MUT('broken-connection-is-done') && response.name === 'Error') return null;
+      if (response instanceof Error) throw`,
+  },
+  {
+    file: 'src/features/push/http-endpoint.ts',
+    find: 'if (exchange.isComplete ||',
+    replace: "if (MUT('cut-off-response-is-done') || exchange.isComplete ||",
   },
   {
     file: 'src/features/push/http-endpoint.ts',
@@ -20,13 +25,13 @@ export const pushBugs: readonly Patch[] = [
     replace: "if (!exchange.isConnected && !MUT('refusal-uses-attempt')) return this.#notSent(error);",
   },
   {
-    file: 'src/features/push/push.ts',
+    file: 'src/features/push/sender.ts',
     find: 'Math.floor(timeoutMs / 2)',
     replace: "(MUT('connecting-outlasts-timeout') ? Infinity : Math.floor(timeoutMs / 2))",
   },
   {
-    file: 'src/features/push/push.ts',
-    find: 'this.#breaker.trip(error);',
-    replace: "MUT('claims-continue-in-outage') || this.#breaker.trip(error);",
+    file: 'src/features/push/sender.ts',
+    find: 'this.#gates.breaker.trip(error);',
+    replace: "MUT('claims-continue-in-outage') || this.#gates.breaker.trip(error);",
   },
 ];

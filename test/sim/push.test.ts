@@ -14,6 +14,7 @@ const CHECKS = {
   'redirect-is-done': 'done',
   'not-found-is-done': 'done',
   'broken-connection-is-done': 'done',
+  'cut-off-response-is-done': 'done',
   'refusal-uses-attempt': 'attempt',
   'connecting-outlasts-timeout': 'attempt',
   'claims-continue-in-outage': 'pause',
@@ -21,7 +22,7 @@ const CHECKS = {
 
 const worlds = buildWorlds();
 
-test('no job is done without a 2xx, or loses an attempt without having been sent', async () => {
+test('no job is done without a complete 2xx, or loses an attempt without having been sent', async () => {
   const run = await worlds;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const violation = await run(seed);

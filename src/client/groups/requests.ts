@@ -24,6 +24,8 @@ export interface Claimed {
   readonly record: LogRecord;
   readonly attempt: number;
   readonly alone: boolean;
+  /** True if a push has marked the job, because its request broke together with others. */
+  readonly wasInterrupted: boolean;
 }
 
 export interface ClaimAnswer {
@@ -79,6 +81,11 @@ export class GroupRequests {
     });
   }
 
+  /** Settles attempts that failed together. The group gives each job one such attempt back, and marks it. */
+  protected settleInterrupted(all: readonly wire.Settlement[]): Promise<TokenOutcome[]> {
+    return this.#settle(all, true);
+  }
+
   async #complete(all: readonly (JobResult & { token: Buffer })[]): Promise<TokenOutcome[]> {
     const sizeOf = ({ result }: JobResult): number => SETTLEMENT_SIZE + result.length;
     const sizeMax = (this.#context.link.server?.maxFrame ?? Infinity) - FRAME_RESERVE_SIZE;
@@ -95,10 +102,12 @@ export class GroupRequests {
     return joined(answers);
   }
 
-  async #settle(all: readonly wire.Settlement[]): Promise<TokenOutcome[]> {
+  async #settle(all: readonly wire.Settlement[], isInterrupted?: true): Promise<TokenOutcome[]> {
     const sizeOf = ({ error }: wire.Settlement): number => SETTLEMENT_SIZE + Buffer.byteLength(error);
     const answers = this.#inParts(all, sizeOf).map((settlements) =>
-      invoke(this.#context, SETTLE, this.#named({ settlements }), { map: outcomeNames(settlements.length) }),
+      invoke(this.#context, SETTLE, this.#named({ settlements, isInterrupted }), {
+        map: outcomeNames(settlements.length),
+      }),
     );
     return joined(answers);
   }
@@ -175,5 +184,6 @@ function claimedOf({ token, offset, appendTime, term, attempt, flags, record }: 
     record: { offset, value, key, headers, appendTime, clientTime, term },
     attempt,
     alone: (flags & wire.CLAIMED_ALONE) !== 0,
+    wasInterrupted: (flags & wire.CLAIMED_INTERRUPTED) !== 0,
   };
 }

@@ -1,33 +1,220 @@
-// The requests of a push's worker. They differ from those of other workers only in that claims wait for the
-// circuit breaker.
+// The requests of a push's worker. Claims wait for the circuit breaker, the concurrency limit and memory. The
+// worker receives only the jobs that may be sent now, and the others go back to the group.
 import type { ClientContext } from '../../client/call.ts';
-import { type ClaimAnswer, GroupRequests } from '../../client/groups/requests.ts';
-import type { ClaimOptions } from '../../client/groups/types.ts';
+import { GroupAdmin } from '../../client/groups/admin.ts';
+import { type ClaimAnswer, type Claimed, GroupRequests } from '../../client/groups/requests.ts';
+import type { ClaimOptions, TokenOutcome } from '../../client/groups/types.ts';
+import { exponentialDelayMs } from '../../wire/backoff.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { fenceOf, Settle, type Settlement } from '../../wire/groups.ts';
+import { NONE } from '../../wire/limits.ts';
+import { Admission } from './admission.ts';
 import type { Breaker } from './breaker.ts';
+import type { Concurrency } from './concurrency.ts';
+import type { ClaimPlan, JobMemory } from './memory.ts';
+
+/** How often a blocked claim checks whether a pause has ended or memory has become free. */
+const POLL_MS = 100;
+
+export interface Gates {
+  readonly breaker: Breaker;
+  readonly concurrency: Concurrency;
+  readonly memory: JobMemory;
+  readonly stopping: AbortSignal;
+  isPaused(): boolean;
+  /** Called when a claim finds that the group has no unfinished job. */
+  emptied(): void;
+}
+
+interface AdmittedJob {
+  readonly offset: number;
+  readonly attempt: number;
+  readonly size: number;
+  isInterrupted: boolean;
+  isRunning: boolean;
+}
 
 export class GatedRequests extends GroupRequests {
   /** The group's timeout according to the last claim; 0 = none. */
   timeoutMs = 0;
-  readonly #breaker: Breaker;
+  keepsResults = false;
+  readonly #gates: Gates;
+  readonly #groups: GroupAdmin;
+  readonly #admission: Admission;
+  /** The jobs that are not settled yet, by fence. */
+  readonly #jobs = new Map<number, AdmittedJob>();
+  readonly #blocked = new Set<() => void>();
+  /** The number of jobs that the claims in flight have asked for. */
+  #asked = 0;
   /** Cached, because combining signals costs more than the rest of a claim. */
   #combined: { own: AbortSignal; breaker: AbortSignal; either: AbortSignal } | null = null;
 
-  constructor(context: ClientContext, log: string, group: string, workerName: string, breaker: Breaker) {
+  constructor(context: ClientContext, log: string, group: string, workerName: string, gates: Gates) {
     super(context, log, group, workerName);
-    this.#breaker = breaker;
+    this.#gates = gates;
+    this.#groups = new GroupAdmin(context);
+    this.#admission = new Admission(gates.concurrency);
   }
 
   /** Resolves with null if the worker's signal or the breaker has ended the wait. */
   override async claim(options: ClaimOptions): Promise<ClaimAnswer | null> {
-    const { signal } = options;
-    while (this.#breaker.untilTripped === null && !signal?.aborted) await this.#breaker.reset(signal);
-    if (signal?.aborted) return null;
-    const answer = await super.claim({
-      ...options,
-      signal: this.#either(signal, this.#breaker.untilTripped!),
+    const { signal, limit = 1 } = options;
+    const { breaker, stopping } = this.#gates;
+    while (!signal?.aborted && !stopping.aborted) {
+      const plan = this.#plan(limit);
+      if (plan === null) {
+        await (breaker.untilTripped === null ? breaker.reset(signal) : this.#nextChange());
+        continue;
+      }
+      const answer = await this.#claimOnce(options, plan);
+      if (answer === null || answer.claimed.length > 0 || !answer.mayRepeat) return answer;
+    }
+    return null;
+  }
+
+  /** Makes the job's failure ask the group to mark the job and to give its attempt back. */
+  markInterrupted(fence: number): void {
+    const job = this.#jobs.get(fence);
+    if (job !== undefined) job.isInterrupted = true;
+  }
+
+  override async settle(all: readonly Settlement[]): Promise<TokenOutcome[]> {
+    for (const { token } of all) this.#finish(fenceOf(token));
+    this.#wake();
+    const settlements = all.some(hasOwnDelay) ? await this.#withLongerDelays(all) : all;
+    const outcomes = await this.#settleByKind(settlements);
+    for (const { token } of all) this.#forget(fenceOf(token));
+    this.#wake();
+    return outcomes;
+  }
+
+  /** Frees the memory of the jobs that the worker could not settle. */
+  close(): void {
+    for (const fence of this.#jobs.keys()) this.#forget(fence);
+  }
+
+  #plan(limit: number): ClaimPlan | null {
+    const { breaker, memory, isPaused } = this.#gates;
+    if (breaker.untilTripped === null || isPaused()) return null;
+    const room = this.#admission.room(performance.now()) - this.#asked;
+    return room > 0 ? memory.reserve(Math.min(limit, room)) : null;
+  }
+
+  /** `mayRepeat` is true if the group may have further jobs, or the claim has not waited for any. */
+  async #claimOnce(
+    options: ClaimOptions,
+    { limit, maxBytes, reservedBytes }: ClaimPlan,
+  ): Promise<(ClaimAnswer & { mayRepeat: boolean }) | null> {
+    const { breaker, memory, emptied } = this.#gates;
+    const signal = this.#either(options.signal, breaker.untilTripped!);
+    const maxWaitMs = reservedBytes > 0 ? 0 : options.maxWaitMs;
+    let answer: ClaimAnswer | null;
+    this.#asked += limit;
+    try {
+      answer = await super.claim({ limit, maxBytes, maxWaitMs, signal });
+    } finally {
+      this.#asked -= limit;
+      memory.release(reservedBytes);
+      this.#wake();
+    }
+    if (answer === null) return null;
+    this.timeoutMs = answer.timeoutMs;
+    this.keepsResults = answer.keepsResults;
+    if (answer.backlog === 0 && answer.claimed.length === 0) emptied();
+    const { claimed, returned } = this.#admit(answer);
+    if (returned.length > 0) {
+      const returning = this.#giveBack(returned);
+      if (claimed.length === 0) await returning;
+    }
+    return { mayRepeat: returned.length > 0 || reservedBytes > 0, ...answer, claimed };
+  }
+
+  #admit({ claimed: all, maxAttempts }: ClaimAnswer): { claimed: Claimed[]; returned: Settlement[] } {
+    const { memory } = this.#gates;
+    const nowMs = performance.now();
+    const claimed: Claimed[] = [];
+    const returned: Settlement[] = [];
+    for (const job of memory.received(all)) {
+      const { token, attempt, wasInterrupted } = job;
+      const { offset } = job.record;
+      const size = memory.sizeOf(job);
+      const fits = memory.take(size);
+      const verdict = fits
+        ? this.#admission.admit({ offset, attempt, maxAttempts, wasInterrupted }, nowMs)
+        : 0;
+      if (verdict === 'send') {
+        this.#jobs.set(fenceOf(token), { offset, attempt, size, isInterrupted: false, isRunning: true });
+        claimed.push(job);
+      } else {
+        if (fits) memory.release(size);
+        returned.push(returnOf(token, verdict));
+      }
+    }
+    return { claimed, returned };
+  }
+
+  /** Never rejects. If the request still fails after its retries, the jobs return when their leases end. */
+  async #giveBack(settlements: readonly Settlement[]): Promise<void> {
+    try {
+      await super.settle(settlements);
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return;
+      // The active version is too low for a snooze.
+      await super.settle(settlements.map(({ token }) => returnOf(token, 0))).catch(() => undefined);
+    }
+  }
+
+  #finish(fence: number): void {
+    const job = this.#jobs.get(fence);
+    if (!job?.isRunning) return;
+    job.isRunning = false;
+    this.#admission.finished(job.offset);
+  }
+
+  /** Interrupted attempts need a request of their own. */
+  async #settleByKind(all: readonly Settlement[]): Promise<TokenOutcome[]> {
+    const marks = all.map(
+      ({ action, token }) =>
+        action === Settle.AGAIN && this.#jobs.get(fenceOf(token))?.isInterrupted === true,
+    );
+    if (!marks.includes(true)) return super.settle(all);
+    const [interrupted, others] = await Promise.all([
+      this.settleInterrupted(all.filter((_, i) => marks[i])),
+      super.settle(all.filter((_, i) => !marks[i])),
+    ]);
+    return marks.map((isMarked) => (isMarked ? interrupted : others).shift()!);
+  }
+
+  /** A `Retry-After` may only lengthen the group's backoff, or a short one would use up attempts sooner. */
+  async #withLongerDelays(all: readonly Settlement[]): Promise<Settlement[]> {
+    const { delayMs, maxDelayMs } = await this.#groups.describe(this.log, this.group);
+    return all.map((settlement) => {
+      const attempt = this.#jobs.get(fenceOf(settlement.token))?.attempt ?? 1;
+      const isShorter = settlement.delayMs < exponentialDelayMs(delayMs, maxDelayMs, attempt - 1);
+      return hasOwnDelay(settlement) && isShorter ? { ...settlement, delayMs: NONE } : settlement;
     });
-    if (answer !== null) this.timeoutMs = answer.timeoutMs;
-    return answer;
+  }
+
+  #forget(fence: number): void {
+    this.#gates.memory.release(this.#jobs.get(fence)?.size ?? 0);
+    this.#jobs.delete(fence);
+  }
+
+  #nextChange(): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        clearTimeout(timer);
+        this.#blocked.delete(done);
+        resolve();
+      };
+      // A claim in flight wakes this one when it ends, so an idle push needs no timer.
+      const timer = this.#asked > 0 ? undefined : setTimeout(done, POLL_MS);
+      this.#blocked.add(done);
+    });
+  }
+
+  #wake(): void {
+    for (const done of this.#blocked) done();
   }
 
   #either(own: AbortSignal | undefined, breaker: AbortSignal): AbortSignal {
@@ -37,4 +224,14 @@ export class GatedRequests extends GroupRequests {
     }
     return this.#combined.either;
   }
+}
+
+function hasOwnDelay({ action, delayMs }: Settlement): boolean {
+  return action === Settle.AGAIN && delayMs !== NONE;
+}
+
+function returnOf(token: Buffer, delayMs: number): Settlement {
+  return delayMs === 0
+    ? { token, action: Settle.RELEASE, delayMs: NONE, error: '' }
+    : { token, action: Settle.SNOOZE, delayMs, error: '' };
 }

@@ -16,6 +16,8 @@ export interface RequestLimits {
   readonly connectMs: number;
   /** How long to wait for the response. */
   readonly timeoutMs: number;
+  /** If false, only as much of the response body is kept as an error message needs. */
+  readonly keepsResults: boolean;
   /** Reading `signal` is expensive, because a job creates it on first use. */
   readonly job: { readonly signal: AbortSignal };
 }
@@ -27,8 +29,8 @@ export interface PushResponse {
   /** The response has the header `Sidelog-Job: dead`. */
   readonly isDead: boolean;
   readonly contentType: string | undefined;
-  /** Null if the body broke off. A body that is too large for a result is truncated just above that limit. */
-  readonly body: Buffer | null;
+  /** A body that is too large for a result is truncated just above that limit. */
+  readonly body: Buffer;
   /** The start of the body as one printable line. */
   text(): string;
 }
@@ -48,7 +50,10 @@ export class NotSent extends Error {
 export interface Endpoint {
   /** Opens a connection and closes it without a request. Rejects with NotSent. */
   probe(signal: AbortSignal): Promise<void>;
-  /** Rejects with NotSent, or with another error if the request may have arrived. */
+  /**
+   * Rejects with NotSent, or with another error if the request may have arrived: UpstreamTimeout for a timeout.
+   * An incomplete 2xx response is an error too, because its handler may not have finished.
+   */
   post(job: PushedJob, limits: RequestLimits): Promise<PushResponse>;
   close(): void;
 }

@@ -2,6 +2,7 @@
 //
 // Invariant: a failure is reported as NotSent only if the application cannot have seen the request.
 import type { Socket } from 'node:net';
+import { hostOf } from '../../outbound/dial.ts';
 import { Connections, type Dialer } from '../../outbound/http-connections.ts';
 import {
   type Advice,
@@ -10,8 +11,9 @@ import {
   type RawAnswer,
   retryAfterMs,
 } from '../../outbound/http-exchange.ts';
+import { UpstreamTimeout } from '../../outbound/timeout.ts';
 import { printable } from '../../text/printable.ts';
-import { exactDuration } from '../../text/units.ts';
+import { exactDuration, isLoopback } from '../../text/units.ts';
 import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
 import { type HttpCredentials, type HttpRoute, requestOptions, shownBody } from '../forwards/targets/http.ts';
 import { plainBodyOf } from '../forwards/targets/rejections.ts';
@@ -19,6 +21,7 @@ import { type Endpoint, NotSent, type PushedJob, type PushResponse, type Request
 import { type PushRequest, type RequestSettings, requestOf } from './request.ts';
 
 const REASON_SIZE_MAX = 450;
+const ERROR_BODY_SIZE_MAX = 4096;
 /**
  * How long a connection is used for new requests. A Node.js server that has stopped listening still serves
  * its busy connections, so without this limit it could not exit until the queue was empty.
@@ -34,7 +37,7 @@ const ADVICE: Advice = [
 /** In TLS 1.3 the client finishes its handshake before the server has checked the client's certificate. */
 const CERTIFICATE_REJECTED = /^ERR_SSL_.*ALERT_(.*CERTIFICATE.*|UNKNOWN_CA)$/;
 
-export type Exchange = Pick<HttpExchange, 'answer' | 'isConnected' | 'isComplete' | 'end'>;
+export type Exchange = Pick<HttpExchange, 'answer' | 'isConnected' | 'isComplete' | 'isTimedOut' | 'end'>;
 
 export class HttpEndpoint implements Endpoint {
   readonly #route: HttpRoute & RequestSettings;
@@ -60,14 +63,18 @@ export class HttpEndpoint implements Endpoint {
     let exchange: Exchange;
     try {
       credentials = this.#route.credentials();
-      exchange = this.begin(requestOf(job, this.#route, credentials), limits.timeoutMs);
+      exchange = this.begin(requestOf(job, this.#route, credentials), limits.timeoutMs, limits.keepsResults);
     } catch (error) {
       throw this.#notSent(error);
     }
     const timer = enforce(limits, exchange);
     try {
-      const answer = await exchange.answer;
-      return this.#responseOf(answer, exchange.isComplete, credentials);
+      const response = this.#responseOf(await exchange.answer, credentials);
+      if (exchange.isComplete || response.status >= 300 || response.isDead) return response;
+      const ending = exchange.isTimedOut
+        ? `did not end within ${exactDuration(limits.timeoutMs)}`
+        : 'was cut off';
+      throw new Error(`the endpoint responded with ${response.status}, but the response ${ending}`);
     } catch (error) {
       throw this.#failureOf(error as NodeJS.ErrnoException, exchange);
     } finally {
@@ -80,14 +87,21 @@ export class HttpEndpoint implements Endpoint {
   }
 
   /** This method and `connect` are all that touches a socket. The simulator overrides them. */
-  protected begin({ path, headers, body }: PushRequest, timeoutMs: number): Exchange {
+  protected begin({ path, headers, body }: PushRequest, timeoutMs: number, keepsResults: boolean): Exchange {
     const agent = this.#connections.pool();
     const options = { agent, ...requestOptions(this.#route, { method: 'POST', path, headers }) };
+    const answerSizeMax = keepsResults ? RESULT_SIZE_MAX + 1 : ERROR_BODY_SIZE_MAX;
     // Some frameworks stop a handler when its connection closes, so a streamed body may take its time.
-    const waits = { timeoutMs, answerBodyMs: timeoutMs, answerSizeMax: RESULT_SIZE_MAX + 1 };
+    const waits = { timeoutMs, answerBodyMs: timeoutMs, answerSizeMax, drainsSuccess: true };
     const exchange = new HttpExchange(options, body, waits);
-    // The other connections to a server that has failed are probably broken too.
-    exchange.answer.catch(() => agent.retire());
+    // The other connections to a server that has failed are probably broken too. After a 5xx, some servers close
+    // the connection without announcing it.
+    exchange.answer.then(
+      ({ status }) => {
+        if (status >= 500 || !exchange.isComplete) agent.retire();
+      },
+      () => agent.retire(),
+    );
     return exchange;
   }
 
@@ -102,21 +116,23 @@ export class HttpEndpoint implements Endpoint {
     });
   }
 
-  #responseOf(answer: RawAnswer, isComplete: boolean, credentials: HttpCredentials): PushResponse {
+  #responseOf(answer: RawAnswer, credentials: HttpCredentials): PushResponse {
     const { status, headers, body } = answer;
     return {
       status,
       retryAfterMs: headers['retry-after'] === undefined ? null : retryAfterMs(headers),
       isDead: /^dead$/i.test(String(headers['sidelog-job'])),
       contentType: headers['content-type'],
-      body: isComplete || body.length > RESULT_SIZE_MAX ? body : null,
-      text: () => shownBody(plainBodyOf(answer), this.#route, credentials),
+      body,
+      text: () =>
+        shownBody(plainBodyOf(answer), this.#route, credentials, isLoopback(hostOf(this.#route.url))),
     };
   }
 
   #failureOf(error: NodeJS.ErrnoException, exchange: Exchange): Error {
     if (!exchange.isConnected) return this.#notSent(error);
     const reason = reasonOf(error);
+    if (exchange.isTimedOut) return new UpstreamTimeout(reason);
     return CERTIFICATE_REJECTED.test(error.code ?? '') ? new NotSent(reason, false) : new Error(reason);
   }
 

@@ -1,10 +1,6 @@
 // A push: an ordinary worker of one group, whose handler POSTs each job to an HTTP endpoint. Retries, rate
 // limits and dead letters are the group's.
-//
-// Invariant: a job is done only after a 2xx response, and a job that was not sent uses no attempt.
 import { type ClientContext, LogPins } from '../../client/call.ts';
-import { JobError } from '../../client/groups/job-error.ts';
-import { resultOfBody, resultThatIsMissing } from '../../client/groups/results.ts';
 import type { Job } from '../../client/groups/types.ts';
 import { Worker } from '../../client/groups/worker.ts';
 import type { Link } from '../../client/link.ts';
@@ -12,22 +8,46 @@ import type { LogRecord } from '../../client/types.ts';
 import type { LogFields, LogLevel } from '../../text/logger.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { Breaker, CONNECT_MS_MAX } from './breaker.ts';
-import { GatedRequests } from './claims.ts';
-import { type Endpoint, NotSent, type PushResponse } from './endpoint.ts';
-import { jobErrorOf } from './response.ts';
+import { Breaker } from './breaker.ts';
+import { GatedRequests, type Gates } from './claims.ts';
+import { Concurrency } from './concurrency.ts';
+import type { Endpoint } from './endpoint.ts';
+import { FailureLog } from './failure-log.ts';
+import { JobMemory, PushMemory } from './memory.ts';
+import { Sender } from './sender.ts';
 import { checkGroup, createMissing } from './setup.ts';
-import type { PushResult, PushState, PushStatus } from './status.ts';
+import type { PushState, PushStatus } from './status.ts';
 
-/** The time that a request may take if the group has no timeout. */
-const TIMEOUT_MS_DEFAULT = 600_000;
 const GROUP_REQUEST_MS = 40_000;
 const RETRY_MS_FIRST = 100;
 const RETRY_MS_MAX = 2_000;
 /** An application that starts after its sidecar, or restarts, is back within this time, so nothing is logged. */
 const WARN_AFTER_MS = 5_000;
 
-const RESULTS = { again: 'failed', snooze: 'snoozed', dead: 'dead', release: 'released' } as const;
+/** An application that alternates between overload and recovery causes one warning per interval. */
+const BACKOFF_WARNING_EVERY_MS = 10_000;
+const NO_BUDGET = { plan: { bufferBytes: Infinity }, availableBytes: Infinity, check: (): void => undefined };
+
+const JOBS_WAIT = 'writes continue; jobs wait in the log and use no attempts';
+const WARNINGS = {
+  blocked: {
+    event: 'push is blocked',
+    effect: JOBS_WAIT,
+    remedy: 'create the log and the group, or remove the push from the settings',
+  },
+  unreachable: {
+    event: 'push is unreachable',
+    effect: JOBS_WAIT,
+    remedy: "start the application, or correct the push's settings",
+  },
+  'backing-off': {
+    event: 'push is backing off',
+    effect:
+      'writes continue; the push sends single jobs, up to 30 s apart, until the application handles one',
+    remedy:
+      "check the application; if it is only slow, lower the push's parallel or raise the group's timeout",
+  },
+} as const;
 
 export interface PushSettings {
   readonly log: string;
@@ -41,6 +61,8 @@ export interface PushPorts {
   /** A connection to this node. The push closes it. */
   readonly link: Link;
   readonly endpoint: Endpoint;
+  /** Shared by the pushes of a node. By default, memory is not limited. */
+  readonly memory?: PushMemory;
   readonly workerName: string;
   /** How long open requests may continue after `finish`. */
   readonly shutdownTimeoutMs: number;
@@ -48,41 +70,66 @@ export interface PushPorts {
 }
 
 export class Push {
+  /** While this is true, the push sends no further jobs, and a request that breaks uses no attempt. */
+  isPaused = false;
   readonly #settings: PushSettings;
   readonly #ports: PushPorts;
   readonly #breaker: Breaker;
   readonly #stopping = new AbortController();
-  readonly #results: Record<PushResult, number> = { done: 0, failed: 0, snoozed: 0, dead: 0, released: 0 };
+  readonly #gates: Gates;
+  readonly #sender: Sender;
+  readonly #failures = new FailureLog((fields) => this.#logFailures(fields));
   #running: Promise<void> = Promise.resolve();
   #worker: Worker | null = null;
-  #openRequests = 0;
   /** Why the group cannot be created or used; null if it can. */
   #blockedReason: string | null = null;
-  #lastFailure = '';
   /** When the push stopped being active; null while it is. */
   #troubleSinceMs: number | null = null;
-  #hasWarned = false;
+  #warnedState: PushState | null = null;
+  #warnedMs = -Infinity;
 
   constructor(settings: PushSettings, ports: PushPorts) {
     this.#settings = settings;
     this.#ports = ports;
     this.#breaker = new Breaker(ports.endpoint, () => this.#logChange());
+    const concurrency = new Concurrency(settings.parallel);
+    this.#gates = {
+      breaker: this.#breaker,
+      concurrency,
+      memory: new JobMemory(ports.memory ?? new PushMemory(NO_BUDGET)),
+      stopping: this.#stopping.signal,
+      isPaused: () => this.isPaused,
+      emptied: () => {
+        concurrency.endBackoff();
+        this.#logChange();
+      },
+    };
+    this.#sender = new Sender(ports.endpoint, this.#gates, {
+      failed: (failure) => this.#failures.add(failure),
+      changed: () => this.#logChange(),
+    });
   }
 
   get openRequests(): number {
-    return this.#openRequests;
+    return this.#sender.openRequests;
+  }
+
+  /** Like `status.lastError`, but with the start of the response body, which may quote a job. */
+  get fullError(): string {
+    return this.#problem ?? this.#sender.lastFailure?.message ?? '';
   }
 
   get status(): PushStatus {
     const { log, group, target } = this.#settings;
-    const lastError = this.#blockedReason ?? this.#breaker.problem?.message ?? this.#lastFailure;
+    const lastError = this.#problem ?? this.#sender.lastFailure?.summary ?? '';
     return {
       log,
       group,
       target,
       state: this.#state,
-      openRequests: this.#openRequests,
-      ...this.#results,
+      openRequests: this.openRequests,
+      concurrency: this.#gates.concurrency.limit,
+      ...this.#sender.results,
       lastError,
     };
   }
@@ -111,13 +158,19 @@ export class Push {
   close(): void {
     void this.finish();
     this.#worker?.abandon(new ProtocolError(ErrorCode.SHUTTING_DOWN));
+    this.#failures.flush();
     this.#ports.endpoint.close();
     void this.#ports.link.close();
+  }
+
+  get #problem(): string | undefined {
+    return this.#blockedReason ?? this.#breaker.problem?.message;
   }
 
   get #state(): PushState {
     if (this.#blockedReason !== null) return 'blocked';
     if (this.#breaker.problem !== null) return 'unreachable';
+    if (this.#gates.concurrency.isBackingOff) return 'backing-off';
     return this.#worker === null || this.#breaker.untilTripped === null ? 'starting' : 'active';
   }
 
@@ -150,9 +203,9 @@ export class Push {
   async #work(context: ClientContext): Promise<void> {
     const { log, group, parallel } = this.#settings;
     const { link, workerName, shutdownTimeoutMs } = this.#ports;
-    const requests = new GatedRequests(context, log, group, workerName, this.#breaker);
+    const requests = new GatedRequests(context, log, group, workerName, this.#gates);
     const handler = (record: LogRecord, job: Job): Promise<unknown> =>
-      this.#handle(record, job, requests.timeoutMs);
+      this.#sender.send(record, job, requests);
     const onError = (error: unknown, record?: LogRecord): void => {
       const reason = (error as Error).message;
       this.#ports.logEvent('debug', 'push error', {
@@ -168,43 +221,15 @@ export class Push {
     this.#logChange();
     await this.#worker.ended.finally(() => {
       this.#worker = null;
+      requests.close();
     });
   }
 
-  /** Resolves with the job's result if the job is done. Otherwise it throws the JobError that settles the job. */
-  async #handle(record: LogRecord, job: Job, groupTimeoutMs: number): Promise<unknown> {
+  #logFailures(fields: LogFields): void {
     const { log, group } = this.#settings;
-    const { attempt, maxAttempts } = job;
-    const timeoutMs = groupTimeoutMs || TIMEOUT_MS_DEFAULT;
-    // The job must be released before the group's timeout, which would use up the attempt.
-    const connectMs = Math.min(CONNECT_MS_MAX, Math.floor(timeoutMs / 2));
-    let response: PushResponse;
-    this.#openRequests++;
-    try {
-      const pushed = { log, group, record, attempt, maxAttempts };
-      response = await this.#ports.endpoint.post(pushed, { connectMs, timeoutMs, job });
-    } catch (error) {
-      if (!(error instanceof NotSent)) throw this.#counted(new JobError((error as Error).message));
-      if (!job.signal.aborted) this.#breaker.trip(error);
-      throw this.#counted(new JobError(error.message, { action: 'release' }));
-    } finally {
-      this.#openRequests--;
-    }
-    this.#breaker.responded();
-    const failure = jobErrorOf(response);
-    if (failure !== null) throw this.#counted(failure);
-    this.#results.done++;
-    this.#lastFailure = '';
-    const { contentType, body } = response;
-    return body === null
-      ? resultThatIsMissing('the response body broke off')
-      : resultOfBody(contentType, body);
-  }
-
-  #counted(error: JobError): JobError {
-    this.#results[RESULTS[error.action]]++;
-    if (error.action !== 'release') this.#lastFailure = error.message;
-    return error;
+    const effect = 'writes continue; a job becomes a dead letter after its last attempt';
+    const remedy = "check the application's log and the push's url";
+    this.#ports.logEvent('warn', 'pushed job failed', { log, group, ...fields, effect, remedy });
   }
 
   /** Logs one warning for a problem that lasts, and one line when it ends. */
@@ -212,20 +237,22 @@ export class Push {
     const { log, group, state, lastError: reason } = this.status;
     if (state === 'starting') return;
     if (state === 'active') {
-      if (this.#hasWarned) this.#ports.logEvent('info', 'push resumed', { log, group });
+      if (this.#warnedState !== null) this.#ports.logEvent('info', 'push resumed', { log, group });
       this.#troubleSinceMs = null;
-      this.#hasWarned = false;
+      this.#warnedState = null;
       return;
     }
-    this.#troubleSinceMs ??= performance.now();
-    if (this.#hasWarned || performance.now() - this.#troubleSinceMs < WARN_AFTER_MS) return;
-    this.#hasWarned = true;
-    const effect = 'writes continue; jobs wait in the log and use no attempts';
-    const remedy =
-      state === 'blocked'
-        ? 'create the log and the group, or remove the push from the settings'
-        : "start the application, or correct the push's settings";
-    this.#ports.logEvent('warn', `push is ${state}`, { log, group, reason, effect, remedy });
+    const nowMs = performance.now();
+    this.#troubleSinceMs ??= nowMs;
+    const dueMs =
+      state === 'backing-off'
+        ? this.#warnedMs + BACKOFF_WARNING_EVERY_MS
+        : this.#troubleSinceMs + WARN_AFTER_MS;
+    if (state === this.#warnedState || nowMs < dueMs) return;
+    this.#warnedState = state;
+    this.#warnedMs = nowMs;
+    const { event, effect, remedy } = WARNINGS[state];
+    this.#ports.logEvent('warn', event, { log, group, reason, effect, remedy });
   }
 }
 

@@ -5,8 +5,9 @@
  * - `active`: it claims and sends jobs.
  * - `unreachable`: it cannot connect to the endpoint, and claims no jobs.
  * - `blocked`: it cannot claim jobs, for example because the group was deleted.
+ * - `backing-off`: the application is down or overloaded, so the push sends single jobs with pauses.
  */
-export const PUSH_STATES = ['starting', 'active', 'unreachable', 'blocked'] as const;
+export const PUSH_STATES = ['starting', 'active', 'unreachable', 'blocked', 'backing-off'] as const;
 export type PushState = (typeof PUSH_STATES)[number];
 
 /** What became of a job that the push claimed. A `released` job was not sent, and used no attempt. */
@@ -20,6 +21,11 @@ export interface PushStatus extends Readonly<Record<PushResult, number>> {
   readonly target: string;
   readonly state: PushState;
   readonly openRequests: number;
-  /** Why the push is unreachable or blocked. Otherwise the error of the last request; '' if it succeeded. */
+  /** The current limit of concurrent requests, from 1 to the setting `parallel`. */
+  readonly concurrency: number;
+  /**
+   * Why the push is unreachable or blocked. Otherwise the error of the last request; '' if it succeeded. It
+   * includes the response body only for a client that may read the log's records.
+   */
   readonly lastError: string;
 }

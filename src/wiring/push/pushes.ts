@@ -6,10 +6,12 @@
 import type { Socket } from 'node:net';
 import { Link } from '../../client/link.ts';
 import { HttpEndpoint } from '../../features/push/http-endpoint.ts';
+import { PushMemory } from '../../features/push/memory.ts';
 import { Push, type PushSettings } from '../../features/push/push.ts';
 import type { PushStatus } from '../../features/push/status.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
+import { mayReadRecords } from '../../serve/sources.ts';
 import { SettingError, type Settings } from '../../start/config.ts';
 import { httpRouteOf } from '../../start/forwards/credentials.ts';
 import { checkedPush } from '../../start/push/options.ts';
@@ -18,12 +20,15 @@ import { Connection } from '../../tls/connection.ts';
 import type { Turn } from '../../tls/turn.ts';
 import { WORKER_NAME_SIZE_MAX } from '../../wire/groups.ts';
 import { ID_SIZE, IDLE_NEVER } from '../../wire/limits.ts';
+import type { Identity } from '../../wire/session/ports.ts';
 import { Session } from '../../wire/session/session.ts';
 import { sessionConfig } from '../from-settings.ts';
 import { socketPair } from './memory-socket.ts';
 
 /** The part of the shutdown grace in which open requests may finish. */
 const REQUESTS_SHARE = 0.5;
+/** The pattern with which a policy grants a permission on all logs. */
+const EVERY_LOG = '*';
 
 export interface PushHost {
   readonly service: NodeService;
@@ -62,10 +67,26 @@ export class Pushes {
     return this.#pushes.map((push) => push.status);
   }
 
+  /** Adds the response bodies to the errors in `all`, which is from `status`, where the identity may read jobs. */
+  withFullErrors(all: readonly PushStatus[], identity: Identity, { parts }: NodeService): PushStatus[] {
+    return all.map((status, i) => {
+      const replica = parts.directory.find(status.log)?.here?.replica;
+      // Without a replica, this node cannot tell whether the log holds dead letters of other logs.
+      const mayRead = replica
+        ? mayReadRecords(parts.policy, identity, replica)
+        : parts.policy.allows(identity, 'consume', EVERY_LOG);
+      return mayRead ? { ...status, lastError: this.#pushes[i]!.fullError } : status;
+    });
+  }
+
   /** Resolves when each push has tried once to create its log and group. */
   async begin(host: PushHost): Promise<void> {
     const { nodeName, shutdownGrace } = this.#settings;
+    const { memoryBudget } = host.service.parts.context;
+    const memory = new PushMemory(memoryBudget);
+    memoryBudget.addHolder('pushes', memory);
     const common = {
+      memory,
       workerName: `push@${nodeName}`.slice(0, WORKER_NAME_SIZE_MAX),
       shutdownTimeoutMs: Math.floor(shutdownGrace * REQUESTS_SHARE),
       logEvent: host.logger.log.bind(host.logger),
@@ -75,6 +96,11 @@ export class Pushes {
         new Push(settings, { ...common, endpoint, link: linkOver(() => this.#connect(host)) }),
     );
     await Promise.all(this.#pushes.map((push) => push.begin()));
+  }
+
+  /** A paused push sends no further jobs, and a request that breaks uses no attempt. */
+  setPaused(isPaused: boolean): void {
+    for (const push of this.#pushes) push.isPaused = isPaused;
   }
 
   /** Makes each push check now whether its endpoint still accepts connections. */

@@ -83,7 +83,10 @@ test('429 snoozes only with Retry-After, for 1 s to 1 h, and Sidelog-Job: dead o
     [0, 5000, 1e9, null].map((ms) => verdict(429, ms)),
     ['snooze 1000', 'snooze 5000', 'snooze 3600000', 'again'],
   );
-  assert.equal([verdict(204, null), verdict(503, 5000), verdict(200, null, true)], ['done', 'again', 'dead']);
+  assert.equal(
+    [verdict(204, null), verdict(503, 5000), verdict(200, null, true)],
+    ['done', 'again 5000', 'dead'],
+  );
 });
 
 test('sidelog status explains why a push is not sending', () => {

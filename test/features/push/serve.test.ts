@@ -33,25 +33,23 @@ test('one POST enqueues a job, and one route handles it', async () => {
   assert.equal(await client.groups.create('jobs', 'mail'), { created: false });
 });
 
-test("the response body is the job's result, unless it is too large or breaks off", async () => {
+test("the response body is the job's result, unless it is too large", async () => {
   const large = 'x'.repeat(RESULT_SIZE_MAX);
   const app = await App.start(({ body }, response) => {
     const type = body.endsWith('json') ? 'application/json' : 'application/octet-stream';
     response.writeHead(200, { 'content-type': type });
-    if (body === 'breaks') return response.write('part', () => response.destroy());
     response.end({ json: '{"n":1}', 'bad json': '{', large, 'too large': large.repeat(4) }[body]);
   });
   const { client, enqueue } = await pushing(app.url);
   await client.groups.alter('jobs', 'mail', { resultsMs: 3_600_000 });
-  await enqueue('json', 'empty', 'bad json', 'large', 'too large', 'breaks');
+  await enqueue('json', 'empty', 'bad json', 'large', 'too large');
   const jobs = await Promise.all(
-    [0, 1, 2, 3, 4, 5].map((offset) => client.groups.waitForJob('jobs', 'mail', offset)),
+    [0, 1, 2, 3, 4].map((offset) => client.groups.waitForJob('jobs', 'mail', offset)),
   );
   assert.ok(jobs.every(({ outcome }) => outcome === 'done'));
   assert.equal([jobs[0].result, jobs[1].resultState, `${jobs[2].result}`], [{ n: 1 }, 'empty', '{']);
   assert.ok(`${jobs[3].result}` === large);
   assert.match(jobs[4].resultError, 'is larger than');
-  assert.match(jobs[5].resultError, 'broke off');
 });
 
 test('each kind of response settles its job, and one hanging job holds up no other', async () => {

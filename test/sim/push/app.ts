@@ -7,10 +7,11 @@ import { clearTimeout, setTimeout } from './timers.ts';
 /** `refusing`: nothing listens. `silent`: packets are dropped. */
 export type AppState = 'up' | 'refusing' | 'silent';
 
-/** Besides these, a request may be reset or get no response. */
+/** Besides these, a request may be reset or get no response, and a response may be cut off. */
 const RESPONSES = [
-  ...[200, 200, 200, 200, 204, 302, 404, 429, 500].map((status) => ({ status, headers: {} })),
+  ...[200, 200, 200, 200, 204, 302, 404, 429, 500, 502].map((status) => ({ status, headers: {} })),
   { status: 429, headers: { 'retry-after': '1' } },
+  { status: 503, headers: { 'retry-after': '1' } },
   { status: 200, headers: { 'sidelog-job': 'dead' } },
 ];
 
@@ -66,7 +67,10 @@ export class SimApp {
       };
     });
     const exchange = { answer, isConnected: false, isComplete: true, end: (error: Error) => settle(error) };
-    const timer = setTimeout(() => settle(new Error('timeout')), timeoutMs);
+    const timer = setTimeout(() => {
+      exchange.isTimedOut = true;
+      settle(new Error('timeout'));
+    }, timeoutMs);
     const job = this.historyOf(Number(headers['sidelog-offset']));
     const respond = (): void => {
       if (isOver || this.#prng.chance(0.03)) return;
@@ -75,8 +79,9 @@ export class SimApp {
         settle(new Error('connection reset'));
         return;
       }
+      exchange.isComplete = !this.#prng.chance(0.05);
       if ('sidelog-job' in response.headers) job.wasGivenUp = true;
-      else job.hasSucceeded ||= response.status < 300;
+      else job.hasSucceeded ||= response.status < 300 && exchange.isComplete;
       settle(null, { ...response, body: Buffer.alloc(0) });
     };
     this.connect((error) => {

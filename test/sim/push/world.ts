@@ -2,7 +2,7 @@
 // run through build.ts, which puts the client and the push on simulated time.
 //
 // Checks:
-// - done: a job is done only if the application has responded to it with 2xx.
+// - done: a job is done only if the application has responded to it with a complete 2xx.
 // - attempt: every attempt that a job has used has reached the application, unless a node was killed.
 // - pause: a push stops claiming while the application is unreachable.
 // - progress: every job ends as done or dead.
