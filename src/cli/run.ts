@@ -9,9 +9,15 @@ import type { Command, CommandInput, ExitCode } from './command.ts';
 import { drain } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { BacklogWatch } from './run-backlog.ts';
+import { appEnvironment } from './run-environment.ts';
+import { startWatched } from './run-watchdog.ts';
 import { addressFromHere, begin, serveCommand } from './serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;
+/** If the app is still running this long after it was told to stop, pushes resume. */
+const PUSH_PAUSE_MS = 30_000;
+/** The app's exit may be reported this long before its connections are seen to close. */
+const CONNECTIONS_CLOSE_MS = 250;
 /** What shells answer for a program that cannot be run, and beside the number of a signal that has ended one. */
 const EXIT_NO_PROGRAM = 127;
 const EXIT_SIGNAL = 128;
@@ -41,20 +47,30 @@ code is returned. The last line of the log says how many records came in and whi
 async function run({ values, operands: [program, ...args] }: CommandInput): Promise<ExitCode> {
   const { sidecar, settings, logger } = await begin(values);
   let isHurried = false;
+  let resumeTimer: NodeJS.Timeout | undefined;
+  const pausePushes = (): void => {
+    sidecar.pushes?.setPaused(true);
+    clearTimeout(resumeTimer);
+    resumeTimer = setTimeout(() => sidecar.pushes?.setPaused(false), PUSH_PAUSE_MS).unref();
+  };
   // First, because a signal may come as soon as the app runs.
   for (const signal of FORWARDED) {
     process.on(signal, () => {
       isHurried ||= app.exitCode !== null || app.signalCode !== null;
+      if (signal === 'SIGTERM' || signal === 'SIGINT') pausePushes();
       if (!isAtTerminal() || !(FROM_TERMINAL as readonly string[]).includes(signal)) app.kill(signal);
     });
   }
-  const app = spawn(program!, args, { stdio: 'inherit', env: { ...process.env, SIDELOG_TO: addressFromHere(sidecar.ready.address) } });
-  // Should this process fail, its app must not go on without it.
-  process.once('exit', () => app.kill());
-  watchForEnd(sidecar, settings, () => app.kill());
+  const env = appEnvironment(process.env, settings, addressFromHere(sidecar.ready.address));
+  const app = startWatched(() => spawn(program!, args, { stdio: 'inherit', env }), settings.shutdownGrace);
+  watchForEnd(sidecar, settings, () => {
+    pausePushes();
+    app.kill();
+  });
   const ended = await endOf(app);
   // The endpoint of a push may have been the app.
   sidecar.pushes?.probe();
+  setTimeout(() => sidecar.pushes?.setPaused(false), CONNECTIONS_CLOSE_MS).unref();
   const backlog = new BacklogWatch(sidecar);
   await drain(sidecar, settings.drain ?? DRAIN_MS_DEFAULT, () => !isHurried && backlog.isCatchingUp);
   await stopWell(sidecar, logger);

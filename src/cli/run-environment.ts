@@ -1,0 +1,33 @@
+// Builds the environment of the application of `sidelog run`. The server and the clients read the same TLS
+// variables, so an application that inherited the server's would authenticate as the server or as `root`.
+import { resolve } from 'node:path';
+import { findTlsFiles } from '../tls/folder.ts';
+import type { Settings } from '../start/config.ts';
+import { isLoopback, parseAddress } from '../text/units.ts';
+
+type ServerTls = Pick<Settings, 'tlsDir' | 'tlsCert' | 'tlsKey'>;
+
+/** `address` is where the application reaches the server. */
+export function appEnvironment(
+  inherited: NodeJS.ProcessEnv,
+  { tlsDir, tlsCert, tlsKey }: ServerTls,
+  address: string,
+): NodeJS.ProcessEnv {
+  const env: NodeJS.ProcessEnv = { ...inherited, SIDELOG_TO: address };
+  const serverPaths = { SIDELOG_TLS_DIR: tlsDir, SIDELOG_TLS_CERT: tlsCert, SIDELOG_TLS_KEY: tlsKey };
+  for (const [name, path] of Object.entries(serverPaths)) {
+    const value = env[name];
+    if (value && path !== null && resolve(value) === resolve(path)) delete env[name];
+  }
+  // An application that uses TLS still needs the folder's CA to verify the server.
+  if (env.SIDELOG_TLS_DIR !== inherited.SIDELOG_TLS_DIR && usesTls(env, address)) {
+    env.SIDELOG_TLS_CA ||= findTlsFiles(resolve(tlsDir!), 'client').ca ?? undefined;
+  }
+  return env;
+}
+
+function usesTls(env: NodeJS.ProcessEnv, address: string): boolean {
+  const isRequested = env.SIDELOG_TLS === 'true' || env.SIDELOG_TLS === '1';
+  const hasSettings = Boolean(env.SIDELOG_TLS_CERT || env.SIDELOG_TLS_SERVERNAME);
+  return isRequested || hasSettings || !isLoopback(parseAddress(address).host);
+}
