@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
 import { readOptions } from '../test/support/run-options.mjs';
-import { here, Processes, product, residentMiB } from './processes.mjs';
+import { freeAddress, here, Processes, product, residentMiB } from './processes.mjs';
 import * as loads from './support/memory-loads.mjs';
 import { startNode } from './support/nodes.mjs';
 
@@ -23,6 +23,10 @@ const CASES = {
   bucket,
   busy: () => peak('30 busy logs', 128, (node) => loads.busyLogs(node, 30, scaled(512 * MIB))),
   large: () => peak('500 KB records', 128, (node) => loads.largeRecords(node, scaled(1024 * MIB))),
+  sse: () => peak('100 KB for 1,000 SSE readers', 256, (node) => loads.oneEventForMany(node, 1000, 100_000)),
+  push: () => push('pushed jobs of 900 KB', { count: scaled(256), jobSize: 900_000, resultSize: 0 }),
+  'push-results': () =>
+    push('pushed results of 250 KB', { count: scaled(768), jobSize: 10, resultSize: 250_000 }),
   'mixed-256': () => mixed(256, 200),
   'mixed-128': () => mixed(128, 30),
 };
@@ -97,6 +101,12 @@ async function reads() {
     await processes.client('load.mjs', { ...shape, ...run });
     await loads.scatteredReads(node, 'default', total, scaled(20_000));
   });
+}
+
+async function push(label, jobs) {
+  const url = new URL(`http://${await freeAddress()}`);
+  const flags = ['--push', `jobs/app=${url}`, '--push-option', 'jobs/app.parallel=256'];
+  await peak(`${jobs.count} ${label}`, 256, (node) => loads.pushedBacklog(node, url, jobs), { flags });
 }
 
 async function bucket() {

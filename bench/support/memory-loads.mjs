@@ -1,4 +1,6 @@
 // The client loads of bench/memory.mjs. Each takes a running node, and resolves when its load has ended.
+import { once } from 'node:events';
+import { createServer, get } from 'node:http';
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
 import { product } from '../processes.mjs';
@@ -127,4 +129,40 @@ async function request({ address }, path, options) {
   const response = await fetch(`http://${address}${path}`, options);
   const text = await response.text();
   if (!response.ok && response.status !== 503) throw new Error(`${path}: ${response.status} ${text}`);
+}
+
+/** Appends one event to a stream that `readerCount` clients follow with server-sent events. */
+export async function oneEventForMany({ address }, readerCount, size) {
+  const url = `http://${address}/v1/stream/board`;
+  const headers = { 'content-type': 'application/json' };
+  await fetch(url, { method: 'PUT', headers });
+  const readers = [];
+  await forEach(readerCount, 50, async () => {
+    const [reader] = await once(get(`${url}?offset=-1&live=sse`), 'response');
+    readers.push(reader);
+  });
+  await fetch(url, { method: 'POST', headers, body: JSON.stringify('x'.repeat(size)) });
+  await times(readerCount, async (i) => {
+    let received = 0;
+    for await (const chunk of readers[i]) {
+      received += chunk.length;
+      if (received > size) return;
+    }
+    throw new Error(`a stream ended early, with the status ${readers[i].statusCode}`);
+  });
+}
+
+/** Enqueues jobs for the push jobs/app, and then starts its handler, which takes 2 s per job. */
+export function pushedBacklog(node, appUrl, { count, jobSize, resultSize }) {
+  return withClient(node, async (client) => {
+    const [value, result] = [Buffer.alloc(jobSize, 'x'), Buffer.alloc(resultSize, 'x')];
+    if (resultSize > 0) await client.groups.alter('jobs', 'app', { resultsMs: 3_600_000 });
+    await forEach(count, 2, () => client.produce('jobs', { value }));
+    const app = createServer((request, response) => {
+      request.resume().on('end', () => setTimeout(() => response.end(result), 2000));
+    });
+    app.listen(appUrl.port, appUrl.hostname);
+    while ((await client.groups.describe('jobs', 'app')).backlog > 0) await delay(200);
+    app.close();
+  });
 }
