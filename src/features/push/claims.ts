@@ -134,7 +134,7 @@ export class GatedRequests extends GroupRequests {
     const nowMs = performance.now();
     const claimed: Claimed[] = [];
     const returned: Settlement[] = [];
-    for (const job of memory.received(all)) {
+    for (const job of memory.received(all, this.keepsResults)) {
       const { token, attempt, wasInterrupted } = job;
       const { offset } = job.record;
       const size = memory.sizeOf(job);

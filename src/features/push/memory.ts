@@ -3,6 +3,7 @@
 // A push that expects large jobs reserves memory before each claim, and such a claim does not wait. A claim that
 // waits reserves nothing, because idle pushes would use up the budget, so it asks for few bytes.
 import type { Claimed } from '../../client/groups/requests.ts';
+import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
 
 const WAITING_CLAIM_BYTES = 64 * 1024;
 const RESERVED_CLAIM_BYTES = 1024 * 1024;
@@ -10,6 +11,10 @@ const RESERVED_CLAIM_BYTES = 1024 * 1024;
 const LARGE_CLAIM_BYTES = WAITING_CLAIM_BYTES / 2;
 /** A job of at most this size is never refused, so large jobs cannot stop a push of small ones. */
 const SMALL_JOB_BYTES = 4 * 1024;
+/** A result is copied about this often on its way from the socket to the results log. */
+const RESULT_COPIES = 4;
+/** The memory expected for a result before any has arrived. With the smallest budget, eight jobs fit. */
+const FIRST_RESULT_BYTES = 2 * RESULT_SIZE_MAX;
 /** Each smaller result lowers the expected size of results by this factor. */
 const RESULT_DECAY = 0.9;
 
@@ -60,10 +65,16 @@ export class JobMemory {
   #bytes = 0;
   /** The average job size of the last claim, or null if that claim was small. A backlog may have large jobs. */
   #largeJobSize: number | null = 1;
-  #resultSize = 0;
+  #keepsResults = false;
+  #recentResultBytes: number | null = null;
 
   constructor(shared: PushMemory) {
     this.#shared = shared;
+  }
+
+  /** The memory that a job's result is expected to need. */
+  get #resultSize(): number {
+    return this.#keepsResults ? (this.#recentResultBytes ?? FIRST_RESULT_BYTES) : 0;
   }
 
   /** Plans a claim of up to `limit` jobs. Returns null if there is no memory for it. */
@@ -78,8 +89,9 @@ export class JobMemory {
   }
 
   /** Notes the size of a claim's jobs, and returns them in a form in which each can be freed separately. */
-  received(jobs: readonly Claimed[]): readonly Claimed[] {
+  received(jobs: readonly Claimed[], keepsResults: boolean): readonly Claimed[] {
     if (!this.#shared.isLimited) return jobs;
+    this.#keepsResults = keepsResults;
     const total = jobs.reduce((sum, job) => sum + recordSize(job), 0);
     const isLarge = total + jobs.length * this.#resultSize >= LARGE_CLAIM_BYTES;
     this.#largeJobSize = isLarge ? Math.ceil(total / jobs.length) : null;
@@ -87,7 +99,8 @@ export class JobMemory {
   }
 
   noteResult(size: number): void {
-    this.#resultSize = Math.max(size, Math.floor(this.#resultSize * RESULT_DECAY));
+    const decayed = Math.floor((this.#recentResultBytes ?? 0) * RESULT_DECAY);
+    this.#recentResultBytes = Math.max(size * RESULT_COPIES, decayed);
   }
 
   /** The size of a job and of its expected result. */

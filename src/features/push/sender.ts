@@ -73,8 +73,9 @@ export class Sender {
     this.results.done++;
     this.lastFailure = null;
     this.#handled(delivery, true);
-    this.#gates.memory.noteResult(keepsResults ? response.body.length : 0);
-    return keepsResults ? resultOfBody(response.contentType, response.body) : undefined;
+    if (!keepsResults) return undefined;
+    this.#gates.memory.noteResult(response.body.length);
+    return resultOfBody(response.contentType, response.body);
   }
 
   async #withoutResponse(delivery: Delivery, error: Error): Promise<JobError> {

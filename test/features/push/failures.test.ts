@@ -160,4 +160,16 @@ test('large jobs wait for memory, do not stop another push, and free their memor
   await until(async () => (await usedBytes()) === 0);
 });
 
+test('a push reserves memory for results until it has seen that they are small', async () => {
+  const open = [];
+  const app = await App.start((_, response) => open.push(response));
+  const { client, enqueue, group } = await pushing(app.url, ['parallel=32'], ['--memory-budget', '128MiB']);
+  await client.groups.alter('jobs', 'mail', { resultsMs: 3_600_000 });
+  await enqueue(...Array(40).fill('a'));
+  await app.waitFor(8);
+  await until(async () => (await group()).held === 8);
+  for (const response of open) response.end('small');
+  await app.waitFor(40);
+});
+
 test.run();
