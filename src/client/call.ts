@@ -20,12 +20,15 @@ import { parseUid, TIMER_MS_MAX } from './options.ts';
 import type { AnswerSink } from './pending.ts';
 import { Retry } from './retry.ts';
 import type { Receipt, ServerFeatures } from './types.ts';
+import { clearTimeout, setTimeout } from './timers.ts';
 
 /** What the parts of a client share. */
 export interface ClientContext {
   readonly link: Link;
   readonly pins: LogPins;
   readonly requestTimeoutMs: number;
+  /** Emits each distinct warning once. It is absent inside the server, which has its own log. */
+  readonly warnOnce?: (message: string) => void;
 }
 
 /**
@@ -197,6 +200,10 @@ export interface CallSpec<T> {
   readonly signal?: AbortSignal | undefined;
   /** Sees each refusal. True if the log was replaced, and `write` now names the new one. */
   readonly followLog?: ((refusal: ProtocolError) => boolean) | undefined;
+  /** Sees each refusal. Returns true if `write` now sends an alternative request, which is tried immediately. */
+  readonly fallBack?: ((refusal: ProtocolError) => boolean) | undefined;
+  /** An error code that is never retried, because the caller handles it. */
+  readonly failsOn?: ErrorCode | undefined;
 }
 
 /** Carries out a request. Rejects with a SidelogError. */
@@ -311,6 +318,8 @@ class Call<T> implements AnswerSink, LinkListener {
   #refused(error: ProtocolError): void {
     this.#lastError = error;
     this.#isInDoubt ||= error.outcomeUnknown;
+    if (error.status === this.#spec.failsOn) return this.#fail(error);
+    if (this.#spec.fallBack?.(error) === true) return this.#attempt();
     // What the old log may have stored is never sent to the new one.
     const goesToNewLog = this.#spec.followLog?.(error) === true && !this.#isInDoubt;
     const mayRetry = goesToNewLog || (error.retriable && (this.#spec.retry === 'always' || !error.outcomeUnknown));

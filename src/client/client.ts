@@ -57,6 +57,8 @@ import type {
   AppendOptions, CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProducerOptions, Receipt,
   RecordInput, ServerInfo, SubscribeOptions,
 } from './types.ts';
+import { performance, setImmediate } from './timers.ts';
+import { onceWarner } from './warnings.ts';
 
 export { ProtocolError as SidelogError } from '../wire/errors.ts';
 export type { ErrorDetail } from '../wire/errors.ts';
@@ -64,6 +66,7 @@ export { NONE } from '../wire/limits.ts';
 export { BatchBuilder, buildBatch } from '../wire/batch.ts';
 export { ErrorCode, LocalCode } from './errors.ts';
 export { JobError } from './groups/job-error.ts';
+export { exactJson } from './groups/results.ts';
 export { Producer } from './producer.ts';
 export { RawProducer } from './raw-producer.ts';
 export { serve } from './serve.ts';
@@ -165,7 +168,7 @@ export class Client {
     });
     this.#connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS_DEFAULT;
     const requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
-    this.#context = { link: this.#link, pins: new LogPins(options.onLogReplaced), requestTimeoutMs };
+    this.#context = { link: this.#link, pins: new LogPins(options.onLogReplaced), requestTimeoutMs, warnOnce: onceWarner() };
     this.logs = new LogAdmin(this.#context);
     this.positions = new Positions(this.#context);
     this.groups = new GroupAdmin(this.#context);
@@ -280,7 +283,7 @@ export class Client {
       retry: 'certain',
       timeoutMs: (timeoutMs || TIMEOUT_MS_DEFAULT) + PRODUCE_EXTRA_MS,
       followLog: namesOnlyLog ? logFollower(pins, request) : undefined,
-      ...(idempotencyKey !== undefined && withKey(request, idempotencyKey, timeoutMs)),
+      ...(idempotencyKey !== undefined && withKey(request, viewOf(batch), idempotencyKey, timeoutMs)),
     });
   }
 

@@ -2,6 +2,7 @@
 import type { ProtocolError } from '../wire/errors.ts';
 import { LocalCode, LocalError } from './errors.ts';
 import type { Link, LinkListener } from './link.ts';
+import { clearTimeout, setTimeout } from './timers.ts';
 
 /**
  * Waits until everything written is answered, then ends the link. Gives up after `timeoutMs`, and when there was no

@@ -9,6 +9,7 @@ import { LocalCode, LocalError } from './errors.ts';
 import { ClientMachine } from './machine.ts';
 import type { MachineConfig } from './machine.ts';
 import type { ServerInfo, TlsOptions } from './types.ts';
+import { clearTimeout, performance, setImmediate, setTimeout } from './timers.ts';
 
 /** Time for a socket to finish after a GOAWAY or an error. */
 const LINGER_MS = 2_000;

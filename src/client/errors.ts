@@ -1,6 +1,7 @@
 // What an application may find in `error.code`: the names of a server's errors, and of the failures that
 // the client finds itself. Both are SidelogErrors, so one `catch` handles them.
 import { CLASS_OUTCOME_UNKNOWN, CLASS_RETRIABLE, ErrorCode as Status, ProtocolError } from '../wire/errors.ts';
+import { queueMicrotask } from './timers.ts';
 
 /** Failures that the client finds itself; their `status` is 0. */
 export const LocalCode = {

@@ -2,6 +2,8 @@
 // active on that connection.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import {
+  FEATURE_APPEND_ID_CHECK,
+  FEATURE_BUDGET,
   FEATURE_CRON,
   FEATURE_GROUPS,
   FEATURE_IDEMPOTENCY,
@@ -26,6 +28,8 @@ const NAMES: Readonly<Record<Feature, string>> = {
   idempotencyKeys: 'idempotency keys',
   keyIndex: 'key indexes',
   cron: 'crons',
+  budget: "the ops for a log's budget and drop-read setting",
+  appendIdCheck: 'the check for reused append ids',
 };
 
 export function featuresOf(bits: number): ServerFeatures {
@@ -39,6 +43,8 @@ export function featuresOf(bits: number): ServerFeatures {
     idempotencyKeys: (bits & FEATURE_IDEMPOTENCY) !== 0,
     keyIndex: (bits & FEATURE_KEYS) !== 0,
     cron: (bits & FEATURE_CRON) !== 0,
+    budget: (bits & FEATURE_BUDGET) !== 0,
+    appendIdCheck: (bits & FEATURE_APPEND_ID_CHECK) !== 0,
   };
 }
 

@@ -1,10 +1,12 @@
 // `client.produce` with an idempotency key. The request is safe to repeat, so it is retried after any
 // transient failure, even if its outcome is unknown.
 import type { Writer } from '../wire/bytes.ts';
-import { IDEMPOTENCY_KEY_SIZE_MAX } from '../wire/idempotency.ts';
+import { ErrorCode } from '../wire/errors.ts';
+import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../wire/idempotency.ts';
 import { evaluate } from '../wire/operation.ts';
 import { APPEND_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { bytesOf } from '../wire/record.ts';
+import { untracedRecords } from '../wire/trace-headers.ts';
 import type { CallSpec, ClientContext } from './call.ts';
 import { TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
 import { invoke } from './invoke.ts';
@@ -25,14 +27,38 @@ export function checkIdempotencyKey(field: string, value: unknown): Buffer {
 }
 
 /** Returns the parts of the call that differ from a PRODUCE. Both ops have the same response. */
-export function withKey(append: Append, key: unknown, timeoutMs: number): Omit<CallSpec<unknown>, 'read'> {
+export function withKey(
+  append: Append,
+  batch: Buffer,
+  key: unknown,
+  timeoutMs: number,
+): Omit<CallSpec<unknown>, 'read'> {
   const idempotencyKey = checkIdempotencyKey('idempotencyKey', key);
+  const untraced = untracedRecords(batch);
+  const own = { fingerprint: untraced === null ? undefined : digestOf(untraced) };
   return {
     op: APPEND_ONCE.op,
-    write: (w: Writer, grease: number) => APPEND_ONCE.request.write(w, { idempotencyKey, ...append }, grease),
+    write: (w: Writer, grease: number) =>
+      APPEND_ONCE.request.write(w, { idempotencyKey, fingerprint: own.fingerprint, ...append }, grease),
+    fallBack: fingerprintFallback(own),
     retry: evaluate(APPEND_ONCE.retry, { idempotencyKey, ...append }),
     feature: 'idempotencyKeys',
     timeoutMs: timeoutMs || TIMEOUT_MS_DEFAULT,
+  };
+}
+
+/**
+ * Sends a refused request once more with the server's default fingerprint. A library of release 0.5 or earlier
+ * may have stored the key with that fingerprint, which includes the trace headers.
+ */
+export function fingerprintFallback(request: {
+  fingerprint: Buffer | undefined;
+}): CallSpec<unknown>['fallBack'] {
+  if (request.fingerprint === undefined) return undefined;
+  return ({ status }) => {
+    if (status !== ErrorCode.IDEMPOTENCY_KEY_REUSED || request.fingerprint === undefined) return false;
+    request.fingerprint = undefined;
+    return true;
   };
 }
 

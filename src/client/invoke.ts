@@ -2,6 +2,7 @@
 // that the server must have.
 import { Reader } from '../wire/bytes.ts';
 import {
+  FEATURE_BUDGET,
   FEATURE_CRON,
   FEATURE_GROUPS,
   FEATURE_IDEMPOTENCY,
@@ -27,6 +28,7 @@ const FEATURE_NAMES: Readonly<Record<number, Feature>> = {
   [FEATURE_IDEMPOTENCY]: 'idempotencyKeys',
   [FEATURE_KEYS]: 'keyIndex',
   [FEATURE_CRON]: 'cron',
+  [FEATURE_BUDGET]: 'budget',
 };
 
 export interface InvokeOptions<Fields, Response, Result> {
@@ -42,6 +44,8 @@ export interface InvokeOptions<Fields, Response, Result> {
   /** False makes the call fail at the first error, and immediately if there is no connection. */
   readonly mayRetry?: boolean;
   readonly followLog?: CallSpec<Result>['followLog'];
+  readonly fallBack?: CallSpec<Result>['fallBack'];
+  readonly failsOn?: CallSpec<Result>['failsOn'];
 }
 
 /** Rejects with a SidelogError. */
@@ -70,5 +74,7 @@ export async function invoke<Fields extends object, Response, Result = Response>
     feature: FEATURE_NAMES[operation.feature?.(fields) ?? traitsOf(op).feature],
     signal,
     followLog: options.followLog,
+    fallBack: options.fallBack,
+    failsOn: options.failsOn,
   });
 }

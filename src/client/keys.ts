@@ -15,8 +15,11 @@ import type { AppendOptions, LogRecord, Receipt } from './types.ts';
 export type KeyConditions = Readonly<Record<string, number>> | Iterable<readonly [BytesInput, number]>;
 
 export interface FetchKeyOptions {
-  /** The offset to start at. By default the key's whole history is read, which fails if the log was trimmed. */
-  from?: number | undefined;
+  /**
+   * The offset to start at, or `earliest` for the earliest record that the log still has. By default the key's
+   * whole history is read, which fails if the log was trimmed.
+   */
+  from?: number | 'earliest' | undefined;
   /** Return only the key's newest record. */
   last?: boolean | undefined;
   /** Return one page of at most this many records. By default all pages are read. */
@@ -51,7 +54,10 @@ export interface KeyIndexStatus {
 }
 
 const FETCH_KEY_OPTIONS: Checks<FetchKeyOptions> = {
-  from: whole(),
+  from(field, value) {
+    if (typeof value === 'number') checkNumber(field, value);
+    else if (value !== 'earliest') throw refused(field, value, "an offset or 'earliest'");
+  },
   last: yesOrNo,
   maxRecords: whole(1, U16_MAX),
   linearizable: yesOrNo,
@@ -72,7 +78,7 @@ export async function fetchKey(
     key: checkKey('key', key),
     flags:
       (options.last ? wire.FETCH_KEY_LAST : 0) | (options.linearizable ? wire.FETCH_KEY_LINEARIZABLE : 0),
-    from: options.from ?? NONE,
+    from: options.from === 'earliest' ? 0 : (options.from ?? NONE),
     maxRecords: options.maxRecords ?? 0,
     maxBytes: 0,
     after: pins.endOf(log, logUid),
@@ -80,8 +86,15 @@ export async function fetchKey(
   };
   const records: LogRecord[] = [];
   const map = (page: wire.FetchKeyResponse) => ({ ...page, records: page.records.map(decodeRecord) });
+  const fallBack = ({ status, detail }: ProtocolError): boolean => {
+    const logStart = status === ErrorCode.OFFSET_OUT_OF_RANGE ? (detail.range?.logStart ?? 0) : 0;
+    // After the first record, skipping to the log's start would leave a gap in the result.
+    if (options.from !== 'earliest' || records.length > 0 || logStart <= request.from) return false;
+    request.from = logStart;
+    return true;
+  };
   for (;;) {
-    const page = await invoke(context, FETCH_KEY, request, { map }).catch((error: unknown) => {
+    const page = await invoke(context, FETCH_KEY, request, { map, fallBack }).catch((error: unknown) => {
       if (hasCode(error, ErrorCode.BEHIND)) pins.forgetEnd(log);
       throw error;
     });

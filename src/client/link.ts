@@ -12,6 +12,7 @@ import type { ClientMachine, MachineConfig } from './machine.ts';
 import { Backoff } from './retry.ts';
 import type { TlsSource } from './tls-files.ts';
 import type { ConnectionState, ServerInfo } from './types.ts';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from './timers.ts';
 
 const TICK_MS = 1_000;
 /** With other addresses to try, a host that does not answer is given up after so long; twice as long in the next round. */

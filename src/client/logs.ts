@@ -11,13 +11,14 @@ import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { Op, Role } from '../wire/ops.ts';
 import { checkNumber } from '../wire/record.ts';
 import { compressionMask, compressionNames } from './batches.ts';
+import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';
 import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { setKeyWindow } from './idempotency.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
 import { durabilityCode, durabilityName } from './producer-batch.ts';
-import type { LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
+import type { CurrentLogSettings, LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
 
 /** Creates, lists, describes, alters, trims, deletes and restores logs. */
 export class LogAdmin {
@@ -33,6 +34,15 @@ export class LogAdmin {
    */
   async create(log: string, settings?: LogSettings): Promise<{ logUid: string }> {
     const given = checkOptions('settings', settings, LOG_SETTINGS);
+    // This check comes first, so that an older server is not left with a log that lacks its budget.
+    if (hasBudgetSettings(given)) await requireBudgets(this.#context, checkName('log', log));
+    const created = await this.#create(log, given);
+    if (hasBudgetSettings(given)) await setBudget(this.#context, log, given);
+    if (given.idempotencyWindowMs !== undefined) await setKeyWindow(this.#context, log, given.idempotencyWindowMs);
+    return created;
+  }
+
+  #create(log: string, given: LogSettings): Promise<{ logUid: string }> {
     if (given.keyIndex === true) return this.#createWithKeyIndex(checkName('log', log), given);
     return this.#make({
       log: checkName('log', log),
@@ -48,7 +58,7 @@ export class LogAdmin {
 
   /**
    * Creates the log, or applies the given settings to it if it exists. Every process can call this at startup.
-   * `durability`, `intervalMs` and `segmentBytes` apply only at creation.
+   * `durability`, `intervalMs` and `segmentBytes` apply only at creation, and cause a warning if the log has other values.
    */
   async ensure(log: string, settings: LogSettings = {}): Promise<{ created: boolean }> {
     try {
@@ -57,10 +67,39 @@ export class LogAdmin {
     } catch (error) {
       if (!(error instanceof ProtocolError && error.status === ErrorCode.LOG_EXISTS)) throw error;
     }
-    const { retainBytes, retainMs, replication, keyIndex } = settings;
+    const { retainBytes, retainMs, replication, keyIndex, idempotencyWindowMs, budgetBytes, dropRead } = settings;
     const compressions = settings.compressions ?? (keyIndex === true ? ['none' as const] : undefined);
-    await this.alter(log, { retainBytes, retainMs, replication, compressions, keyIndex });
+    await this.alter(log, { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead });
+    await this.#warnOfFixedSettings(log, settings);
     return { created: false };
+  }
+
+  async #warnOfFixedSettings(log: string, settings: LogSettings): Promise<void> {
+    const given = (['durability', 'intervalMs', 'segmentBytes'] as const).filter((name) => settings[name]);
+    if (given.length === 0) return;
+    const current = await this.#describe(log);
+    for (const name of given.filter((name) => settings[name] !== current[name])) {
+      this.#context.warnOnce?.(`${name} is ignored because the log ${log} exists with the value ${current[name]}, which cannot be changed`);
+    }
+  }
+
+  /** Returns every setting, including those that `describe` lacks. The log must have a leader. */
+  async settings(log: string): Promise<CurrentLogSettings> {
+    const { logUid, durability, intervalMs, replication, retainBytes, retainMs, segmentBytes, compressions } = await this.describe(log);
+    const { budgetBytes, dropRead, keyIndex, idempotencyWindowMs } = await describeBudget(this.#context, log, parseUid(logUid));
+    return {
+      durability,
+      intervalMs,
+      replication: replication as CurrentLogSettings['replication'],
+      retainBytes,
+      retainMs,
+      segmentBytes,
+      compressions: [...compressions],
+      keyIndex: keyIndex !== 0,
+      budgetBytes,
+      dropRead: dropRead !== 0,
+      idempotencyWindowMs,
+    };
   }
 
   /** Everything that could refuse the index is checked first, so that a refusal leaves no log behind. */
@@ -71,7 +110,7 @@ export class LogAdmin {
       throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
     }
     await requireKeyIndexes(this.#context, log);
-    const created = await this.create(log, { ...settings, compressions: ['none'], keyIndex: undefined });
+    const created = await this.#create(log, { ...settings, compressions: ['none'], keyIndex: undefined });
     await setKeyIndex(this.#context, log, true);
     return created;
   }
@@ -97,9 +136,13 @@ export class LogAdmin {
     return frames.flat();
   }
 
-  async describe(log: string): Promise<LogDescription> {
+  #describe(log: string): Promise<LogDescription> {
     const how = { op: Op.DESCRIBE_LOG, request: describeLogRequest, answer: DESCRIBED, retry: 'always' as const };
-    const description = await exchange(this.#context, how, { log: checkName('log', log) });
+    return exchange(this.#context, how, { log: checkName('log', log) });
+  }
+
+  async describe(log: string): Promise<LogDescription> {
+    const description = await this.#describe(log);
     this.#context.pins.learn(log, Buffer.from(description.logUid, 'hex'));
     return description;
   }
@@ -108,6 +151,7 @@ export class LogAdmin {
   async alter(log: string, changes: LogAlteration): Promise<void> {
     const given = checkOptions('changes', changes, LOG_ALTERATION);
     const { retainBytes = NONE, retainMs = NONE, replication = 0, compressions = [] } = given;
+    if (hasBudgetSettings(given)) await requireBudgets(this.#context, checkName('log', log));
     // First, because a cluster that is not upgraded refuses it.
     if (given.idempotencyWindowMs !== undefined) {
       await setKeyWindow(this.#context, checkName('log', log), given.idempotencyWindowMs);
@@ -124,6 +168,8 @@ export class LogAdmin {
       compressions: compressionMask(compressions),
     });
     if (given.keyIndex === true) await setKeyIndex(this.#context, log, true);
+    // Drop-read deletes records, so it is set only after every other change was accepted.
+    if (hasBudgetSettings(given)) await setBudget(this.#context, log, given);
   }
 
   /** Deletes a log. With `logUid`, LOG_CHANGED if another log has the name now. */

@@ -6,6 +6,7 @@ import { isNameText } from '../wire/layout.ts';
 import { BATCH_HEADER_SIZE, FRAME_SIZE_BEFORE_READY_MAX, NAME_SIZE_MAX, TIMEOUT_MS_MAX, U16_MAX, U32_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import { bytesOf, checkNumber, checkText, refused } from '../wire/record.ts';
+import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
 import { COMPRESSION_NAMES } from './batches.ts';
 import type { PositionOptions } from './logs.ts';
 import { durabilityCode } from './producer-batch.ts';
@@ -226,11 +227,15 @@ export const LOG_SETTINGS: Checks<LogSettings> = {
   segmentBytes: whole(),
   compressions: listOf(compression),
   keyIndex: yesOrNo,
+  budgetBytes: (field, value) => {
+    if (value !== 0) whole(BUDGET_BYTES_MIN)(field, value);
+  },
+  dropRead: yesOrNo,
+  idempotencyWindowMs: whole(KEY_WINDOW_MS_MIN, KEY_WINDOW_MS_MAX),
 };
 
-const { retainBytes, retainMs, replication, compressions, keyIndex } = LOG_SETTINGS;
-const idempotencyWindowMs = whole(KEY_WINDOW_MS_MIN, KEY_WINDOW_MS_MAX);
-export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs };
+const { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead } = LOG_SETTINGS;
+export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead };
 
 export const LIST_LOGS: Checks<{ prefix?: string | undefined; trash?: boolean | undefined }> = { prefix: text(NAME_SIZE_MAX), trash: yesOrNo };
 

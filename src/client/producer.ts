@@ -23,6 +23,7 @@ import { ProducerCore } from './producer-core.ts';
 import type { ProducerPort, ProducerSettings } from './producer-core.ts';
 import { Retry } from './retry.ts';
 import type { ProducerInfo, ProducerOptions, Receipt, RecordReceipt } from './types.ts';
+import { clearTimeout, performance, setImmediate, setTimeout } from './timers.ts';
 
 const BATCH_BYTES_DEFAULT = 256 * 1024;
 const IN_FLIGHT_DEFAULT = 16;

@@ -7,6 +7,7 @@ import type { ProtocolError } from '../wire/errors.ts';
 import type { Way } from './link.ts';
 import type { ClientMachine } from './machine.ts';
 import { exponentialDelayMs } from '../wire/backoff.ts';
+import { performance } from './timers.ts';
 
 /** Doublings after which the pause no longer grows, whatever the bounds. */
 const DOUBLINGS_MAX = 20;

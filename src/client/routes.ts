@@ -8,6 +8,7 @@ import type { Link, LinkListener, Way } from './link.ts';
 import type { LogAdmin } from './logs.ts';
 import type { ClientMachine } from './machine.ts';
 import type { ClusterDescription } from './types.ts';
+import { performance, queueMicrotask, setTimeout } from './timers.ts';
 
 /** Pause between two looks at who leads. */
 const LOOK_MS = 2_000;

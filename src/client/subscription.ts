@@ -18,6 +18,7 @@ import type { ReadStart } from './options.ts';
 import type { AnswerSink } from './pending.ts';
 import { Retry } from './retry.ts';
 import type { LogRecord, SubscribeOptions } from './types.ts';
+import { clearTimeout, performance, setTimeout } from './timers.ts';
 
 const CREDIT_DEFAULT = 4 * 1024 * 1024;
 /** How long a node may lack records that this subscription got from another one, before they count as lost. */

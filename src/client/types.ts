@@ -111,6 +111,10 @@ export interface ServerFeatures {
   /** Reads by key and conditional appends. */
   readonly keyIndex: boolean;
   readonly cron: boolean;
+  /** The settings `budgetBytes` and `dropRead`, and `logs.settings`. */
+  readonly budget: boolean;
+  /** The server refuses an `appendId` that is reused with other keys or another number of records. */
+  readonly appendIdCheck: boolean;
 }
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
@@ -153,6 +157,7 @@ export interface AppendOptions extends ProduceOptions {
   /**
    * 1 to 256 bytes. A repeat within the log's window (ten minutes unless set) stores nothing, and resolves with the
    * first receipt and `duplicate`. Other records under the same key are refused with IDEMPOTENCY_KEY_REUSED.
+   * Trace headers, such as `traceparent`, are not compared.
    */
   idempotencyKey?: string | Uint8Array | undefined;
   /**
@@ -164,6 +169,7 @@ export interface AppendOptions extends ProduceOptions {
   /**
    * Identifies a conditional append, so that a retry resolves with the first receipt and `duplicate`. The client draws a
    * random id for its own retries. Pass one (1 to 2^53 - 1) only if another call or process may repeat the append.
+   * Reusing it with other keys or another number of records rejects with IDEMPOTENCY_KEY_REUSED.
    */
   appendId?: number | undefined;
 }
@@ -299,13 +305,19 @@ export interface LogSettings {
   compressions?: CompressionName[] | undefined;
   /** Enables `fetchKey` and `unchangedSince`. The log needs the durability fsync, and the compressions `['none']`. */
   keyIndex?: boolean | undefined;
+  /** Appends are refused while the log holds this many bytes. At least 1 MiB. Default 0: no budget. */
+  budgetBytes?: number | undefined;
+  /** Deletes records once every position, group and forward of the log has passed them. Default false. */
+  dropRead?: boolean | undefined;
+  /** How long the log remembers idempotency keys: 1 second to 30 days. Default ten minutes. */
+  idempotencyWindowMs?: number | undefined;
 }
 
+/** The value of every setting of a log. */
+export type CurrentLogSettings = { readonly [Name in keyof LogSettings]-?: NonNullable<LogSettings[Name]> };
+
 /** What may be altered later. Left out = as it is. */
-export type LogAlteration = Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions' | 'keyIndex'> & {
-  /** How long the log remembers idempotency keys: 1 second to 30 days. Ten minutes at first. */
-  idempotencyWindowMs?: number | undefined;
-};
+export type LogAlteration = Omit<LogSettings, 'durability' | 'intervalMs' | 'segmentBytes'>;
 
 export interface LogDescription {
   readonly log: string;

@@ -22,7 +22,12 @@ export function untracedRecords(batch: Buffer): Buffer | null {
     const others = reader.headers().filter((header) => !isTraceHeader(header));
     const hadEmptyList = reader.headersCount === 0 && (reader.flags & RECORD_HEADERS) !== 0;
     const headers = others.length > 0 || hadEmptyList ? others : undefined;
-    encodeRecord(writer, { value: reader.value(), key: reader.key(), headers, clientTime: reader.clientTime });
+    encodeRecord(writer, {
+      value: reader.value(),
+      key: reader.key(),
+      headers,
+      clientTime: reader.clientTime,
+    });
   }
   return reader.corrupt ? null : writer.buffer.subarray(0, writer.length);
 }

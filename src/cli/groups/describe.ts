@@ -11,6 +11,7 @@ import { exactDuration } from '../../text/units.ts';
 import type { Columns } from '../output.ts';
 import { counted, formatAge, tableOf } from '../output.ts';
 import { formatTable } from '../terminal.ts';
+import { compactJson } from './job-json.ts';
 
 /** Maximum characters of an error in a table. `job show` prints the full error. */
 const ERROR_WIDTH = 100;
@@ -145,13 +146,13 @@ const OUTCOME_SENTENCES: Readonly<Record<NonNullable<JobDescription['outcome']>,
   unknown: 'unknown: it is older than the group, or than what the group remembers',
 };
 
-function resultText({ resultState, resultError, result }: JobStatus): string {
+function resultText({ resultState, resultError, result, resultJson }: JobStatus): string {
   if (resultState === 'missing') return `missing: ${inOneLine(resultError!)}`;
   if (resultState === 'forbidden') return 'hidden: reading it needs the permission consume';
   if (resultState === 'empty') return 'none';
   return Buffer.isBuffer(result)
     ? `${counted(result.length, 'byte')}; see --json`
-    : inOneLine(JSON.stringify(result));
+    : inOneLine(compactJson(resultJson!));
 }
 
 export function describeJob(log: string, group: string, job: JobStatus): string {

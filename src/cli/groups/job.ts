@@ -7,9 +7,10 @@ import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { choiceOption, numberOption } from '../connection.ts';
 import { printResult, printRows, wantsJson } from '../output.ts';
-import { printJson, writeStderr, writeStdout } from '../stdout.ts';
+import { writeStderr, writeStdout } from '../stdout.ts';
 import { COMMON_OPTIONS, durationWithin, OF_ONE_GROUP, withGroup } from './arguments.ts';
 import { describeJob, JOB_COLUMNS, number } from './describe.ts';
+import { jobJson } from './job-json.ts';
 
 type State = JobQuery['state'];
 
@@ -117,11 +118,7 @@ async function show(input: CommandInput): Promise<ExitCode> {
   let code: ExitCode = Exit.ok;
   await withGroup(input, async (client, log, group) => {
     const job = await client.groups.waitForJob(log, group, offset!, { maxWaitMs: maxWaitMs ?? 0 });
-    const bytes = Buffer.isBuffer(job.result) && {
-      result: undefined,
-      resultBase64: job.result.toString('base64'),
-    };
-    if (wantsJson(input.values)) printJson({ ...job, ...bytes });
+    if (wantsJson(input.values)) void writeStdout(`${jobJson(job)}\n`);
     else void writeStdout(describeJob(log, group, job));
     if (maxWaitMs !== undefined && job.outcome !== 'done') code = Exit.failed;
   });

@@ -15,6 +15,7 @@ import type { ClientContext } from '../call.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import { invoke } from '../invoke.ts';
 import { type Checks, checkName, checkOptions, whole, yesOrNo } from '../options.ts';
+import { performance } from '../timers.ts';
 
 export interface ForwardStatus {
   readonly name: string;

@@ -13,6 +13,7 @@ import { checkName, checkOptions, readStart } from '../options.ts';
 import { GROUP, GROUP_CHANGES, parseJobQuery, RETRY_DEAD, WAIT_FOR_JOB } from './options.ts';
 import { jobStatus } from './status.ts';
 import type * as types from './types.ts';
+import { JobWaits } from './waits.ts';
 
 const OF_OLDER_SERVERS: readonly number[] = [ErrorCode.UNSUPPORTED_FEATURE, ErrorCode.UNKNOWN_OP];
 
@@ -23,9 +24,11 @@ const OF_OLDER_SERVERS: readonly number[] = [ErrorCode.UNSUPPORTED_FEATURE, Erro
  */
 export class GroupAdmin {
   readonly #context: ClientContext;
+  readonly #waits: JobWaits;
 
   constructor(context: ClientContext) {
     this.#context = context;
+    this.#waits = new JobWaits(context.link);
   }
 
   /**
@@ -124,7 +127,7 @@ export class GroupAdmin {
     group: string,
     job: types.JobName,
   ): Promise<types.JobStatus<Result>> {
-    return jobStatus(this.#context, this.#job(log, group, job), { maxWaitMs: 0 });
+    return jobStatus(this.#context, this.#waits, this.#job(log, group, job), { maxWaitMs: 0 });
   }
 
   /** Like `describeJob`, but waits until the job has an outcome. That outcome need not be `done`. */
@@ -136,6 +139,7 @@ export class GroupAdmin {
   ): Promise<types.JobStatus<Result>> {
     return jobStatus(
       this.#context,
+      this.#waits,
       this.#job(log, group, job),
       checkOptions('options', options, WAIT_FOR_JOB),
     );

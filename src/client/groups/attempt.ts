@@ -10,6 +10,7 @@ import type { Lease } from './leases.ts';
 import { encodeResult } from './results.ts';
 import { TIMEOUT_GRACE_MS, withTimeout } from './timeout.ts';
 import type { JobHandler } from './types.ts';
+import { performance } from '../timers.ts';
 
 export interface AttemptResult {
   readonly settlement: Omit<Settlement, 'token'>;
@@ -33,9 +34,10 @@ export function attempt(handler: JobHandler, lease: Lease): AttemptResult | Prom
 }
 
 /** The value is not touched unless the group keeps results, because a handler may return anything. */
-function done(value: unknown, { keepsResult }: Lease): AttemptResult {
-  if (!keepsResult || value === undefined) return DONE;
-  return { settlement: { ...DONE.settlement, result: encodeResult(value) } };
+function done(value: unknown, lease: Lease): AttemptResult {
+  if (!lease.keepsResult || value === undefined) return DONE;
+  const result = encodeResult(value, () => `job ${lease.record.offset} of the log ${lease.job.log}`);
+  return { settlement: { ...DONE.settlement, result } };
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

@@ -1,6 +1,7 @@
 // Decides which claims a worker sends for its free handlers, either to a single log or to several in priority
 // order.
 import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
+import { clearTimeout, setTimeout } from '../timers.ts';
 
 /**
  * The maximum number of claims in flight to one log. With only one, a handler that becomes free would have to

@@ -12,6 +12,7 @@ import type { LogRecord } from '../types.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
 import { scheduler } from './scheduler.ts';
 import type { Job } from './types.ts';
+import { clearInterval, performance, setInterval } from '../timers.ts';
 
 /** With three extensions per lease, two in a row may be late. */
 const EXTENSIONS_PER_LEASE = 3;

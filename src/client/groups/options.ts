@@ -165,6 +165,6 @@ export function parseSettlement(given: types.Settlement): wire.Settlement {
     action: ACTIONS[action],
     delayMs: delayMs ?? NONE,
     error: shortError(error),
-    result: result === undefined ? undefined : encodeResult(result),
+    result: result === undefined ? undefined : encodeResult(result, () => 'a settled job'),
   };
 }

@@ -89,11 +89,12 @@ export class GroupRequests {
   async #complete(all: readonly (JobResult & { token: Buffer })[]): Promise<TokenOutcome[]> {
     const sizeOf = ({ result }: JobResult): number => SETTLEMENT_SIZE + result.length;
     const sizeMax = (this.#context.link.server?.maxFrame ?? Infinity) - FRAME_RESERVE_SIZE;
-    const fitting = all.map((one) =>
-      sizeOf(one) <= sizeMax
-        ? one
-        : { ...one, ...missingResult("the result does not fit the server's --max-frame") },
-    );
+    const fitting = all.map((one) => {
+      if (sizeOf(one) <= sizeMax) return one;
+      const reason = "the result does not fit the server's --max-frame";
+      this.#context.warnOnce?.(`the result of a job of the log ${this.log} was dropped: ${reason}`);
+      return { ...one, ...missingResult(reason) };
+    });
     const answers = this.#inParts(fitting, sizeOf).map((completions) =>
       invoke(this.#context, COMPLETE, this.#named({ completions }), {
         map: outcomeNames(completions.length),

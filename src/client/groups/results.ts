@@ -1,4 +1,5 @@
 // Turns the return value of a handler into the result that its settlement carries.
+import { types } from 'node:util';
 import {
   EMPTY_RESULT,
   type JobResult,
@@ -6,8 +7,11 @@ import {
   missingResult,
   ResultKind,
 } from '../../wire/job-outcomes.ts';
+import { stringifyExactly } from '../json.ts';
+import { warn } from '../warnings.ts';
 
 const JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
+const EXACT = Symbol.for('sidelog.exactJson');
 
 /** A result that is already encoded. */
 class EncodedResult {
@@ -24,7 +28,7 @@ export function resultOfBody(contentType: string | undefined, body: Buffer): unk
   if (JSON_TYPE.test(contentType ?? ''))
     return new EncodedResult({ resultKind: ResultKind.JSON, result: body });
   const text = /^text\//i.test(contentType ?? '') ? body.toString() : null;
-  return text !== null && body.equals(Buffer.from(text)) ? text : body;
+  return new EncodedResult(encodeValue(text !== null && body.equals(Buffer.from(text)) ? text : body));
 }
 
 /** Returns the value with which a handler reports that its job is done but has no usable result. */
@@ -32,14 +36,31 @@ export function resultThatIsMissing(reason: string): unknown {
   return new EncodedResult(missingResult(reason));
 }
 
-/** Never throws. A value that cannot be stored becomes a missing result. */
-export function encodeResult(value: unknown): JobResult {
+/**
+ * Wraps a job's result so that each BigInt in it is stored as a JSON integer: `return exactJson(row)`.
+ * `describeJob` and `waitForJob` return such an integer as a number unless that would change its digits.
+ */
+export function exactJson(value: unknown): unknown {
+  return { [EXACT]: value, toJSON: () => value };
+}
+
+/** Never throws. A value that cannot be stored becomes a missing result, and causes a warning that names the job. */
+export function encodeResult(value: unknown, jobName: () => string): JobResult {
   if (value === undefined) return EMPTY_RESULT;
   if (value instanceof EncodedResult) return limitedResult(value.encoded);
-  if (value instanceof Uint8Array)
+  const encoded = encodeValue(value);
+  if (encoded.resultKind === ResultKind.MISSING)
+    warn(`the result of ${jobName()} was dropped: ${encoded.result}`);
+  return encoded;
+}
+
+function encodeValue(value: unknown): JobResult {
+  // In Jest, a Buffer can come from another realm, where `instanceof` does not recognize it.
+  if (types.isUint8Array(value))
     return limitedResult({ resultKind: ResultKind.BYTES, result: Buffer.from(value) });
   try {
-    const json = JSON.stringify(value);
+    const isExact = typeof value === 'object' && value !== null && EXACT in value;
+    const json = isExact ? stringifyExactly(value[EXACT]) : JSON.stringify(value);
     if (json === undefined) return missingResult(`the result is not JSON: it is a ${typeof value}`);
     return limitedResult({ resultKind: ResultKind.JSON, result: Buffer.from(json) });
   } catch (error) {

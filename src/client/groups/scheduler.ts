@@ -1,7 +1,7 @@
 // Shares the event loop among all workers of the process. A handler may block the loop, and while it does, no
 // worker can extend a lease or send a settlement. So only one worker starts handlers at a time, and after each
 // time slice all workers extend the leases that are due.
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { clearInterval, clearTimeout, nextTurn, performance, setInterval, setTimeout } from '../timers.ts';
 
 const HEARTBEAT_MS = 250;
 /** The longest time for which one slow server delays the workers of other servers. */

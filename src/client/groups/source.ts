@@ -7,6 +7,7 @@ import type { Settlement } from '../../wire/groups.ts';
 import type { Lease } from './leases.ts';
 import { Leases } from './leases.ts';
 import type { GroupRequests } from './requests.ts';
+import { setTimeout } from '../timers.ts';
 
 /**
  * The delay before repeating a request that failed, or that a server answered without waiting because it is

@@ -1,8 +1,8 @@
 // The claimed records whose handlers have not started. Handlers start in time slices, which the scheduler hands
 // to the workers of the process in turn. A lease whose extension is due is confirmed before its handler starts.
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Lease } from './leases.ts';
 import { resolvesSoon, scheduler } from './scheduler.ts';
+import { nextTick, nextTurn, performance } from '../timers.ts';
 
 /**
  * Handlers start back to back for at most this long, or a tenth of a lease, before the worker yields to the
@@ -116,5 +116,5 @@ function sliceMs({ leaseMs }: Lease): number {
  * Waits for pending microtasks, so that the time for which a handler blocks after an `await` is measured too.
  */
 function promisesSettled(): Promise<void> {
-  return new Promise((resolve) => process.nextTick(resolve));
+  return new Promise((resolve) => nextTick(resolve));
 }

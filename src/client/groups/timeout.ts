@@ -1,5 +1,6 @@
 // Enforces the group's timeout for one attempt. A handler cannot be killed, so it is signaled to stop and
 // abandoned if it does not. Otherwise a promise that never settles would occupy a handler slot forever.
+import { clearTimeout, setTimeout } from '../timers.ts';
 
 /**
  * The time from the timeout until a handler is abandoned. `sidelog work` needs up to 5 s to stop a command.

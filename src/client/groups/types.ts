@@ -71,8 +71,13 @@ export interface EnsureGroupResult extends CreateGroupResult {
 export type JobName = number | { readonly offset: number; readonly letterOffset?: number | null | undefined };
 
 export interface JobStatus<Result = unknown> extends StatusFacts {
-  /** What the handler returned, if `resultState` is `present`. Bytes are a Buffer. */
+  /**
+   * What the handler returned, if `resultState` is `present`. Bytes are a Buffer. An integer whose digits a
+   * number would change is a BigInt.
+   */
   readonly result?: Result;
+  /** The stored text of a JSON result. The property is not enumerable. */
+  readonly resultJson?: string;
 }
 
 export interface WaitForJobOptions {
@@ -183,6 +188,7 @@ export interface Job extends Attempt {
 /**
  * If the handler returns, the job is done. If it throws, the job is retried; see also JobError. A group with
  * `resultsMs` stores the return value: a Uint8Array as bytes and anything else as JSON, up to 256 KiB.
+ * A value that cannot be stored causes a process warning. For a BigInt, see `exactJson`.
  */
 export type JobHandler = (record: LogRecord, job: Job) => unknown;
 

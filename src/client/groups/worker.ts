@@ -19,6 +19,7 @@ import type { SourceEvents } from './source.ts';
 import { pause, Source } from './source.ts';
 import { StartQueue } from './start-queue.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts';
 
 const WAIT_MS = 20_000;
 /**

@@ -8,6 +8,7 @@ import { parseLogs, WORK } from './options.ts';
 import { GroupRequests } from './requests.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
 import { Worker } from './worker.ts';
+import { clearTimeout, setTimeout } from '../timers.ts';
 
 /** Leaves room for the process id in the name of a worker. */
 const HOST_LENGTH_MAX = 60;

@@ -6,9 +6,10 @@ import { contentOf } from '../../wire/groups.ts';
 import * as ops from '../../wire/operations/schedules.ts';
 import { checkNumber, refused } from '../../wire/record.ts';
 import * as wire from '../../wire/schedules.ts';
+import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { ClientContext } from '../call.ts';
 import { logFollower, uidFor } from '../call.ts';
-import { checkIdempotencyKey } from '../idempotency.ts';
+import { checkIdempotencyKey, fingerprintFallback } from '../idempotency.ts';
 import { invoke } from '../invoke.ts';
 import type { Checks } from '../options.ts';
 import { checkBatch, checkName, checkOptions, LOG_UID, TIMER_MS_MAX, whole } from '../options.ts';
@@ -75,6 +76,7 @@ export class Schedules {
     if (replace && key === undefined) throw new TypeError('options.replace needs an idempotencyKey');
     const { flags, time } = wire.timeFieldsOf(dueOf(given));
     const namesOnlyLog = given.logUid === undefined && !fence;
+    const untraced = key === undefined ? null : untracedRecords(checkBatch(batch));
     const request = {
       log: checkName('log', log),
       flags: flags | (replace ? wire.SCHEDULE_REPLACE : 0),
@@ -82,6 +84,7 @@ export class Schedules {
       logUid: namesOnlyLog ? pins.forAppend(log) : uidFor(this.#context, log, given.logUid),
       fence,
       idempotencyKey: key === undefined ? undefined : checkIdempotencyKey('idempotencyKey', key),
+      fingerprint: untraced === null ? undefined : wire.fingerprintOfSchedule({ flags, time }, untraced),
       acceptsCanceled: key === undefined ? undefined : 1,
       batch: NO_BYTES,
     };
@@ -89,6 +92,7 @@ export class Schedules {
     return invoke(this.#context, ops.SCHEDULE, request, {
       tail: checkBatch(batch),
       followLog: namesOnlyLog ? logFollower(pins, request) : undefined,
+      fallBack: fingerprintFallback(request),
       timeoutMs,
       map({ flags, firstId, count, due, logUid }): ScheduleReceipt {
         pins.learn(log, logUid);

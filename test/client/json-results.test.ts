@@ -1,0 +1,62 @@
+// JSON results keep their numbers in the client and in the command, and a dropped result causes a warning.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { describeJob } from '../../src/cli/groups/describe.ts';
+import { exactJson } from '../../src/client/client.ts';
+import { resultOfBody } from '../../src/client/groups/results.ts';
+import { withClient } from '../support/clients.ts';
+import { endAll, run, serve } from '../support/sidecar.ts';
+
+const test = suite('JSON results');
+test.after.each(endAll);
+
+const text = (json) => resultOfBody('application/json', Buffer.from(json));
+
+async function store(values, args = []) {
+  const { address } = await serve({ args });
+  const warnings = [];
+  const listener = ({ message }) => warnings.push(message);
+  process.on('warning', listener);
+  const jobs = await withClient(address, async (client) => {
+    await client.ensureGroup('default', 'g', { resultsMs: 600_000 });
+    await client.produce('default', Array(values.length).fill({ value: 'x' }));
+    await client.work('default', 'g', ({ offset }) => values[offset], { untilEmpty: true });
+    return Promise.all(values.map((_, offset) => client.groups.describeJob('default', 'g', offset)));
+  }).finally(() => process.off('warning', listener));
+  return { address, jobs, warnings };
+}
+
+test('only an integer whose digits a number would change becomes a BigInt', async () => {
+  const plain = [2 ** 60, 1e21, 0.12345678901234568, '\\" 9007199254740993', { '9007199254740993': 1 }];
+  const exact = { ids: [-9007199254740993n, 2n ** 80n], name: 'é' };
+  const deep = `${'['.repeat(50_000)}9007199254740993${']'.repeat(50_000)}`;
+  const { jobs, warnings } = await store([plain, exactJson(exact), exactJson(7n), text(deep)]);
+  assert.equal(jobs[0].result, plain);
+  assert.equal(jobs[1].result, exact);
+  assert.is(jobs[2].result, 7);
+  assert.ok(jobs[3].resultJson === deep);
+  assert.equal(warnings, []);
+});
+
+test('job show prints the stored numbers on one line', async () => {
+  const { address, jobs } = await store([text('{\n "id": 9007199254740993, "a b": [1.10, 1e400] }')]);
+  const compact = '{"id":9007199254740993,"a b":[1.10,1e400]}';
+  const { stdout } = await run(['job', 'show', 'default', 'g', '0', '--to', address, '--json']);
+  assert.match(stdout, `"result":${compact}}\n`);
+  assert.match(describeJob('default', 'g', jobs[0]), ` ${compact}\n`);
+});
+
+test('each dropped result causes a warning with its reason', async () => {
+  const values = [{ id: 1n }, 'x'.repeat(300_000), 'x'.repeat(200_000)];
+  const { jobs, warnings } = await store(values, ['--max-frame', '128KiB', '--max-batch', '64KiB']);
+  assert.equal(
+    jobs.map(({ resultState }) => resultState),
+    ['missing', 'missing', 'missing'],
+  );
+  assert.is(warnings.length, 3);
+  assert.match(warnings[0], /result of job 0 of the log default was dropped: .*BigInt/);
+  assert.match(warnings[1], /result of job 1 .* larger than/);
+  assert.match(warnings[2], /--max-frame/);
+});
+
+test.run();
