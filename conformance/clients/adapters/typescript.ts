@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Job, LogRecord, Producer, ReadFrom } from '../../../src/client/client.ts';
 import { Client, SidelogError } from '../../../src/client/client.ts';
+import { toCamelCase, toSnakeCase } from './capability-command.ts';
+import { CAPABILITIES } from './typescript-capabilities.ts';
 
 interface Command {
   n: number;
@@ -55,8 +57,9 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
     isAtEnd = got.nextOffset >= got.committedEnd;
   }
   if (position !== undefined) await client.positions.put(log, position, records.at(-1)!.offset + 1);
-  const shown = records.map(({ offset, value, key, headers }) => ({
+  const shown = records.map(({ offset, value, key, headers, appendTime }) => ({
     offset,
+    append_time: appendTime,
     value: value?.toString() ?? null,
     key: key?.toString(),
     headers: headers.map((pair) => pair.map(String)),
@@ -111,12 +114,14 @@ const COMMANDS: Record<string, (command: Command) => unknown> = {
 
 async function answer(command: Command): Promise<object | undefined> {
   try {
+    const capability = CAPABILITIES[command.do];
+    if (capability !== undefined) return toSnakeCase(await capability(client, toCamelCase(command)));
     const run = COMMANDS[command.do];
     return run === undefined ? { skip: `no command ${command.do}` } : ((await run(command)) as object);
   } catch (error) {
     if (!(error instanceof SidelogError)) return { error: { message: String(error) } };
     const { code, message, retriable, outcomeUnknown } = error;
-    return { error: { code, message, retriable, outcome_unknown: outcomeUnknown } };
+    return { error: { code, message, text: String(error), retriable, outcome_unknown: outcomeUnknown } };
   }
 }
 
