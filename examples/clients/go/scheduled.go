@@ -60,7 +60,7 @@ func (c *Client) CancelScheduledByKey(ctx context.Context, log, idempotencyKey s
 // RunScheduled appends a scheduled record without waiting for its due time. It returns false if the record is no
 // longer pending.
 func (c *Client) RunScheduled(ctx context.Context, log string, id uint64) (bool, error) {
-	payload := message{}.text(log).u8(0).u16(1).u64(id).sized(c.identityOf(log))
+	payload := message{}.text(log).u16(1).u64(id).sized(c.identityOf(log))
 	return c.changeScheduled(ctx, log, &request{op: opRunScheduled, payload: payload, needs: featureSchedules})
 }
 
