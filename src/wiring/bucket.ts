@@ -174,8 +174,8 @@ export class SidecarBucket {
 
   /** After the stop: whether the bucket has all that was acked. */
   get isComplete(): boolean {
-    const { offsite, unshipped } = this.owner;
-    return offsite.holdsAcks || unshipped.length === 0;
+    const { offsite, unshipped, needsRepair } = this.owner;
+    return !needsRepair && (offsite.holdsAcks || unshipped.length === 0);
   }
 
   /**
@@ -184,11 +184,18 @@ export class SidecarBucket {
    */
   async stop(ms: number, stopNode: () => Promise<void>): Promise<void> {
     const timer = setTimeout(() => this.close(), ms);
+    const deadlineMs = performance.now() + ms;
     await stopNode();
-    await this.owner.finish();
+    await this.owner.finish(deadlineMs);
     clearTimeout(timer);
     this.close();
     if (this.owner.fencedReason === null) this.#sayUnshipped('start sidelog again with this data directory');
+    if (!this.owner.needsRepair) return;
+    this.#logger.log('error', 'bucket not repaired', {
+      bucket: this.#store.url,
+      effect: 'the data directory has the only complete copy, and no other node can start from the bucket',
+      remedy: 'keep this data directory, and run sidelog on it until it logs "bucket repaired"',
+    });
   }
 
   close(): void {

@@ -122,7 +122,7 @@ export const bucketBugs: readonly Patch[] = [
     'this.#cancelAudit = ports.setTimer',
     "if (!MUT('no-periodic-audit')) $",
   ),
-  at('features/bucket/compaction/compactor.ts', 'this.base === base', "$ && !MUT('no-audit-at-shutdown')"),
+  at('features/bucket/owner.ts', 'await this.#running?.compactor.auditAndRepair', "if (!MUT('no-audit-at-shutdown')) $"),
   at(
     'features/bucket/compaction/compactor.ts',
     'this.missingObjects > 0 ? null',

@@ -152,6 +152,7 @@ export class BucketOwner {
       sentBytes,
       missingObjects: this.#running?.compactor.missingObjects ?? 0,
       repairs: this.#running?.compactor.repairs ?? 0,
+      undeletedObjects: this.#running?.compactor.undeletedObjects ?? 0,
       problem:
         this.fencedReason ?? standby?.blockedReason ?? this.#running?.shipper.readError ?? lastError ?? '',
     };
@@ -181,11 +182,21 @@ export class BucketOwner {
     if (this.#tracker.unshipped.length > 0) await this.#tracker.confirm().catch(unlessEnded);
   }
 
-  /** After the node has stopped: uploads the rest, releases the prefix and writes a base. Resolves early at `end`. */
-  async finish(): Promise<void> {
+  /** Whether the bucket lacks objects that only this node can replace. After a takeover, the successor can. */
+  get needsRepair(): boolean {
+    return this.fencedReason === null && this.#running?.compactor.needsRepair === true;
+  }
+
+  /**
+   * After the node has stopped: uploads the rest, checks and repairs the bucket, releases the prefix and writes a
+   * base. Resolves early at `end`, which the caller plans for the monotonic time `deadlineMs`.
+   */
+  async finish(deadlineMs = Infinity): Promise<void> {
     await this.flush();
+    const leftMs = Math.max(0, deadlineMs - this.#ports.clock.monotonicMs());
+    if (!this.#options.isPooled) await this.#running?.compactor.auditAndRepair(leftMs / 2);
     await this.release();
-    await this.#running?.compactor.writeLast(!this.#options.isPooled);
+    await this.#running?.compactor.writeLast();
     // Tell standbys again to take over: `writeLast` may have uploaded a repair, and any upload invalidates
     // the earlier signal.
     await this.release();
@@ -197,7 +208,7 @@ export class BucketOwner {
   async release(): Promise<void> {
     const tracker = this.#tracker;
     const pack = this.#running?.writer.ledger.number;
-    const isComplete = tracker.unshipped.length === 0 && this.#running?.compactor.missingObjects === 0;
+    const isComplete = tracker.unshipped.length === 0 && this.#running?.compactor.needsRepair === false;
     if (this.#options.isPooled || tracker.hasEnded || !isComplete || pack === this.#releasedPack) return;
     this.#releasedPack = pack!;
     try {

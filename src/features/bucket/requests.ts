@@ -3,10 +3,10 @@
 // Invariant: a create is always retried with the same bytes, and only those bytes prove that this node wrote
 // an object.
 import { Alarm } from './alarm.ts';
-import { EndedError } from './errors.ts';
+import { BadObjectError, EndedError } from './errors.ts';
 import { HEDGE_AFTER_MS, HEDGE_SIZE_MAX, hedged } from './hedge.ts';
 import { DOWNLOADS_MAX, type StorePorts } from './ports.ts';
-import { type CreateOutcome, type ObjectStore, type StoredObject, StoreError } from './store.ts';
+import { ArchivedError, type CreateOutcome, type ObjectStore, type StoredObject, StoreError } from './store.ts';
 import { exponentialDelayMs, withJitter } from '../../wire/backoff.ts';
 
 const PAUSE_MS_MIN = 50;
@@ -18,6 +18,8 @@ const SAY_EVERY_MS = 60_000;
  * successful retry is normal.
  */
 const FAILURES_BEFORE_WARNING = 1;
+/** The approximate number of objects that a scan holds in memory. */
+const SCAN_OBJECTS = 10_000;
 
 export type RequestKind = 'create' | 'get' | 'list' | 'delete';
 
@@ -183,16 +185,48 @@ export class Requests {
         this.traffic.createHedged(key, bytes),
       );
       if (outcome === 'created') return true;
-      const found = await this.get(key);
-      if (found !== null) return found.equals(bytes);
+      const found = await this.#read(key);
+      if (found !== null) return found !== 'archived' && found.equals(bytes);
       // The existing object was deleted between the create and the read, so retry the create.
       await this.traffic.pause(1);
     }
   }
 
+  /** Rejects with BadObjectError for an archived object, because its key must never appear to be free. */
   async get(key: string): Promise<Buffer | null> {
-    const found = await this.#send('get', (store) => store.get(key));
-    return found === null ? null : Buffer.from(found.buffer, found.byteOffset, found.byteLength);
+    const found = await this.#read(key);
+    if (found === 'archived') throw new BadObjectError(key, 'is archived');
+    return found;
+  }
+
+  async exists(key: string): Promise<boolean> {
+    return (await this.#read(key)) !== null;
+  }
+
+  async #read(key: string): Promise<Buffer | 'archived' | null> {
+    const found = await this.#send('get', (store) => store.get(key).catch(unlessArchived));
+    if (found === null || found === 'archived') return found;
+    return Buffer.from(found.buffer, found.byteOffset, found.byteLength);
+  }
+
+  /** Lists in chunks, for prefixes that can hold any number of old objects. */
+  async *scan(prefix: string, after?: string): AsyncGenerator<StoredObject[]> {
+    for (let cursor = after; ; ) {
+      const objects = await this.#send('list', (store) => store.list(prefix, cursor, SCAN_OBJECTS));
+      yield objects;
+      if (objects.length < SCAN_OBJECTS) return;
+      cursor = objects.at(-1)!.key;
+    }
+  }
+
+  /** Resolves with those of `keys` that a listing of `prefix` lacks, or shows as archived. */
+  async findUnreadable(keys: readonly string[], prefix: string, after?: string): Promise<string[]> {
+    if (keys.length === 0) return [];
+    const unreadable = new Set(keys);
+    for await (const objects of this.scan(prefix, after)) {
+      for (const { key, isArchived } of objects) if (!isArchived) unreadable.delete(key);
+    }
+    return [...unreadable];
   }
 
   list(prefix: string, after?: string): Promise<StoredObject[]> {
@@ -206,6 +240,11 @@ export class Requests {
   #send<T>(kind: RequestKind, call: (store: ObjectStore) => Promise<T>): Promise<T> {
     return this.traffic.repeat(this.retryPolicy, () => this.traffic.once(kind, call));
   }
+}
+
+function unlessArchived(error: unknown): 'archived' {
+  if (!(error instanceof ArchivedError)) throw error;
+  return 'archived';
 }
 
 /**

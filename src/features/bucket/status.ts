@@ -24,6 +24,8 @@ export interface BucketStatus {
   readonly missingObjects: number;
   /** How often the node has uploaded its data again because objects were missing. */
   readonly repairs: number;
+  /** Obsolete objects that the last cleanup could not delete. */
+  readonly undeletedObjects: number;
   /** The current error message, or '' if there is none. */
   readonly problem: string;
 }

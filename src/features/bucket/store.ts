@@ -11,6 +11,8 @@ export interface StoredObject {
   readonly size: number;
   /** When it was written: Unix ms by the store's clock. */
   readonly modifiedMs: number;
+  /** The object is in an offline storage tier, and cannot be read until an operator restores it. */
+  readonly isArchived?: true;
 }
 
 /** A retry of the caller's own create may also return `exists`. Only the object's bytes show who wrote it. */
@@ -26,11 +28,14 @@ export interface ObjectStore {
   create(key: string, bytes: Uint8Array): Promise<CreateOutcome>;
   /**
    * Returns the entire object. Returns null only if the store reports that this key does not exist; a missing
-   * bucket is an error.
+   * bucket is an error. Rejects with ArchivedError if the object is in an offline storage tier.
    */
   get(key: string): Promise<Uint8Array | null>;
-  /** Every object whose key begins with `prefix` and sorts after `after`, in the order of the keys. */
-  list(prefix: string, after?: string): Promise<StoredObject[]>;
+  /**
+   * The objects whose keys begin with `prefix` and sort after `after`, in the order of the keys. The listing
+   * may stop once it has at least `enough` objects. A shorter result is complete.
+   */
+  list(prefix: string, after?: string, enough?: number): Promise<StoredObject[]>;
   /** Deletes the object. Succeeds even if the key does not exist. */
   delete(key: string): Promise<void>;
   /**
@@ -60,6 +65,13 @@ export class StoreError extends Error {
   }
 }
 
+/** The object exists, but is in an offline storage tier. */
+export class ArchivedError extends StoreError {
+  constructor(message: string) {
+    super('refused', message);
+  }
+}
+
 /** The provider's name for the permission to delete objects. */
 export function deletePermissionOf(url: string): string {
   if (url.startsWith('gs:')) return 'storage.objects.delete';
@@ -75,8 +87,12 @@ export function subStore(store: ObjectStore, name: string): ObjectStore {
     get: (key) => store.get(folder + key),
     delete: (key) => store.delete(folder + key),
     dateMs: () => store.dateMs(),
-    async list(prefix, after) {
-      const objects = await store.list(folder + prefix, after === undefined ? undefined : folder + after);
+    async list(prefix, after, enough) {
+      const objects = await store.list(
+        folder + prefix,
+        after === undefined ? undefined : folder + after,
+        enough,
+      );
       return objects.map((object) => ({ ...object, key: object.key.slice(folder.length) }));
     },
   };

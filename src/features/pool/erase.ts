@@ -11,14 +11,21 @@ import { DRAINED_KEY } from './markers.ts';
 const DELETES_AT_ONCE = 16;
 const TRIES_MAX = 5;
 
-/** Rejects with StoreError. */
+/** Rejects with StoreError. If the store refuses to delete an object, the others are deleted first. */
 export async function eraseData(store: ObjectStore): Promise<void> {
   const objects = await store.list('');
   const data = objects.filter(({ key, size }) => {
     const isFence = key.startsWith(PACKS) && size === FENCE_SIZE;
     return !isFence && key !== DRAINED_KEY;
   });
-  await forEachAtOnce(data, DELETES_AT_ONCE, ({ key }) => deleteWithRetries(store, key));
+  let failure: StoreError | null = null;
+  const deleteOrSkip = (key: string): Promise<void> =>
+    deleteWithRetries(store, key).catch((error: unknown) => {
+      if (!(error instanceof StoreError) || error.failure !== 'refused') throw error;
+      failure ??= error;
+    });
+  await forEachAtOnce(data, DELETES_AT_ONCE, ({ key }) => deleteOrSkip(key));
+  if (failure !== null) throw failure;
 }
 
 /**

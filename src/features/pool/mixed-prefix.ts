@@ -18,7 +18,7 @@ export async function warnOfPool(store: ObjectStore, logEvent: LogEvent): Promis
 }
 
 export async function warnOfNode(store: ObjectStore, logEvent: LogEvent): Promise<void> {
-  const packs = (await store.list(PACKS).catch(unlessStoreError)) ?? [];
+  const packs = (await store.list(PACKS, undefined, 1).catch(unlessStoreError)) ?? [];
   if (packs.length === 0) return;
   logEvent('warn', 'prefix also holds a node', {
     bucket: store.url,

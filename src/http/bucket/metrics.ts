@@ -47,6 +47,12 @@ const ROWS: readonly Row[] = [
     ({ repairs }) => repairs,
   ],
   [
+    'sidelog_bucket_undeleted_objects',
+    'gauge',
+    'Obsolete objects that the last cleanup could not delete.',
+    ({ undeletedObjects }) => undeletedObjects,
+  ],
+  [
     'sidelog_bucket_packs_since_base',
     'gauge',
     'Packs that a start would read after the newest base.',

@@ -77,8 +77,9 @@ export class Host {
     logs.end();
     owner?.hurry();
     process.later(graceMs * 1000, () => owner?.end());
+    const deadlineMs = this.clock.monotonicMs() + graceMs;
     await node.stop();
-    await owner?.finish();
+    await owner?.finish(deadlineMs);
     owner?.end();
     this.kill({ mode: 'process', keep: 'all' });
   }

@@ -3,21 +3,20 @@ import type { Base } from '../format/contents.ts';
 import { BASES, baseKey, FENCE_SIZE, PACKS, packKey, RUNS } from '../format/objects.ts';
 import type { Requests } from '../requests.ts';
 
-/** Resolves with the missing keys among the base, its runs and the packs up to `lastPack`. */
+/** Resolves with the missing or archived keys among the base, its runs and the packs up to `lastPack`. */
 export async function findMissing(
   requests: Requests,
   base: Base | null,
   lastPack: number,
 ): Promise<string[]> {
   const baseNumber = base?.number ?? 0;
-  const needed = base === null ? [] : [baseKey(baseNumber), ...base.runs.map(({ key }) => key)];
-  for (let number = baseNumber + 1; number <= lastPack; number++) needed.push(packKey(number));
-  const listings = await Promise.all([
-    requests.list(PACKS, packKey(baseNumber)),
-    ...(base === null ? [] : [requests.list(BASES), requests.list(RUNS)]),
+  const packs = Array.from({ length: lastPack - baseNumber }, (_, i) => packKey(baseNumber + 1 + i));
+  const missing = await Promise.all([
+    base === null ? [] : requests.findUnreadable([baseKey(baseNumber)], BASES, baseKey(baseNumber - 1)),
+    requests.findUnreadable(base?.runs.map(({ key }) => key) ?? [], RUNS),
+    requests.findUnreadable(packs, PACKS, packKey(baseNumber)),
   ]);
-  const present = new Set(listings.flat().map(({ key }) => key));
-  return needed.filter((key) => !present.has(key));
+  return missing.flat();
 }
 
 /**
@@ -28,8 +27,8 @@ export async function unsweptSinceMs(requests: Requests, base: Base): Promise<nu
   const bases = await requests.list(BASES);
   const modifiedMs = bases.find(({ key }) => key === baseKey(base.number))?.modifiedMs ?? null;
   if (bases.some(({ key }) => key < baseKey(base.number))) return modifiedMs;
-  const packs = await requests.list(PACKS);
-  return packs.some(({ key, size }) => key <= packKey(base.number) && size !== FENCE_SIZE)
-    ? modifiedMs
-    : null;
+  for await (const packs of requests.scan(PACKS)) {
+    if (packs.some(({ key, size }) => key <= packKey(base.number) && size !== FENCE_SIZE)) return modifiedMs;
+  }
+  return null;
 }

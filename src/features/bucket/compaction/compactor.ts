@@ -8,6 +8,7 @@
 import type { TimeKept } from '../../../node/ages.ts';
 import { Latch } from '../../../segment/gates.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
+import { Alarm } from '../alarm.ts';
 import { BucketError, EndedError, LocalReadError, unlessStoreError } from '../errors.ts';
 import { type Base, descriptorOf } from '../format/contents.ts';
 import type { Ledger } from '../ledger.ts';
@@ -18,6 +19,7 @@ import type { Hold, Tracker } from '../write/tracker.ts';
 import { findMissing, unsweptSinceMs } from './audit.ts';
 import { gapsOf, type LogPlan, planBase } from './base-plan.ts';
 import { type AsOf, asOf, writeBase } from './base-writer.ts';
+import { Deletion } from './deletion.ts';
 import { Sweeper } from './sweep.ts';
 
 /**
@@ -51,6 +53,11 @@ export interface PlannedBase {
   giveUp(): void;
 }
 
+/** Rethrows the error, unless it means that this node was fenced or is shutting down. */
+function unlessStopped(error: unknown): void {
+  if (!(error instanceof EndedError || error instanceof ProtocolError)) throw error;
+}
+
 export class BucketCompactor {
   /** Called when `dueAtMs` may have moved earlier. */
   onWork: () => void = () => {};
@@ -60,11 +67,17 @@ export class BucketCompactor {
   /** The number of missing objects that the next base must replace. */
   missingObjects = 0;
   repairs = 0;
+  /** The number of obsolete objects that the last sweep could not delete. */
+  undeletedObjects = 0;
   readonly #parts: CompactorParts;
   readonly #sweeper: Sweeper;
   readonly #jobEnded = new Latch();
   #isBusy = false;
   #isWanted = false;
+  /** True if an audit has found objects missing, and has not yet confirmed that this node is the owner. */
+  #suspectsLoss = false;
+  /** After a failed deletion, new bases trigger no sweep until the sweep timer fires. */
+  #isSweepDeferred = false;
   /** The value of `ledger.packBytes` as of the last base. */
   #bytesAtBase = 0;
   #failures = 0;
@@ -96,6 +109,11 @@ export class BucketCompactor {
     const isWanted = this.#isWanted || this.missingObjects > 0;
     if (isWanted || isLong || this.#newBytes >= limits.baseBytes) return this.#retryAtMs;
     return Math.max(this.#retryAtMs, (tracker.garbageSinceMs ?? Infinity) + limits.keepMs);
+  }
+
+  /** Whether the bucket is known to lack objects that a successor needs. */
+  get needsRepair(): boolean {
+    return this.missingObjects > 0 || this.#suspectsLoss;
   }
 
   get #newBytes(): number {
@@ -140,15 +158,23 @@ export class BucketCompactor {
   }
 
   /**
-   * Writes a base that covers everything uploaded so far, unless one exists. Resolves even if the write
-   * fails. With `alwaysAudits` it also repairs a bucket that needs no new base, because the disk may be discarded
-   * after the shutdown.
+   * Checks for missing objects for at most `auditMs`, and repairs the bucket if necessary. The check does not
+   * wait for a running job. Resolves even if the repair fails.
    */
-  async writeLast(alwaysAudits: boolean): Promise<void> {
-    const { base } = this;
+  async auditAndRepair(auditMs: number): Promise<void> {
+    const alarm = new Alarm(this.#parts.ports);
+    const audit = this.#audit().catch(unlessStopped);
+    await Promise.race([audit, alarm.sleep(auditMs)]);
+    alarm.ring();
+    if (this.#suspectsLoss) await audit;
+    while (this.#isBusy && this.missingObjects > 0) await this.#jobEnded.wait();
+    if (this.missingObjects > 0) await this.#writeIfBehind();
+  }
+
+  /** Writes a base that covers everything uploaded so far, unless one exists. Resolves even if that fails. */
+  async writeLast(): Promise<void> {
     await this.#writeIfBehind();
-    // Check for missing objects only if no base was written, because writing one runs that check too.
-    if (alwaysAudits && this.base === base) await this.#jobInTurn(() => this.#audit());
+    // The audit that follows each base may have found objects missing.
     if (this.missingObjects > 0) await this.#writeIfBehind();
   }
 
@@ -177,13 +203,16 @@ export class BucketCompactor {
     tracker.holds.add(hold);
     const bytesAtBase = decided.then(() => ledger.packBytes);
     const before = this.base;
+    // A base that was planned before objects were found missing may reference them, so it is not a repair.
+    const isRepair = this.missingObjects > 0;
+    const reused = this.#reusableBase;
     try {
       const plans = await planning;
       for (const plan of plans) hold.set(plan.uid, (gapsOf(plan)[0]?.[0] ?? Infinity) + 1);
       const state = await decided;
       if (state === null) return;
       const requests = new Requests(traffic, RETRY_FOREVER);
-      const work = { requests, before: this.#reusableBase, plans, objectSize: limits.objectSize };
+      const work = { requests, before: reused, plans, objectSize: limits.objectSize };
       this.base = await writeBase(work, state);
     } finally {
       tracker.holds.delete(hold);
@@ -192,25 +221,34 @@ export class BucketCompactor {
     this.#bytesAtBase = await bytesAtBase;
     this.#failures = 0;
     this.#isWanted = false;
-    if (this.missingObjects > 0) this.#repaired();
+    if (isRepair) this.#repaired();
     await tracker.confirm();
     this.#confirmed = this.base;
-    await this.#sweep();
+    await (this.#isSweepDeferred ? this.#audit() : this.#sweep());
   }
 
   async #sweep(): Promise<void> {
     const { ports, limits, traffic } = this.#parts;
     this.#cancelSweep();
     await this.#audit();
-    const isDone = await this.#sweeper.sweep(this.#confirmed!, limits.keepMs).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-      ports.logEvent('warn', 'old objects not deleted', {
-        reason: error.message,
-        effect: 'the bucket grows until a later attempt succeeds; writes continue',
-        remedy: `allow ${deletePermissionOf(ports.store.url)} for the prefix`,
+    const deletion = new Deletion(new Requests(traffic, RETRY_BRIEFLY), () => this.needsRepair);
+    const isDone = await this.#sweeper
+      .sweep(this.#confirmed!, limits.keepMs, deletion)
+      .catch((error: unknown) => {
+        if (!(error instanceof StoreError)) throw error;
+        deletion.firstError ??= error;
+        return false;
       });
-      return false;
-    });
+    this.undeletedObjects = deletion.undeleted;
+    this.#isSweepDeferred = deletion.undeleted > 0;
+    if (deletion.firstError !== null) {
+      ports.logEvent('warn', 'old objects not deleted', {
+        count: deletion.undeleted,
+        reason: deletion.firstError.message,
+        effect: 'the bucket grows until a later attempt succeeds; writes continue',
+        remedy: `allow ${deletePermissionOf(ports.store.url)} for the prefix, and check its retention policy`,
+      });
+    }
     traffic.throwIfEnded();
     if (isDone) return;
     this.#cancelSweep = ports.setTimer(
@@ -226,11 +264,16 @@ export class BucketCompactor {
     this.#cancelAudit = ports.setTimer(limits.auditMs, () => void this.#jobInTurn(() => this.#audit()));
     if (this.missingObjects > 0) return;
     const requests = new Requests(traffic, RETRY_BRIEFLY);
-    const missing = (await findMissing(requests, this.base, ledger.number).catch(unlessStoreError)) ?? [];
+    const { base } = this;
+    const missing = (await findMissing(requests, base, ledger.number).catch(unlessStoreError)) ?? [];
     if (missing.length === 0) return;
+    // At shutdown, a concurrent job may have replaced the base and deleted its objects.
+    if (this.base !== base) return this.#audit();
+    this.#suspectsLoss = true;
     // A node that has taken over the bucket may have deleted the objects, so confirm ownership first.
     await tracker.confirm();
-    this.repair(missing.map((key) => `${key} is missing`));
+    this.#suspectsLoss = false;
+    this.repair(missing.map((key) => `${key} is missing or archived`));
   }
 
   /** Schedules a base that needs no existing object. `losses` has one message for each missing object. */
@@ -241,13 +284,16 @@ export class BucketCompactor {
       reason: losses[0]!,
       effect:
         'this node uploads its logs again; until it has finished, no other node can start from the bucket',
-      remedy: 'exclude the prefix from lifecycle rules, and from anything else that deletes objects',
+      remedy:
+        'exclude the prefix from lifecycle rules, and from anything else that deletes or archives objects',
     });
   }
 
   #repaired(): void {
     this.missingObjects = 0;
     this.repairs++;
+    // A shutdown releases the prefix now, without waiting for the sweep.
+    this.#jobEnded.release();
     this.#parts.ports.logEvent('info', 'bucket repaired', { base: this.base!.number });
   }
 
@@ -279,9 +325,8 @@ export class BucketCompactor {
     try {
       await work();
     } catch (error) {
-      // A ProtocolError means that this node was fenced or is shutting down.
       if (error instanceof BucketError) this.#failed(error);
-      else if (!(error instanceof EndedError || error instanceof ProtocolError)) throw error;
+      else unlessStopped(error);
     } finally {
       this.#isBusy = false;
       this.#jobEnded.release();

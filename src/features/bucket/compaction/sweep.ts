@@ -10,10 +10,10 @@ import { BadObjectError } from '../errors.ts';
 import type { Base } from '../format/contents.ts';
 import { BASES, CHECKS, FENCE_SIZE, numberOf, PACKS, PROBES, RELEASES, RUNS } from '../format/objects.ts';
 import { readBase } from '../read/chain.ts';
-import { forEachAtOnce, type Requests } from '../requests.ts';
+import type { Requests } from '../requests.ts';
 import type { StoredObject } from '../store.ts';
+import type { Deletion } from './deletion.ts';
 
-const DELETES_AT_ONCE = 8;
 /**
  * How long the test objects of store checks are kept. A starting node rejects the store if its test object
  * disappears during the check.
@@ -36,7 +36,7 @@ export class Sweeper {
    * replaced by a previous owner's base, which would never be deleted if each node ran for only minutes.
    * Returns true if nothing remains for a later sweep. Rejects with StoreError.
    */
-  async sweep(own: Base, keepMs: number): Promise<boolean> {
+  async sweep(own: Base, keepMs: number, deletion: Deletion): Promise<boolean> {
     const requests = this.#requests;
     this.#runsOfBases.set(own.number, runsOf(own));
     const bases = (await listOwn(requests, BASES)).filter(({ key }) => numberOf(key) <= own.number);
@@ -48,29 +48,24 @@ export class Sweeper {
       for (const { key } of bases) {
         if (numberOf(key) >= number) for (const run of await this.#runsOf(numberOf(key))) named.add(run);
       }
-      const isBelow = ({ key }: StoredObject): boolean => numberOf(key) <= number;
-      await this.#delete(bases.filter(({ key }) => numberOf(key) < number));
-      await this.#delete(
-        (await listOwn(requests, PACKS)).filter((pack) => isBelow(pack) && pack.size !== FENCE_SIZE),
-      );
-      await this.#delete(
-        (await listOwn(requests, RUNS)).filter((run) => isBelow(run) && !named.has(run.key)),
-      );
-      if (this.#sweptNumber === 0) await this.#deleteLeftovers(dateMs, own.number);
-      this.#sweptNumber = number;
+      const isBelow = ({ key }: StoredObject): boolean => numberOf(key) > 0 && numberOf(key) <= number;
+      await deletion.deleteWhere(BASES, (base) => isBelow(base) && numberOf(base.key) < number);
+      await deletion.deleteWhere(PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE);
+      await deletion.deleteWhere(RUNS, (run) => isBelow(run) && !named.has(run.key));
+      if (this.#sweptNumber === 0) await this.#deleteLeftovers(deletion, dateMs, own.number);
+      if (deletion.isComplete) this.#sweptNumber = number;
       for (const known of this.#runsOfBases.keys()) if (known < number) this.#runsOfBases.delete(known);
     }
     // This node's base is missing if a successor has already deleted it.
-    return number === own.number || bases.length === 0;
+    return deletion.isComplete && (number === own.number || bases.length === 0);
   }
 
   /** Deletes the test objects of failed startups, and the standby signals from before upload `pack`. */
-  async #deleteLeftovers(dateMs: number, pack: number): Promise<void> {
+  async #deleteLeftovers(deletion: Deletion, dateMs: number, pack: number): Promise<void> {
     for (const prefix of [PROBES, RELEASES]) {
-      await this.#delete((await listOwn(this.#requests, prefix)).filter(({ key }) => numberOf(key) < pack));
+      await deletion.deleteWhere(prefix, ({ key }) => numberOf(key) > 0 && numberOf(key) < pack);
     }
-    const checks = await this.#requests.list(CHECKS);
-    await this.#delete(checks.filter(({ modifiedMs }) => modifiedMs + CHECKS_KEEP_MS <= dateMs));
+    await deletion.deleteWhere(CHECKS, ({ modifiedMs }) => modifiedMs + CHECKS_KEEP_MS <= dateMs);
   }
 
   async #runsOf(number: number): Promise<readonly string[]> {
@@ -83,10 +78,6 @@ export class Sweeper {
       if (error instanceof BadObjectError) return [];
       throw error;
     }
-  }
-
-  #delete(objects: readonly StoredObject[]): Promise<void> {
-    return forEachAtOnce(objects, DELETES_AT_ONCE, ({ key }) => this.#requests.delete(key));
   }
 }
 

@@ -112,8 +112,7 @@ export class Chain {
       }
       const [expected, number] = [numberAt(i - 1) + 1, numberAt(i)];
       if (number > expected) await this.#unlessLost(() => Promise.reject(missingPacks(expected, number - 1)));
-      const bytes = await ahead.shift()!;
-      await this.#unlessLost(() => this.#addPack(number, bytes));
+      await this.#unlessLost(async () => this.#addPack(number, await ahead.shift()!));
     }
   }
 
@@ -289,7 +288,11 @@ function nameOf(part: Part): string {
 }
 
 async function listNumbers(requests: Requests, prefix: string, after?: string): Promise<number[]> {
-  return (await requests.list(prefix, after)).map(({ key }) => numberOf(key)).filter((number) => number > 0);
+  const numbers: number[] = [];
+  for await (const objects of requests.scan(prefix, after)) {
+    for (const { key } of objects) numbers.push(numberOf(key));
+  }
+  return numbers.filter((number) => number > 0);
 }
 
 /** Rejects with BadObjectError. */

@@ -1,6 +1,6 @@
 // Builds the summary that `sidelog bucket show` prints for a prefix. It reads the newest base and the packs
 // after it, but no runs.
-import { BASES, PACKS, packKey, RUNS } from '../format/objects.ts';
+import { BASES, baseKey, PACKS, packKey, RUNS } from '../format/objects.ts';
 import type { AckKind } from '../ports.ts';
 import type { Requests } from '../requests.ts';
 import { ifConfirmed, withChain, withoutFill } from './chain.ts';
@@ -18,18 +18,27 @@ export interface BucketSummary {
   readonly objects: number;
   readonly bytes: number;
   readonly logs: readonly { readonly log: string; readonly logUid: string; readonly nextOffset: number }[];
-  /** The runs that the base references but that do not exist. */
+  /** The runs that the base references but that are missing or archived. */
   readonly missing: readonly string[];
 }
 
 /** Rejects with BucketError or StoreError. */
 export async function summarize(requests: Requests): Promise<BucketSummary> {
   const { ledger, base } = await withChain(requests, withoutFill, ifConfirmed);
-  const objects = (await Promise.all([PACKS, RUNS, BASES].map((prefix) => requests.list(prefix)))).flat();
-  const keys = new Set(objects.map(({ key }) => key));
-  const lastMs = objects.find(({ key }) => key === packKey(ledger.number))?.modifiedMs;
-  const baseMs = objects.findLast(({ key }) => key.startsWith(BASES))?.modifiedMs;
-  const timeMs = lastMs ?? baseMs;
+  const missing = new Set(base?.runs.map(({ key }) => key));
+  const newestKeys = [baseKey(ledger.number), packKey(ledger.number)];
+  const totals = { objects: 0, bytes: 0 };
+  let timeMs: number | undefined;
+  for (const prefix of [PACKS, RUNS, BASES]) {
+    for await (const objects of requests.scan(prefix)) {
+      totals.objects += objects.length;
+      for (const { key, size, modifiedMs, isArchived } of objects) {
+        totals.bytes += size;
+        if (!isArchived) missing.delete(key);
+        if (newestKeys.includes(key)) timeMs ??= modifiedMs;
+      }
+    }
+  }
   const logs = [...ledger.logs].map(([logUid, { descriptor, end }]) => ({
     log: descriptor.name,
     logUid,
@@ -43,9 +52,8 @@ export async function summarize(requests: Requests): Promise<BucketSummary> {
     ack: ledger.node?.ack ?? null,
     lastPack: ledger.number,
     lastBase: base?.number ?? 0,
-    objects: objects.length,
-    bytes: objects.reduce((sum, { size }) => sum + size, 0),
+    ...totals,
     logs: logs.sort((a, b) => (a.log < b.log ? -1 : 1)),
-    missing: (base?.runs ?? []).map(({ key }) => key).filter((key) => !keys.has(key)),
+    missing: [...missing],
   };
 }

@@ -102,7 +102,7 @@ export class PackWriter {
   async probe(): Promise<void> {
     const number = this.ledger.number + 1;
     const began = this.#now();
-    if ((await this.#requests.get(packKey(number))) !== null) throw fenced(number);
+    if (await this.#requests.exists(packKey(number))) throw fenced(number);
     await this.#confirmContact(began, number - 1);
   }
 

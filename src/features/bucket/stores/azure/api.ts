@@ -1,5 +1,5 @@
 // The four calls of an object store as requests to Azure Blob Storage. Every object is a block blob.
-import type { CreateOutcome } from '../../store.ts';
+import { ArchivedError, type CreateOutcome, StoreError } from '../../store.ts';
 import { type Call, type Client, digestOf, type StoreResponse } from '../http/client.ts';
 import { parseError } from '../http/errors.ts';
 import type { Page, PageRequest, StoreApi } from '../http/store.ts';
@@ -28,6 +28,7 @@ export class AzureApi implements StoreApi {
     // Other errors, such as a lease or a container that is being deleted, have these statuses too.
     if (isError(response, 409, 'BlobAlreadyExists') || isError(response, 412, 'ConditionNotMet'))
       return 'exists';
+    if (isArchived(response)) return 'exists';
     throw response.error();
   }
 
@@ -35,11 +36,15 @@ export class AzureApi implements StoreApi {
     const response = await this.client.send(call, { method: 'GET', path: this.#pathOf(key) });
     if (response.status === 200 && response.headers['x-ms-blob-type'] !== undefined) return response.body;
     if (isError(response, 404, 'BlobNotFound')) return null;
+    if (isArchived(response)) throw new ArchivedError(response.error().message);
     throw response.error();
   }
 
   async delete(call: Call, key: string): Promise<void> {
     const response = await this.client.send(call, { method: 'DELETE', path: this.#pathOf(key) });
+    // Unlike other conflicts, a retention policy or a legal hold does not end before a retry.
+    if (parseError(response).code.startsWith('BlobImmutable'))
+      throw new StoreError('refused', response.error().message);
     if (response.status !== 202 && !isError(response, 404, 'BlobNotFound')) throw response.error();
   }
 
@@ -62,6 +67,10 @@ function isError(response: StoreResponse, status: number, code: string): boolean
   return response.status === status && parseError(response).code === code;
 }
 
+function isArchived(response: StoreResponse): boolean {
+  return isError(response, 409, 'BlobArchived') || isError(response, 409, 'BlobBeingRehydrated');
+}
+
 function parsePage(xml: string): Page | null {
   const [result] = elementsOf(xml, 'EnumerationResults');
   if (result === undefined) return null;
@@ -71,6 +80,7 @@ function parsePage(xml: string): Page | null {
     key: textOf(blob, 'Name') ?? '',
     size: Number(textOf(blob, 'Content-Length')),
     modifiedMs: Date.parse(textOf(blob, 'Last-Modified') ?? ''),
+    ...(textOf(blob, 'AccessTier') === 'Archive' && { isArchived: true as const }),
   }));
   return { objects, token: textOf(result, 'NextMarker') || null };
 }

@@ -6,6 +6,7 @@ import { asObject, parseError, parseJson } from '../http/errors.ts';
 import { PAGE_SIZE_MAX, type Page, type PageRequest, type StoreApi } from '../http/store.ts';
 import { encodeComponent } from '../http/url.ts';
 
+/** The storage class is not needed: objects of every class, including ARCHIVE, can be read immediately. */
 const LISTED_FIELDS = 'kind,nextPageToken,items(name,size,timeCreated)';
 
 export class GcsApi implements StoreApi {

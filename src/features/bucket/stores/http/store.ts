@@ -5,6 +5,7 @@
 // bare 404 or 200 may come from a proxy.
 import { printable } from '../../../../text/printable.ts';
 import { type CreateOutcome, type ObjectStore, type StoredObject, StoreError } from '../../store.ts';
+import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Call, Client, Operation } from './client.ts';
 import type { BucketUrl } from './url.ts';
 
@@ -12,7 +13,7 @@ const MIB = 1024 * 1024;
 export const OBJECT_SIZE_MAX = 256 * 1024 * 1024;
 /** A page has up to 1,000 keys of up to 1,024 bytes. */
 export const PAGE_SIZE_MAX = 8 * MIB;
-/** Bounds the time and memory of a listing, even if the store never ends it. */
+/** A listing fails after this many consecutive pages without a new key, because it may never end. */
 export const PAGES_MAX = 1000;
 
 const OPERATIONS = {
@@ -59,6 +60,7 @@ export class HttpStore implements ClosableStore {
   readonly url: string;
   readonly #prefix: string;
   readonly #api: StoreApi;
+  readonly #bookmarks = new Bookmarks();
 
   constructor({ url, prefix }: BucketUrl, api: StoreApi) {
     this.url = url;
@@ -85,26 +87,55 @@ export class HttpStore implements ClosableStore {
     return this.#api.delete(this.#call('delete', key), this.#prefix + key);
   }
 
-  async list(prefix: string, after?: string): Promise<StoredObject[]> {
+  async list(prefix: string, after?: string, enough = Infinity): Promise<StoredObject[]> {
     const call = this.#call('list', prefix);
     const range = {
       prefix: this.#prefix + prefix,
       after: after === undefined ? after : this.#prefix + after,
     };
     const found = new Map<string, StoredObject>();
-    let token: string | null = null;
-    for (let pages = 0; pages < PAGES_MAX; pages++) {
-      const page: Page = await this.#page(call, { ...range, token });
+    for await (const page of this.#pages(call, range)) {
       for (const object of page.objects) {
         const key = object.key.slice(this.#prefix.length);
         // Some stores list their folders.
         const isWanted = !object.key.endsWith('/') && (after === undefined || key > after);
         if (isWanted) found.set(key, { ...object, key });
       }
-      token = page.token;
-      if (token === null) return [...found.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+      if (found.size >= enough) break;
     }
-    throw new StoreError('refused', `${call.what}: the listing has more than ${PAGES_MAX} pages`);
+    return [...found.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  }
+
+  async *#pages(call: Call, range: Omit<PageRequest, 'token'>): AsyncGenerator<Page> {
+    const { prefix, after = '' } = range;
+    let token = this.#bookmarks.take(prefix, after)?.token ?? null;
+    let isResuming = token !== null;
+    let bookmark: Bookmark | null = null;
+    try {
+      for (let stalledPages = 0, highestKey = ''; stalledPages < PAGES_MAX; isResuming = false) {
+        const page: Page = await this.#page(call, { ...range, token });
+        const firstKey = page.objects[0]?.key;
+        if (token !== null && firstKey !== undefined && firstKey <= after) {
+          bookmark = { prefix, firstKey, token };
+        } else if (isResuming) {
+          // Tokens are opaque, so only a key up to `after` proves that the old token skipped no wanted key.
+          token = null;
+          continue;
+        }
+        yield page;
+        token = page.token;
+        if (token === null) return;
+        const lastKey = page.objects.at(-1)?.key ?? '';
+        if (lastKey > highestKey) [highestKey, stalledPages] = [lastKey, 0];
+        else stalledPages++;
+      }
+    } finally {
+      if (bookmark !== null) this.#bookmarks.add(bookmark);
+    }
+    throw new StoreError(
+      'refused',
+      `${call.what}: the listing has more than ${PAGES_MAX} pages without a new key`,
+    );
   }
 
   dateMs(): number | null {

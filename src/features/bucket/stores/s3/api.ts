@@ -1,10 +1,13 @@
 // The four calls of an object store as S3 requests.
-import type { CreateOutcome } from '../../store.ts';
+import { ArchivedError, type CreateOutcome } from '../../store.ts';
 import { type Call, type Client, digestOf, type StoreResponse } from '../http/client.ts';
 import { parseError } from '../http/errors.ts';
 import type { Page, PageRequest, StoreApi } from '../http/store.ts';
 import { encodePath } from '../http/url.ts';
 import { elementsOf, textOf } from '../http/xml.ts';
+
+/** GLACIER_IR is not listed, because its objects can be read immediately. */
+const OFFLINE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
 
 export class S3Api implements StoreApi {
   readonly name = 'an S3 store';
@@ -33,6 +36,7 @@ export class S3Api implements StoreApi {
     const response = await this.client.send(call, { method: 'GET', path: this.#pathOf(key) });
     if (response.status === 200 && response.headers.etag !== undefined) return response.body;
     if (isAbsent(response)) return null;
+    if (parseError(response).code === 'InvalidObjectState') throw new ArchivedError(response.error().message);
     throw response.error();
   }
 
@@ -65,6 +69,7 @@ function parsePage(xml: string): Page | null {
     key: textOf(entry, 'Key') ?? '',
     size: Number(textOf(entry, 'Size')),
     modifiedMs: Date.parse(textOf(entry, 'LastModified') ?? ''),
+    ...(OFFLINE_CLASSES.includes(textOf(entry, 'StorageClass') ?? '') && { isArchived: true as const }),
   }));
   const isTruncated = textOf(result, 'IsTruncated');
   if (isTruncated === 'false') return { objects, token: null };
