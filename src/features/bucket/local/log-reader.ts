@@ -53,6 +53,12 @@ export class LogReader {
     this.#folder = folder;
   }
 
+  /** After a `read`: the first index of the segment that was read, and the byte at which the result ends. */
+  get cursor(): { segment: number; position: number } {
+    const { segment, position } = this.#place!;
+    return { segment, position };
+  }
+
   /** The newest snapshot with an index in this range; null if there is none. */
   snapshot(fromIndex: number, toIndex: number): Promise<(LoadedPart & { part: SnapshotPart }) | null> {
     return this.#guarded(async () => {

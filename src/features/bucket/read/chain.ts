@@ -31,6 +31,7 @@ import {
   ObjectKind,
   PACKS,
   packKey,
+  RUNS,
 } from '../format/objects.ts';
 import { Ledger } from '../ledger.ts';
 import { forEachAtOnce, type Requests } from '../requests.ts';
@@ -171,7 +172,12 @@ export class Chain {
         wanted.get(part.run)!.push({ descriptor, start: log.start, part });
       }
     }
+    // The local logs are about to be replaced, and a crash during that step leaves only the bucket's copy. A run
+    // therefore needs no download only if the listing shows that it is readable.
+    const localKeys = [...wanted.keys()].filter((key) => this.#options.localRuns?.mayHold(key));
+    const unreadable = new Set(await this.#requests.findUnreadable(localKeys, RUNS));
     for (const [key, parts] of wanted) {
+      if (unreadable.has(key)) continue;
       const loaded = (await this.#options.localRuns?.load(key, parts)) ?? null;
       if (loaded === null) continue;
       this.#requests.traffic.throwIfEnded();

@@ -20,8 +20,10 @@ import {
   type SnapshotPart,
 } from '../format/contents.ts';
 import type { Ledger } from '../ledger.ts';
+import type { LocalLog } from '../local/inventory.ts';
 import { forEachAtOnce } from '../requests.ts';
 import { Coverage } from './coverage.ts';
+import { ReusedEntries } from './reused-entries.ts';
 import { after, leadsTo, SegmentSink } from './segment-sink.ts';
 
 export const INCOMING = 'incoming';
@@ -32,6 +34,8 @@ interface FilledLog {
   readonly coverage: Coverage;
   /** Receives the entries that come from packs. */
   readonly sink: SegmentSink;
+  /** Null unless the data directory has a copy of the log. */
+  readonly reused: ReusedEntries | null;
 }
 
 /** Each method rejects with DiskError, or with BadObjectError for the object `key`. */
@@ -40,15 +44,20 @@ export class Fill {
   size = 0;
   readonly #disk: Disk;
   readonly #logs = new Map<string, FilledLog>();
+  readonly #localLogs: ReadonlyMap<string, LocalLog>;
+  /** Maps the uid of a local log to the uid of the only downloaded log that may reuse its entries. */
+  readonly #reusers = new Map<string, string>();
 
-  private constructor(disk: Disk) {
+  private constructor(disk: Disk, localLogs: readonly LocalLog[]) {
+    this.#localLogs = new Map(localLogs.map((log) => [log.descriptor.uid, log]));
     this.#disk = disk;
   }
 
-  static async begin(disk: Disk): Promise<Fill> {
+  /** Entries that `localLogs` already have are left out until the caller calls `takeReused`. */
+  static async begin(disk: Disk, localLogs: readonly LocalLog[] = []): Promise<Fill> {
     await disk.removeTree(INCOMING);
     await disk.makeDirectory(INCOMING);
-    return new Fill(disk);
+    return new Fill(disk, localLogs);
   }
 
   /** Creates an empty log, discarding any data already written for the same uid. */
@@ -57,7 +66,11 @@ export class Fill {
     await this.#remove(uid);
     await this.#disk.makeDirectory(incomingFolder(uid));
     await this.#disk.makeDirectory(generationOf(uid));
-    this.#logs.set(uid, { descriptor, coverage: new Coverage(start), sink: this.#sinkFor(descriptor) });
+    const local = this.#localLogs.get(uid) ?? this.#localLogs.get(descriptor.formerUid ?? uid);
+    const isAvailable = local !== undefined && !this.#reusers.has(local.descriptor.uid);
+    const reused = isAvailable ? new ReusedEntries(this.#disk, local) : null;
+    if (reused !== null) this.#reusers.set(reused.localUid, uid);
+    this.#logs.set(uid, { descriptor, reused, coverage: new Coverage(start), sink: this.#sinkFor(descriptor) });
   }
 
   /** Writes one part of a run. Each part gets its own segments, so runs may arrive in any order. */
@@ -70,7 +83,9 @@ export class Fill {
     const { start } = log.coverage;
     const from = part.from.index < start.index ? start : part.from;
     log.coverage.add({ from, to: part.to });
-    await sink.append(from, after(bytes, from.index));
+    const entries = after(bytes, from.index);
+    if (await log.reused?.match(from, part.to, entries)) return;
+    await sink.append(from, entries);
     await sink.finish();
   }
 
@@ -89,7 +104,24 @@ export class Fill {
     checkEntries(key, part, bytes);
     this.size += bytes.length;
     log.coverage.add(part);
+    if (await log.reused?.match(part.from, part.to, bytes)) return;
     await log.sink.append(part.from, bytes);
+  }
+
+  /** The index of the last entry that is reused from a local log, or 0 if there is none. */
+  reusedIndex(localUid: string): number {
+    return this.#reuserOf(localUid)?.reused?.endIndex ?? 0;
+  }
+
+  /** After `finish`: adds the entries that are reused from a local log. `move` also deletes that log. */
+  async takeReused(localUid: string, mode: 'move' | 'copy'): Promise<void> {
+    const { descriptor, reused, sink } = this.#reuserOf(localUid)!;
+    await (mode === 'move' ? reused!.moveTo(sink, INCOMING) : reused!.copyTo(sink));
+    await this.#disk.syncDirectory(generationOf(descriptor.uid));
+  }
+
+  #reuserOf(localUid: string): FilledLog | undefined {
+    return this.#logs.get(this.#reusers.get(localUid) ?? '');
   }
 
   /** Removes the segments of a log that begin at or before `index`. */
@@ -127,9 +159,10 @@ export class Fill {
   async finish(ledger: Ledger): Promise<void> {
     const disk = this.#disk;
     await forEachAtOnce([...ledger.logs], LOGS_AT_ONCE, async ([uid, { descriptor, end }]) => {
-      const { sink } = this.#logs.get(uid)!;
+      const { sink, reused } = this.#logs.get(uid)!;
       await sink.finish();
-      if (listSegments(await disk.list(generationOf(uid))).length === 0) await sink.writeEmpty(end);
+      const hasSegments = listSegments(await disk.list(generationOf(uid))).length > 0;
+      if (!hasSegments && (reused?.endIndex ?? 0) === 0) await sink.writeEmpty(end);
       await disk.syncDirectory(generationOf(uid));
       await replaceFile(disk, `${incomingFolder(uid)}/log.json`, encodeDescriptor(descriptor));
       await replaceFile(disk, `${incomingFolder(uid)}/${CURRENT}`, Buffer.from(`${FIRST_GENERATION}\n`));
@@ -137,6 +170,8 @@ export class Fill {
   }
 
   async #remove(uid: string): Promise<void> {
+    const reused = this.#logs.get(uid)?.reused;
+    if (reused) this.#reusers.delete(reused.localUid);
     if (this.#logs.delete(uid)) await this.#disk.removeTree(incomingFolder(uid));
   }
 
@@ -148,7 +183,8 @@ export class Fill {
     await this.#disk.rename(incomingFolder(from), incomingFolder(to));
     const descriptor = { ...log.descriptor, uid: to };
     this.#logs.delete(from);
-    this.#logs.set(to, { descriptor, coverage: log.coverage, sink: this.#sinkFor(descriptor) });
+    if (log.reused !== null) this.#reusers.set(log.reused.localUid, to);
+    this.#logs.set(to, { ...log, descriptor, sink: this.#sinkFor(descriptor) });
   }
 
   #writeSnapshot(key: string, uid: string, part: SnapshotPart, bytes: Buffer): Promise<void> {

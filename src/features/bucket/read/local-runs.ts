@@ -34,9 +34,14 @@ export class LocalRuns {
     this.#ownedAt = ownedAt;
   }
 
+  /** Whether the directory owned the bucket late enough to have the entries of this run. */
+  mayHold(key: string): boolean {
+    return numberOf(key) <= this.#ownedAt;
+  }
+
   /** Resolves with all wanted parts of the run, or with null if it must be downloaded. One call at a time. */
   async load(key: string, wanted: readonly WantedPart[]): Promise<LoadedPart[] | null> {
-    if (numberOf(key) > this.#ownedAt) return null;
+    if (!this.mayHold(key)) return null;
     const loaded: LoadedPart[] = [];
     try {
       for (const one of wanted) {

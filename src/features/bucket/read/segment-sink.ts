@@ -66,6 +66,22 @@ export class SegmentSink {
     }
   }
 
+  /** Moves an existing segment file into the folder, and truncates it to its first `size` bytes. */
+  async adopt(path: string, before: LogPoint, end: LogPoint, size: number): Promise<void> {
+    const { disk, directory } = this.#target;
+    const target = `${directory}/${segmentName(before.index + 1)}`;
+    await disk.rename(path, target);
+    const file = await disk.open(target, 'write');
+    try {
+      const head = this.#headOf({ before, firstMs: 0, end, size });
+      await file.truncate(size);
+      await file.write(head, 0, head.length, 0);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  }
+
   /** Writes the only segment of a log without entries. */
   async writeEmpty(before: LogPoint): Promise<void> {
     const segment = { before, firstMs: 0, end: before, size: SEGMENT_HEAD_SIZE };

@@ -13,7 +13,7 @@ import type { Ledger } from '../ledger.ts';
 import { findRange } from '../local/inventory.ts';
 import { holdsPoint, LogReader } from '../local/log-reader.ts';
 import { type BucketPorts, newId } from '../ports.ts';
-import { INCOMING, incomingFolder } from '../read/fill.ts';
+import { type Fill, INCOMING, incomingFolder } from '../read/fill.ts';
 import type { LastOwned } from '../standby/marker.ts';
 import { copyTail, lastCommonPoint, type ReturningLog } from './tail.ts';
 
@@ -26,6 +26,7 @@ export async function install(
   ledger: Ledger,
   activeVersion: number,
   lastOwned: LastOwned,
+  fill: Fill,
 ): Promise<void> {
   const { disk } = ports;
   const files = new LogFiles(disk);
@@ -45,7 +46,7 @@ export async function install(
   await files.syncRestoring();
   const uploaded = new Map(lastOwned.logs.map(({ uid, index }) => [uid, index]));
   for (const found of await files.look())
-    await removeOrSetAside(ports, found, ledger, uploaded.get(found.uid) ?? 0);
+    await removeOrSetAside(ports, found, ledger, uploaded.get(found.uid) ?? 0, fill);
   for (const path of JOURNAL_PATHS) await unlinkIfThere(disk, path);
   await disk.syncDirectory('');
   await moveIn(disk, ledger);
@@ -64,11 +65,15 @@ async function removeOrSetAside(
   ports: BucketPorts,
   found: FoundLog,
   ledger: Ledger,
-  uploadedIndex: number,
+  lastOwnedIndex: number,
+  fill: Fill,
 ): Promise<void> {
   const { disk, logEvent } = ports;
   const { folder, uid, descriptor } = found;
   const range = await readRange(ports, found);
+  const reusedIndex = fill.reusedIndex(uid);
+  const uploadedIndex = Math.max(lastOwnedIndex, reusedIndex);
+  const discard = (): Promise<void> => (reusedIndex > 0 ? fill.takeReused(uid, 'move') : remove(disk, folder));
   const stored = [...ledger.logs].find(([now, log]) =>
     [now, log.descriptor.formerUid, ...log.formerUids].includes(uid),
   );
@@ -76,17 +81,20 @@ async function removeOrSetAside(
   const wasUploaded = range !== null && range.end.index <= uploadedIndex;
   const isCovered =
     wasUploaded || (range !== null && filled !== undefined && (await holdsPoint(filled, range.end)));
-  if (isCovered || (range?.end.nextOffset === 0 && stored === undefined)) return remove(disk, folder);
+  if (isCovered || (range?.end.nextOffset === 0 && stored === undefined)) return discard();
 
   const log = typeof descriptor === 'string' ? uid : descriptor.name;
   if (range === null || typeof descriptor === 'string') {
+    if (reusedIndex > 0) await fill.takeReused(uid, 'copy');
     await moveAside(ports, found);
   } else {
     const directory = await new LogFiles(disk).generationFolder(folder);
     const returning = { ...range, reader: new LogReader(disk, uid), directory, descriptor };
     const tail = await tailOf(ports, returning, filled, uploadedIndex);
+    const isEntireLog = tail.directory === directory;
+    if (isEntireLog && reusedIndex > 0) await fill.takeReused(uid, 'copy');
     await setAside(disk, folder, { ...returning, ...tail });
-    await remove(disk, folder);
+    await (isEntireLog ? remove(disk, folder) : discard());
   }
   logEvent('warn', 'log set aside', {
     log,

@@ -123,7 +123,7 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
   const localRuns = new LocalRuns(ports.disk, local.inventory.logs, ownedAt);
   let fill: Fill;
   const withFill = async (): Promise<ChainOptions> => {
-    fill = await Fill.begin(ports.disk);
+    fill = await Fill.begin(ports.disk, local.inventory.logs);
     return { fill, localRuns };
   };
   const mayFence = async ({ ledger }: Chain): Promise<boolean> => {
@@ -150,7 +150,7 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
   if (ledger.node?.ack === 'disk') await renewUids(takeover, chain, fill!);
   await fill!.finish(ledger);
   await local.note.update({ authors: [], mayStartAlone: false });
-  await install(ports, ledger, Math.max(BUCKET_VERSION, await versionToInstall(takeover, ledger)), lastOwned);
+  await install(ports, ledger, Math.max(BUCKET_VERSION, await versionToInstall(takeover, ledger)), lastOwned, fill!);
   const authors = [...(ledger.node === null ? [] : [ledger.node.author]), ledger.writer];
   await local.note.update({ authors, changedAt: ledger.node?.changedAt ?? 0, ownedAt: ledger.number });
   return chain;
