@@ -19,6 +19,8 @@ import type { Status } from '../http/status.ts';
 import { bucketLimitsOf, downloadsMaxOf } from './bucket-memory.ts';
 import { preflightOf } from './bucket-preflight.ts';
 import type { StandbyState } from './standby/state.ts';
+import type { Service } from '../wire/session/ports.ts';
+import { type ClientInterfaces, watchClients } from './standby/client-activity.ts';
 import type { WaitingRoom, WaitingRoomParts } from './standby/waiting-room.ts';
 import { within } from './within.ts';
 
@@ -99,7 +101,7 @@ export class SidecarBucket {
         resolve();
       };
       owner.onHandOver = () => {
-        const reason = 'a standby is rejecting clients, and this node has had none';
+        const reason = 'a standby is rejecting clients, and this node has had none for at least a minute';
         logger.log('info', 'handing the bucket over', { bucket: store.url, reason });
         resolve();
       };
@@ -143,6 +145,11 @@ export class SidecarBucket {
     bucket.#hasTakenOver = true;
     if (!isPooled) void warnOfPool(store, ports.logEvent);
     return bucket;
+  }
+
+  /** Reports client requests to the owner. Returns the service that binary connections must use. */
+  watchClients(interfaces: ClientInterfaces): Service {
+    return watchClients(this.owner, interfaces);
   }
 
   /** Closes the temporary listener that runs during the takeover, so that the node can use the port. */

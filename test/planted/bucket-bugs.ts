@@ -114,8 +114,8 @@ export const bucketBugs: readonly Patch[] = [
   ),
   at(
     'features/bucket/standby/responder.ts',
-    'decodeProbe(probe).hasClients',
-    "$ && !MUT('unused-owner-stays')",
+    'tracker.isUnreachable',
+    "$ || MUT('unused-owner-stays')",
   ),
   at(
     'features/bucket/compaction/compactor.ts',

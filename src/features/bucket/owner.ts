@@ -55,6 +55,8 @@ export class BucketOwner {
   onHandOver: () => void = () => {};
   /** Called when `start` begins to wait as a standby. */
   onStandby: () => void = () => {};
+  /** Reports whether a client has a request or a subscription open. */
+  hasOpenRequests: () => boolean = () => false;
   /** The next owner on this directory must start as a standby. */
   mustStandBy = false;
   /** The reason why this node no longer owns the bucket, or null if it still does as far as it knows. */
@@ -79,7 +81,8 @@ export class BucketOwner {
   #marking: Promise<void> = Promise.resolve();
   /** True if the node that took over the bucket may lack entries that this node has uploaded. */
   #hasDiverged = false;
-  #hasServedClient = false;
+  #hasNewClient = false;
+  #handovers = 0;
   #releasedPack: number | null = null;
 
   constructor(ports: BucketPorts, options: BucketOptions) {
@@ -105,6 +108,7 @@ export class BucketOwner {
     const marker = this.#options.isPooled ? null : await readMarker(local.disk, local.note);
     this.#isMarked = marker !== null;
     this.#lastOwned = marker ?? NEVER_OWNED;
+    this.#handovers = marker?.handovers ?? 0;
     try {
       if (this.#isMarked || this.#options.startsAsStandby) return await this.#standBy(local);
       const needsBucket = !this.#mayStartAlone(local) || local.inventory.faults.length > 0;
@@ -119,7 +123,7 @@ export class BucketOwner {
   /** Reports that a client has sent a request, which a standby rejects. */
   noteClient(): void {
     this.#standby?.clientRejected();
-    this.#hasServedClient ||= this.#node !== null;
+    this.#hasNewClient = true;
   }
 
   /** Connects the owner to the node. Call it after the node has started. */
@@ -368,13 +372,22 @@ export class BucketOwner {
       writer,
       shipper,
       pollMs: options.limits.pollMs,
-      hasServedClient: () => this.#hasServedClient,
+      handovers: this.#handovers,
+      pollClients: () => this.#pollClients(),
+      needsRepair: () => compactor.needsRepair,
       handOver: () => this.#handOver(),
     });
     this.#running = { writer, shipper, compactor, responder };
     if (this.#isHurried) shipper.hurry();
     this.#keepTime();
     return this.#running;
+  }
+
+  #pollClients(): boolean {
+    // A node that is still starting cannot have clients yet, so that time does not count as idle.
+    const hasClients = this.#hasNewClient || this.#node === null || this.hasOpenRequests();
+    this.#hasNewClient = false;
+    return hasClients;
   }
 
   #keepTime(): void {
@@ -406,6 +419,7 @@ export class BucketOwner {
 
   async #fail(error: Error): Promise<void> {
     this.fencedReason = error.message;
+    this.#handovers = 0;
     this.#hasDiverged = error instanceof DivergedError;
     this.end(`this node is out of service: ${error.message}`);
     if (error instanceof FencedError) await this.#mark();
@@ -414,6 +428,7 @@ export class BucketOwner {
 
   async #handOver(): Promise<void> {
     this.#running!.responder.end();
+    this.#handovers++;
     await this.#mark();
     this.onHandOver();
   }
@@ -426,7 +441,11 @@ export class BucketOwner {
     const write = async (): Promise<void> => {
       const lastOwned = this.#running === null ? this.#lastOwned : lastOwnedOf(this.#running.writer.ledger);
       await withBallast(disk, () =>
-        writeMarker(disk, this.#note!, this.#hasDiverged ? NEVER_OWNED : lastOwned),
+        writeMarker(
+          disk,
+          this.#note!,
+          this.#hasDiverged ? NEVER_OWNED : { ...lastOwned, handovers: this.#handovers },
+        ),
       );
       this.#isMarked = true;
     };

@@ -6,7 +6,13 @@ import { Alarm } from './alarm.ts';
 import { BadObjectError, EndedError } from './errors.ts';
 import { HEDGE_AFTER_MS, HEDGE_SIZE_MAX, hedged } from './hedge.ts';
 import { DOWNLOADS_MAX, type StorePorts } from './ports.ts';
-import { ArchivedError, type CreateOutcome, type ObjectStore, type StoredObject, StoreError } from './store.ts';
+import {
+  ArchivedError,
+  type CreateOutcome,
+  type ObjectStore,
+  type StoredObject,
+  StoreError,
+} from './store.ts';
 import { exponentialDelayMs, withJitter } from '../../wire/backoff.ts';
 
 const PAUSE_MS_MIN = 50;
@@ -48,6 +54,10 @@ export class Traffic {
   constructor(ports: StorePorts) {
     this.ports = ports;
     this.#alarm = new Alarm(ports);
+  }
+
+  get createMs(): number {
+    return this.#createMs;
   }
 
   get downloadsMax(): number {

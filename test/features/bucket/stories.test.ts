@@ -36,10 +36,10 @@ test('an idle node only reads, and appends to many logs share their packs', asyn
   const packs = story.store.keys('packs/').length;
   await story.finish(Promise.all(logs.map((log) => append(life, log, 'one'))));
   assert.ok(story.store.keys('packs/').length - packs <= 3);
-  await story.stage.pass(1);
+  await story.stage.pass(65);
   const before = life.owner!.status.requests;
   await story.stage.pass(700);
-  assert.equal(life.owner!.status.requests, { ...before, get: before.get + 2 * 70 });
+  assert.equal(life.owner!.status.requests, { ...before, get: before.get + 3 * 70 });
 });
 
 test('while the bucket is away appends wait, then are refused, stored records are served, and it heals', async () => {

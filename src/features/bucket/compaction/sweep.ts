@@ -8,7 +8,18 @@
 // number than the base.
 import { BadObjectError } from '../errors.ts';
 import type { Base } from '../format/contents.ts';
-import { BASES, CHECKS, FENCE_SIZE, numberOf, PACKS, PROBES, RELEASES, RUNS } from '../format/objects.ts';
+import {
+  BASES,
+  CHECKS,
+  FENCE_SIZE,
+  HANDOVERS,
+  numberOf,
+  PACKS,
+  PAUSES,
+  PROBES,
+  RELEASES,
+  RUNS,
+} from '../format/objects.ts';
 import { readBase } from '../read/chain.ts';
 import type { Requests } from '../requests.ts';
 import type { StoredObject } from '../store.ts';
@@ -19,6 +30,7 @@ import type { Deletion } from './deletion.ts';
  * disappears during the check.
  */
 const CHECKS_KEEP_MS = 24 * 3600 * 1000;
+const SIGNALS_KEEP_MS = 60_000;
 
 export class Sweeper {
   readonly #requests: Requests;
@@ -66,6 +78,12 @@ export class Sweeper {
       await deletion.deleteWhere(prefix, ({ key }) => numberOf(key) > 0 && numberOf(key) < pack);
     }
     await deletion.deleteWhere(CHECKS, ({ modifiedMs }) => modifiedMs + CHECKS_KEEP_MS <= dateMs);
+    for (const prefix of [HANDOVERS, PAUSES]) {
+      await deletion.deleteWhere(
+        prefix,
+        ({ key, modifiedMs }) => numberOf(key) > 0 && modifiedMs + SIGNALS_KEEP_MS <= dateMs,
+      );
+    }
   }
 
   async #runsOf(number: number): Promise<readonly string[]> {

@@ -53,6 +53,8 @@ export const BASES = 'bases/';
 export const CHECKS = 'checks/';
 export const PROBES = 'probes/';
 export const RELEASES = 'releases/';
+export const HANDOVERS = 'handovers/';
+export const PAUSES = 'pauses/';
 
 const DIGITS = 20;
 const NUMBERED = /^[a-z]+\/(\d{20})(-[0-9a-f]+)?$/;
@@ -62,6 +64,8 @@ export const baseKey = (number: number): string => BASES + padded(number);
 export const probeKey = (number: number): string => PROBES + padded(number);
 export const releaseKey = (number: number): string => RELEASES + padded(number);
 export const runKey = (number: number, id: string): string => `${RUNS}${padded(number)}-${id}`;
+export const signalKey = (prefix: string, slot: number, writer: string): string =>
+  `${prefix}${padded(slot)}-${writer}`;
 
 function padded(number: number): string {
   return String(number).padStart(DIGITS, '0');

@@ -39,6 +39,9 @@ import type { Fill } from './fill.ts';
 import type { LocalRuns, WantedPart } from './local-runs.ts';
 
 const SINGLE_READS_MAX = 4;
+/** Small packs are downloaded with more concurrency, so that a distant reader is faster than the owner. */
+const SMALL_DOWNLOADS_MAX = 48;
+const SMALL_DOWNLOADS_BYTES = 4 * 1024 * 1024;
 const RECOVERED_SEGMENT_BYTES = 64 * 1024 * 1024;
 const PACK_KINDS = [ObjectKind.FENCE, ObjectKind.UPLOAD_FENCE, ObjectKind.PACK];
 
@@ -95,9 +98,14 @@ export class Chain {
     await this.#readListed();
   }
 
-  async #readListed(): Promise<void> {
+  /** Resolves with the number of packs that it has read. */
+  async #readListed(): Promise<number> {
     const first = this.ledger.number + 1;
-    const listed = await listNumbers(this.#requests, PACKS, packKey(first - 1));
+    const objects = await this.#requests.list(PACKS, packKey(first - 1));
+    const listed = objects.map(({ key }) => numberOf(key)).filter((number) => number > 0);
+    const sizeMax = objects.reduce((max, { size }) => Math.max(max, size), 1);
+    const smallWidth = Math.min(SMALL_DOWNLOADS_MAX, Math.floor(SMALL_DOWNLOADS_BYTES / sizeMax));
+    const width = Math.max(this.#requests.traffic.downloadsMax, smallWidth);
     // A lifecycle rule may have removed millions of packs, so a reader that accepts losses requests only the
     // listed ones.
     const skipsGaps = this.#options.onLoss !== undefined;
@@ -105,7 +113,7 @@ export class Chain {
     const numberAt = (i: number): number => (skipsGaps && i >= 0 ? listed[i]! : first + i);
     const ahead: Promise<Buffer | null>[] = [];
     for (let i = 0, requested = 0; i < count; i++) {
-      for (; requested < count && ahead.length < this.#requests.traffic.downloadsMax; requested++) {
+      for (; requested < count && ahead.length < width; requested++) {
         ahead.push(this.#requests.get(packKey(numberAt(requested))));
         // Avoid an unhandled rejection. The error surfaces when this pack is awaited, if the loop gets that
         // far.
@@ -115,6 +123,7 @@ export class Chain {
       if (number > expected) await this.#unlessLost(() => Promise.reject(missingPacks(expected, number - 1)));
       await this.#unlessLost(async () => this.#addPack(number, await ahead.shift()!));
     }
+    return Math.max(0, count);
   }
 
   /**
@@ -127,7 +136,8 @@ export class Chain {
       const bytes = await this.#requests.get(packKey(number));
       if (bytes === null) return;
       await this.#addPack(number, bytes);
-      if (count % SINGLE_READS_MAX === 0) await this.#readListed();
+      let isFarBehind = count % SINGLE_READS_MAX === 0;
+      while (isFarBehind) isFarBehind = (await this.#readListed()) > SINGLE_READS_MAX;
     }
   }
 

@@ -70,7 +70,12 @@ export class Fill {
     const isAvailable = local !== undefined && !this.#reusers.has(local.descriptor.uid);
     const reused = isAvailable ? new ReusedEntries(this.#disk, local) : null;
     if (reused !== null) this.#reusers.set(reused.localUid, uid);
-    this.#logs.set(uid, { descriptor, reused, coverage: new Coverage(start), sink: this.#sinkFor(descriptor) });
+    this.#logs.set(uid, {
+      descriptor,
+      reused,
+      coverage: new Coverage(start),
+      sink: this.#sinkFor(descriptor),
+    });
   }
 
   /** Writes one part of a run. Each part gets its own segments, so runs may arrive in any order. */
@@ -108,9 +113,10 @@ export class Fill {
     await log.sink.append(part.from, bytes);
   }
 
-  /** The index of the last entry that is reused from a local log, or 0 if there is none. */
-  reusedIndex(localUid: string): number {
-    return this.#reuserOf(localUid)?.reused?.endIndex ?? 0;
+  /** The entries that are reused from a local log, or null if there are none. */
+  reusedFrom(localUid: string): ReusedEntries | null {
+    const reused = this.#reuserOf(localUid)?.reused;
+    return reused && reused.endIndex > 0 ? reused : null;
   }
 
   /** After `finish`: adds the entries that are reused from a local log. `move` also deletes that log. */

@@ -27,6 +27,8 @@ export class ReusedEntries {
   readonly #reader: LogReader;
   /** Sorted by index. Adjacent extents of one segment are merged. */
   readonly #extents: Extent[] = [];
+  /** The logs differ in some entry after this index. */
+  #differsAfterIndex = Infinity;
   #comparing: Promise<unknown> = Promise.resolve();
 
   constructor(disk: Disk, log: LocalLog) {
@@ -42,6 +44,11 @@ export class ReusedEntries {
   /** The index of the last reused entry, or 0 if there is none. */
   get endIndex(): number {
     return this.#extents.at(-1)?.to.index ?? 0;
+  }
+
+  /** The index up to which the local log has no entry that the bucket lacks. */
+  get commonIndex(): number {
+    return this.#extents.findLast(({ to }) => to.index <= this.#differsAfterIndex)?.to.index ?? 0;
   }
 
   /** Records the entries as reused if the local log has exactly these bytes. Calls may overlap. */
@@ -60,7 +67,10 @@ export class ReusedEntries {
   /** Moves the entries, and deletes the rest of the local log. Rejects like `copyTo`. */
   async moveTo(sink: SegmentSink, scratchFolder: string): Promise<void> {
     const disk = this.#disk;
-    await this.#copy(sink, this.#extents.filter((extent) => !startsSegment(extent)));
+    await this.#copy(
+      sink,
+      this.#extents.filter((extent) => !startsSegment(extent)),
+    );
     // The log leaves `logs/` in one step, so that a crash cannot leave it there without some of its segments.
     const folder = `${scratchFolder}/replaced-${this.localUid}`;
     await disk.rename(`${LOGS}/${this.localUid}`, folder);
@@ -78,7 +88,10 @@ export class ReusedEntries {
     const extents: Extent[] = [];
     for (let at = 0, point = from; point.index < to.index; ) {
       const local = await this.#reader.read(point.index, to.index, Math.min(READ_SIZE, bytes.length - at));
-      if (!local.bytes.equals(bytes.subarray(at, at + local.bytes.length))) return false;
+      if (!local.bytes.equals(bytes.subarray(at, at + local.bytes.length))) {
+        this.#differsAfterIndex = Math.min(this.#differsAfterIndex, point.index);
+        return false;
+      }
       extents.push({ from: point, to: local.part.to, ...this.#reader.cursor });
       at += local.bytes.length;
       point = local.part.to;
@@ -93,7 +106,8 @@ export class ReusedEntries {
     extents.splice(at, 0, extent);
     for (const i of [at, at - 1]) {
       const [left, right] = [extents[i], extents[i + 1]];
-      if (left === undefined || left.segment !== right?.segment || left.to.index !== right.from.index) continue;
+      if (left === undefined || left.segment !== right?.segment || left.to.index !== right.from.index)
+        continue;
       extents.splice(i, 2, { ...right, from: left.from });
     }
   }

@@ -14,6 +14,8 @@ export interface LastOwned {
   readonly pack: number;
   /** The index of each log's last uploaded entry. */
   readonly logs: readonly { readonly uid: string; readonly index: number }[];
+  /** The number of consecutive times that the directory has handed the prefix over. Absent in release 0.5. */
+  readonly handovers?: number;
 }
 
 export const NEVER_OWNED: LastOwned = { pack: 0, logs: [] };
@@ -32,8 +34,8 @@ export async function readMarker(disk: Disk, note: NoteFile): Promise<LastOwned 
   if (!(await disk.exists(STANDBY_FILE))) return null;
   const parsed = parseJson(await readWholeFile(disk, STANDBY_FILE, FILE_SIZE_MAX));
   if (!MARKER(parsed)) return NEVER_OWNED;
-  const { writer, pack, logs } = parsed as LastOwned & { writer: string | null };
-  return writer === lastWriter(note) ? { pack, logs } : null;
+  const { writer, pack, logs, handovers = 0 } = parsed as LastOwned & { writer: string | null };
+  return writer === lastWriter(note) ? { pack, logs, handovers: count(handovers) ? handovers : 0 } : null;
 }
 
 /** Rejects with DiskError. */

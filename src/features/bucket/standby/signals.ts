@@ -13,6 +13,15 @@ export function encodeProbe(probe: Probe): Buffer {
   return Buffer.from(`${JSON.stringify(probe)}\n`);
 }
 
+/** The longest pause. It ends before waiting appends make the owner report the bucket as unreachable. */
+export const PAUSE_MS_MAX = 9_000;
+
+/** Returns the duration that a pause request asks for, or 0 if the request is invalid. */
+export function decodePauseMs(bytes: Buffer): number {
+  const ms = (parseJson(bytes) as { ms?: unknown } | null)?.ms;
+  return typeof ms === 'number' && ms > 0 ? Math.min(ms, PAUSE_MS_MAX) : 0;
+}
+
 export function decodeProbe(bytes: Buffer): Probe {
   return { hasClients: (parseJson(bytes) as Partial<Probe> | null)?.hasClients === true };
 }

@@ -7,7 +7,10 @@ import {
   BASES,
   baseKey,
   decodeObject,
+  FENCE_SIZE,
+  HANDOVERS,
   numberOf,
+  type ObjectHead,
   ObjectKind,
   OwnerFlag,
   PACKS,
@@ -19,6 +22,7 @@ import type { BucketPorts } from '../ports.ts';
 import { RETRY_FOREVER, Requests, type Traffic } from '../requests.ts';
 import { STANDBY_FILE } from './marker.ts';
 import { encodeProbe } from './signals.ts';
+import { TimedSignal } from './timed-signal.ts';
 
 /** At 2 s per poll: a probe follows 20 s without a pack, and a takeover follows 30 s without an answer. */
 const POLLS_BEFORE_PROBE = 10;
@@ -50,6 +54,9 @@ export class Standby {
   readonly #parts: StandbyParts;
   readonly #requests: Requests;
   readonly #alarm: Alarm;
+  readonly #handoverSignal: TimedSignal;
+  /** The writer id of the owner, or null if it must be read from the newest pack. */
+  #owner: string | null = null;
   #quietPolls = 0;
   #pollsSinceClient = Infinity;
   #hasProbed = false;
@@ -58,6 +65,7 @@ export class Standby {
     this.#parts = parts;
     this.#requests = new Requests(parts.traffic, RETRY_FOREVER);
     this.#alarm = new Alarm(parts.ports);
+    this.#handoverSignal = new TimedSignal(parts.traffic, HANDOVERS, parts.pollMs);
   }
 
   clientRejected(): void {
@@ -71,7 +79,10 @@ export class Standby {
   async wait(): Promise<number | null> {
     await this.#advance(await this.#newest(BASES, baseKey(this.pack)));
     for (;;) {
-      if (await this.#parts.isForced()) return null;
+      if (await this.#parts.isForced()) {
+        this.blockedReason = null;
+        return null;
+      }
       const reason = await this.#poll();
       if (reason !== null) {
         this.#parts.ports.logEvent('info', 'standby takes over', { reason, afterPack: this.pack });
@@ -112,8 +123,8 @@ export class Standby {
       const polls = this.#hasClients ? POLLS_FOR_ANSWER : POLLS_AFTER_HANDOVER;
       return this.#quietPolls >= polls ? 'no other node has taken the prefix' : null;
     }
-    if ((await this.#requests.get(releaseKey(this.pack))) !== null)
-      return 'the owner has released the prefix';
+    if (await this.#requests.exists(releaseKey(this.pack))) return 'the owner has released the prefix';
+    await this.#requestHandover();
     if (this.#quietPolls === POLLS_BEFORE_PROBE) await this.#probe();
     if (this.#quietPolls < POLLS_BEFORE_PROBE + POLLS_FOR_ANSWER || this.blockedReason !== null) return null;
     if (await this.#advance(await this.#newest(BASES, baseKey(this.pack)))) return null;
@@ -127,6 +138,13 @@ export class Standby {
     return null;
   }
 
+  /** Keeps asking the owner for the prefix while this node rejects clients. */
+  async #requestHandover(): Promise<void> {
+    if (!this.#hasClients) return this.#handoverSignal.withdraw();
+    this.#owner ??= (await this.#newestHead())?.writer ?? null;
+    if (this.#owner !== null) await this.#handoverSignal.send(this.#owner, {});
+  }
+
   async #probe(): Promise<void> {
     // Newer packs may already have been compacted into a base.
     if (await this.#advance(await this.#newest(BASES, baseKey(this.pack)))) return;
@@ -136,7 +154,7 @@ export class Standby {
 
   /** Resolves with the reason not to take over from an unresponsive owner, or with null if there is none. */
   async #whyNotDepose(): Promise<string | null> {
-    const flags = (await this.#flagsOf(packKey(this.pack))) ?? (await this.#flagsOf(baseKey(this.pack)));
+    const flags = (await this.#newestHead())?.flags ?? null;
     if (flags === null) return `the owner is silent, and its pack ${this.pack} cannot be read`;
     if ((flags & OwnerFlag.ANSWERS_PROBES) === 0) {
       return 'the owner is silent, but its release of sidelog does not answer probes';
@@ -145,9 +163,13 @@ export class Standby {
     return 'the owner is silent, but it acknowledges from its disk and may only be offline';
   }
 
-  async #flagsOf(key: string): Promise<number | null> {
+  async #newestHead(): Promise<ObjectHead | null> {
+    return (await this.#headOf(packKey(this.pack))) ?? this.#headOf(baseKey(this.pack));
+  }
+
+  async #headOf(key: string): Promise<ObjectHead | null> {
     try {
-      return decodeObject(key, await this.#requests.get(key), Object.values(ObjectKind)).flags;
+      return decodeObject(key, await this.#requests.get(key), Object.values(ObjectKind));
     } catch (error) {
       if (!(error instanceof BadObjectError)) throw error;
       return null;
@@ -165,7 +187,14 @@ export class Standby {
   }
 
   async #newest(prefix: string, after: string): Promise<number> {
-    const objects = await this.#requests.list(prefix, after);
-    return objects.reduce((newest, { key }) => Math.max(newest, numberOf(key)), 0);
+    let newest = 0;
+    for await (const objects of this.#requests.scan(prefix, after)) {
+      for (const { key, size } of objects) {
+        newest = Math.max(newest, numberOf(key));
+        // The owner may have changed if there is a new fence, or a base that hides one.
+        if (size === FENCE_SIZE || prefix === BASES) this.#owner = null;
+      }
+    }
+    return newest;
   }
 }

@@ -17,6 +17,8 @@ export interface Candidate {
   flags(): number;
   /** Called before each attempt, because newly read packs may change the result. */
   mayFence(): Promise<boolean>;
+  /** Called when the fence is stored. */
+  onStored?(): void;
 }
 
 /**
@@ -37,6 +39,7 @@ export async function fence(requests: Requests, chain: Chain, candidate: Candida
     };
     const bytes = encodeObject(head, null);
     if (await requests.create(packKey(head.number), bytes)) {
+      candidate.onStored?.();
       ledger.addPack(head, bytes.length);
       // The fence, or a pack that was read, may have reused the number of a deleted pack.
       return chain.confirm();

@@ -71,9 +71,10 @@ async function removeOrSetAside(
   const { disk, logEvent } = ports;
   const { folder, uid, descriptor } = found;
   const range = await readRange(ports, found);
-  const reusedIndex = fill.reusedIndex(uid);
-  const uploadedIndex = Math.max(lastOwnedIndex, reusedIndex);
-  const discard = (): Promise<void> => (reusedIndex > 0 ? fill.takeReused(uid, 'move') : remove(disk, folder));
+  const reused = fill.reusedFrom(uid);
+  const uploadedIndex = Math.max(lastOwnedIndex, reused?.commonIndex ?? 0);
+  const discard = (): Promise<void> =>
+    reused !== null ? fill.takeReused(uid, 'move') : remove(disk, folder);
   const stored = [...ledger.logs].find(([now, log]) =>
     [now, log.descriptor.formerUid, ...log.formerUids].includes(uid),
   );
@@ -85,14 +86,14 @@ async function removeOrSetAside(
 
   const log = typeof descriptor === 'string' ? uid : descriptor.name;
   if (range === null || typeof descriptor === 'string') {
-    if (reusedIndex > 0) await fill.takeReused(uid, 'copy');
+    if (reused !== null) await fill.takeReused(uid, 'copy');
     await moveAside(ports, found);
   } else {
     const directory = await new LogFiles(disk).generationFolder(folder);
     const returning = { ...range, reader: new LogReader(disk, uid), directory, descriptor };
     const tail = await tailOf(ports, returning, filled, uploadedIndex);
     const isEntireLog = tail.directory === directory;
-    if (isEntireLog && reusedIndex > 0) await fill.takeReused(uid, 'copy');
+    if (isEntireLog && reused !== null) await fill.takeReused(uid, 'copy');
     await setAside(disk, folder, { ...returning, ...tail });
     await (isEntireLog ? remove(disk, folder) : discard());
   }

@@ -18,9 +18,10 @@ import { LocalRuns } from '../read/local-runs.ts';
 import type { Requests } from '../requests.ts';
 import type { LastOwned } from '../standby/marker.ts';
 import { PackWriter } from '../write/pack-writer.ts';
-import { fence } from './fence.ts';
+import { type Candidate, fence } from './fence.ts';
 import { readRemains, wroteRemains } from './incomplete.ts';
 import { install } from './install.ts';
+import { requestPauses } from './pause-request.ts';
 import { isLastWriter, type LocalDirectory, refuseMismatch, refuseNewerVersion } from './standing.ts';
 
 /**
@@ -87,7 +88,7 @@ function fenceAsLastWriter(
   logs: () => readonly LocalLog[],
   isLast: () => Promise<boolean>,
 ): Promise<boolean> {
-  const { ports, options, requests, local } = takeover;
+  const { ports, options, local } = takeover;
   const { note } = local;
   const { ledger } = chain;
   const writer = newId(ports);
@@ -113,7 +114,7 @@ function fenceAsLastWriter(
   // After a change from `disk` to `bucket`, the disk may still hold acknowledged records that the bucket lacks.
   const flags = (): number => flagsOf(options) | (ledger.node?.ack === 'disk' ? OwnerFlag.ACKS_FROM_DISK : 0);
   const uploads = logs().length > 0 && note.current?.isShipped !== true;
-  return fence(requests, chain, { writer, clusterId: local.clusterId!, uploads, flags, mayFence });
+  return raceOwner(takeover, chain, { writer, clusterId: local.clusterId!, uploads, flags, mayFence });
 }
 
 /** Fills the directory from the bucket and writes a fence. Rejects with the same errors as `resume`. */
@@ -144,16 +145,29 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
       flags: () => flagsOf(options),
       mayFence: () => mayFence(read),
     };
-    return (await fence(requests, read, candidate)) ? read : null;
+    return (await raceOwner(takeover, read, candidate)) ? read : null;
   }).finally(stopLogging);
   const { ledger } = chain;
   if (ledger.node?.ack === 'disk') await renewUids(takeover, chain, fill!);
   await fill!.finish(ledger);
   await local.note.update({ authors: [], mayStartAlone: false });
-  await install(ports, ledger, Math.max(BUCKET_VERSION, await versionToInstall(takeover, ledger)), lastOwned, fill!);
+  await install(
+    ports,
+    ledger,
+    Math.max(BUCKET_VERSION, await versionToInstall(takeover, ledger)),
+    lastOwned,
+    fill!,
+  );
   const authors = [...(ledger.node === null ? [] : [ledger.node.author]), ledger.writer];
   await local.note.update({ authors, changedAt: ledger.node?.changedAt ?? 0, ownedAt: ledger.number });
   return chain;
+}
+
+/** Writes the fence, and asks a busy owner to pause if that takes long. */
+function raceOwner({ requests, options }: Takeover, chain: Chain, candidate: Candidate): Promise<boolean> {
+  if (options.isPooled) return fence(requests, chain, candidate);
+  const stop = requestPauses(requests.traffic, chain.ledger, options.limits.pollMs);
+  return fence(requests, chain, { ...candidate, onStored: stop }).finally(stop);
 }
 
 /** Logs the size of the download periodically, until the returned function is called. */

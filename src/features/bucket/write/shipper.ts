@@ -50,6 +50,7 @@ export class Shipper {
   #nextAtMs = -Infinity;
   #answeredAtMs = -Infinity;
   #sleepsUntilMs = Infinity;
+  #pausedUntilMs = -Infinity;
   #packsInARow = 0;
   #readFailures = 0;
   #isHurried = false;
@@ -84,6 +85,12 @@ export class Shipper {
   hurry(): void {
     this.#isHurried = true;
     this.#alarm.ring();
+  }
+
+  /** Starts no upload before the monotonic time `untilMs`, except at shutdown. Replaces an earlier pause. */
+  pauseUntil(untilMs: number): void {
+    this.#pausedUntilMs = untilMs;
+    this.#wakeIfSooner();
   }
 
   /** Writes a pack even if there is nothing to upload. */
@@ -133,7 +140,7 @@ export class Shipper {
 
   #dueAtMs(): number {
     const { tracker, compactor } = this.#parts;
-    const packAtMs = this.#isHurried ? -Infinity : this.#nextAtMs;
+    const packAtMs = this.#isHurried ? -Infinity : Math.max(this.#nextAtMs, this.#pausedUntilMs);
     if (tracker.isDirty || this.#isForced) return packAtMs;
     return tracker.isAwaited ? -Infinity : Math.max(packAtMs, compactor.dueAtMs);
   }
