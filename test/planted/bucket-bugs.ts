@@ -112,17 +112,17 @@ export const bucketBugs: readonly Patch[] = [
     '(flags & OwnerFlag.ANSWERS_PROBES) === 0',
     "$ && !MUT('old-release-deposed')",
   ),
-  at(
-    'features/bucket/standby/responder.ts',
-    'tracker.isUnreachable',
-    "$ || MUT('unused-owner-stays')",
-  ),
+  at('features/bucket/standby/responder.ts', 'tracker.isUnreachable', "$ || MUT('unused-owner-stays')"),
   at(
     'features/bucket/compaction/compactor.ts',
     'this.#cancelAudit = ports.setTimer',
     "if (!MUT('no-periodic-audit')) $",
   ),
-  at('features/bucket/owner.ts', 'await this.#running?.compactor.auditAndRepair', "if (!MUT('no-audit-at-shutdown')) $"),
+  at(
+    'features/bucket/owner.ts',
+    'await this.#running?.compactor.auditAndRepair',
+    "if (!MUT('no-audit-at-shutdown')) $",
+  ),
   at(
     'features/bucket/compaction/compactor.ts',
     'this.missingObjects > 0 ? null',
@@ -131,4 +131,52 @@ export const bucketBugs: readonly Patch[] = [
   at('features/bucket/write/pack-writer.ts', 'newer !== undefined', "$ && !MUT('expired-fence-trusted')"),
   at('features/bucket/write/pack-writer.ts', 'later === undefined', "$ || MUT('lower-fence-ignored')"),
   at('features/bucket/owner.ts', 'this.#hasDiverged ? NEVER_OWNED', "!MUT('diverged-entries-removed') && $"),
+  at(
+    'features/bucket/standby/standby.ts',
+    'await this.#requestHandover();',
+    "if (!MUT('handover-not-requested')) $",
+  ),
+  at('features/bucket/owner.ts', 'this.hasOpenRequests()', "($ && !MUT('open-requests-ignored'))"),
+  at('features/bucket/owner.ts', 'this.#hasNewClient = false;', "if (!MUT('past-client-keeps-owner')) $"),
+  at(
+    'features/bucket/standby/responder.ts',
+    'HANDOVER_BACKOFF ** handovers',
+    "(MUT('handovers-without-backoff') ? 1 : $)",
+  ),
+  at(
+    'features/bucket/standby/timed-signal.ts',
+    '#slot(): number {',
+    "$ if (MUT('signal-never-expires')) return 1;",
+  ),
+  at(
+    'features/bucket/standby/responder.ts',
+    'shipper.pauseUntil(this.#pausedUntilMs);',
+    "if (!MUT('pause-ignored')) $",
+  ),
+  at('features/bucket/standby/responder.ts', 'PAUSE_CYCLE * ms', "(MUT('pauses-unlimited') ? ms : $)"),
+  at('features/bucket/standby/responder.ts', '!tracker.holdsAcks', "($ && !MUT('disk-owner-pauses'))"),
+  at('features/bucket/requests.ts', '!isArchived', "$ || MUT('archived-passes-audit')"),
+  at(
+    'features/bucket/requests.ts',
+    '(await this.#read(key)) !== null',
+    "MUT('archived-is-absent') ? (await this.#read(key)) instanceof Buffer : $",
+  ),
+  at(
+    'features/bucket/owner.ts',
+    'const leftMs =',
+    "if (MUT('released-before-audit')) await this.release(); $",
+  ),
+  at('features/bucket/owner.ts', 'leftMs / 2', "MUT('audit-uses-all-grace') ? Infinity : $"),
+  at(
+    'features/bucket/compaction/deletion.ts',
+    'this.firstError ??= error;',
+    "if (MUT('failed-delete-stops-sweep')) throw error; $",
+  ),
+  at('features/bucket/read/fill.ts', 'const isAvailable =', "$ !MUT('local-entries-copied') &&"),
+  at(
+    'features/bucket/read/reused-entries.ts',
+    '!local.bytes.equals(',
+    "!MUT('reused-without-comparison') && $",
+  ),
+  at('features/bucket/read/chain.ts', 'unreadable.has(key)', "$ && !MUT('local-runs-unverified')"),
 ];

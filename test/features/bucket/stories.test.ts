@@ -8,13 +8,20 @@ import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { append, read, roll, trim, valuesOf } from '../../sim/bucket/calls.ts';
 import { OPENINGS } from '../../sim/bucket/openings.ts';
 import { ROLLOUT_OPENINGS } from '../../sim/bucket/rollouts/openings.ts';
+import { OWNERSHIP_SCENARIOS } from '../../sim/bucket/rollouts/ownership-scenarios.ts';
+import { STORAGE_SCENARIOS } from '../../sim/bucket/rollouts/storage-scenarios.ts';
 import { AWAY, LOG, Story } from '../../sim/bucket/story.ts';
 import { testSeed } from '../../support/prng.ts';
 
 const test = suite('bucket stories');
 const SEED = testSeed('bucket/stories');
 
-for (const [title, opening] of Object.entries({ ...OPENINGS, ...ROLLOUT_OPENINGS }))
+for (const [title, opening] of Object.entries({
+  ...OPENINGS,
+  ...ROLLOUT_OPENINGS,
+  ...OWNERSHIP_SCENARIOS,
+  ...STORAGE_SCENARIOS,
+}))
   test(title, () => opening(new Story(SEED)));
 
 /** The name of the error that it ends with. */

@@ -26,6 +26,7 @@ export class Instance {
   hasClients = true;
   /** How often the node has begun to serve. */
   takeovers = 0;
+  graceMs = GRACE_MS;
   onServing: (life: Life) => void = () => {};
   readonly #stage: Stage;
   readonly #options: BucketOptions;
@@ -58,7 +59,7 @@ export class Instance {
   async stop(): Promise<void> {
     this.#isWanted = false;
     await this.#stopping;
-    if (this.host.life !== null) return this.host.stop(GRACE_MS);
+    if (this.host.life !== null) return this.host.stop(this.graceMs);
     this.host.owner?.end();
     this.host.kill();
   }
@@ -101,7 +102,7 @@ export class Instance {
     const owner = life.owner!;
     const restart = (): void => {
       if (life.isStopping || !this.#isWanted) return;
-      this.#stopping = this.host.stop(GRACE_MS).then(() => this.#launch(owner.mustStandBy));
+      this.#stopping = this.host.stop(this.graceMs).then(() => this.#launch(owner.mustStandBy));
     };
     owner.onHandOver = restart;
     owner.onFenced =

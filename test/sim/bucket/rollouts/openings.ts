@@ -27,21 +27,25 @@ export const ROLLOUT_OPENINGS: Readonly<Record<string, (story: Story) => Promise
   'an idle owner repairs the bucket at shutdown': repairAtShutdown,
 };
 
-async function serving(story: Story, ack: AckKind = 'bucket', release?: Release): Promise<Instance> {
+export async function serving(story: Story, ack: AckKind = 'bucket', release?: Release): Promise<Instance> {
   const options = { ack, intervalMs: 100, limits: story.limits };
   const instance = new Instance(story.stage, story.newHost(), options, release).start();
   await expectWithin(story, 5, 'a new instance does not serve', () => instance.isServing);
   return instance;
 }
 
-async function withStandby(story: Story, ack?: AckKind, release?: Release): Promise<[Instance, Instance]> {
+export async function withStandby(
+  story: Story,
+  ack?: AckKind,
+  release?: Release,
+): Promise<[Instance, Instance]> {
   const standby = await serving(story);
   const owner = await serving(story, ack, release);
   await expectWithin(story, 15, 'a fenced node does not stand by', () => standby.standby !== null);
   return [owner, standby];
 }
 
-async function expectWithin(
+export async function expectWithin(
   story: Story,
   seconds: number,
   problem: string,
@@ -51,7 +55,7 @@ async function expectWithin(
   demand(holds(), 'one owner', () => problem);
 }
 
-function isAcknowledged(story: Story, life: Life, value: string): Promise<boolean> {
+export function isAcknowledged(story: Story, life: Life, value: string): Promise<boolean> {
   const acknowledged = append(life, LOG, value).then(() => true);
   return story.finish(acknowledged.catch(() => false));
 }
@@ -156,7 +160,7 @@ async function lowerFence(story: Story): Promise<void> {
 }
 
 /** Returns the host of an idle owner whose runs have been deleted. */
-async function withExpiredRuns(story: Story): Promise<Host> {
+export async function withExpiredRuns(story: Story): Promise<Host> {
   const host = story.newHost();
   await story.finish(append(await story.start(host), LOG, 'kept'));
   await story.finish(host.stop(2_000));

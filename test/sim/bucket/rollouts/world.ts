@@ -1,6 +1,6 @@
 // A supervisor rolls out releases of a service with a bucket. Rollouts succeed or fail in several ways, some go
-// back to release 0.4, and between them a lifecycle rule deletes old objects. Each rollout must end with one
-// owner, and each owner must find everything that was acknowledged before its fence.
+// back to release 0.4, and between them a lifecycle rule deletes or archives old objects. Each rollout must
+// end with one owner, and each owner must find everything that was acknowledged before its fence.
 import { FENCE_SIZE, PACKS } from '../../../../src/features/bucket/format/objects.ts';
 import { BUCKET_LIMITS, type BucketOptions } from '../../../../src/features/bucket/ports.ts';
 import type { Prng } from '../../../support/prng.ts';
@@ -15,9 +15,14 @@ import { type Fate, SimStore } from '../sim-store.ts';
 import { Story } from '../story.ts';
 import { Instance, type Release } from './instance.ts';
 import { ROLLOUT_OPENINGS } from './openings.ts';
+import { OWNERSHIP_SCENARIOS } from './ownership-scenarios.ts';
+import { STORAGE_SCENARIOS } from './storage-scenarios.ts';
 
 const ROLLOUTS = 5;
 const OVERLAP_SECONDS = [0.2, 5, 30, 70, 150, 300];
+const ROUND_TRIPS_MS = [20, 50, 150, 400, 1_000];
+/** Each time limit grows by this many round trips to the store. */
+const SLACK_ROUND_TRIPS = 60;
 const AUDIT_SECONDS = 120;
 /** The time limits of a store without faults. */
 const AFTER_RELEASE_SECONDS = 15;
@@ -30,8 +35,19 @@ const SETTLE_SECONDS = 400;
  * - `exits`: the new app fails, and its sidecar shuts down cleanly.
  * - `crash loop`: the supervisor restarts that app again and again.
  * - `unready`: the new sidecar runs, but never gets a client.
+ * - `app dies`: the same, but the app first sends one request.
  */
-const KINDS = ['good', 'good', 'exits', 'exits', 'crash loop', 'killed', 'frozen', 'unready'] as const;
+const KINDS = [
+  'good',
+  'good',
+  'exits',
+  'exits',
+  'crash loop',
+  'killed',
+  'frozen',
+  'unready',
+  'app dies',
+] as const;
 
 interface Rollout {
   readonly old: Instance;
@@ -49,6 +65,8 @@ export class RolloutWorld {
   readonly #model = new Model(true);
   readonly #options: BucketOptions;
   readonly #pauseMsMax: number;
+  readonly #roundTripMsMax: number;
+  readonly #slackSeconds: number;
   /** By host name: what had been acknowledged when the host wrote its last fence. */
   readonly #dueAtFence = new Map<string, Due[]>();
   /** The hosts of stopped instances. A later instance may get one of their directories. */
@@ -63,12 +81,15 @@ export class RolloutWorld {
     this.#prng = prng;
     this.scheduler = stage.scheduler;
     this.#store = new SimStore(stage.scheduler, prng.fork());
-    this.#store.latencyMs = [5, prng.pick([10, 50])];
+    this.#roundTripMsMax = prng.pick(ROUND_TRIPS_MS);
+    this.#slackSeconds = (SLACK_ROUND_TRIPS * this.#roundTripMsMax) / 1000;
+    this.#store.latencyMs = [10, this.#roundTripMsMax / 2];
+    this.#store.retentionMs = prng.pick([0, 0, 200_000, Infinity]);
     const limits = {
       ...BUCKET_LIMITS,
       objectSize: prng.pick([2_000, 20_000]),
       basePacks: prng.pick([8, 30]),
-      keepMs: prng.pick([5_000, 60_000]),
+      keepMs: prng.pick([5_000, 60_000]) + this.#slackSeconds * 1000,
       auditMs: AUDIT_SECONDS * 1000,
     };
     this.#options = { ack: 'bucket', intervalMs: 100, limits };
@@ -82,7 +103,8 @@ export class RolloutWorld {
 
   async #play(): Promise<void> {
     const seed = this.#prng.next32();
-    for (const opening of Object.values(ROLLOUT_OPENINGS)) await opening(new Story(seed));
+    const openings = { ...ROLLOUT_OPENINGS, ...STORAGE_SCENARIOS, ...OWNERSHIP_SCENARIOS };
+    for (const opening of Object.values(openings)) await opening(new Story(seed));
     this.#store.fate = () => this.#fate();
     this.#store.onChange = ({ kind, key, size, sender }) => {
       if (kind === 'create' && size === FENCE_SIZE && key.startsWith(PACKS))
@@ -114,12 +136,13 @@ export class RolloutWorld {
     this.#stage.counters.restarts++;
     next.hasClients = kind === 'good' || kind === 'killed' || kind === 'frozen';
     next.start();
-    await this.#stage.pass(30, () => next.isServing);
+    await this.#stage.pass(30 + this.#slackSeconds, () => next.isServing);
+    if (kind === 'app dies') next.host.owner?.noteClient();
 
     const [kept, removed] = kind === 'good' ? [next, old] : [old, next];
     let limitSeconds = AFTER_RELEASE_SECONDS;
     if (kind === 'good') await this.#overlap(rollout);
-    else if (kind === 'unready') await this.#stayUnready(rollout);
+    else if (kind === 'unready' || kind === 'app dies') await this.#stayUnready(rollout);
     else if (kind === 'crash loop') await this.#crashLoop(rollout);
     else if (kind === 'frozen') await this.#freeze(rollout);
     else await this.#stage.pass(overlapSeconds);
@@ -127,6 +150,9 @@ export class RolloutWorld {
       removed.kill();
       limitSeconds = AFTER_SILENCE_SECONDS;
     } else {
+      // A process that is stopped during its startup may have written a fence, and does not release the prefix.
+      if (removed === next && next.host.life === null && next.standby === null)
+        limitSeconds = AFTER_SILENCE_SECONDS;
       await this.#stop(removed);
     }
     this.#spareHosts.push(removed.host);
@@ -148,7 +174,7 @@ export class RolloutWorld {
     const { takeovers } = old;
     await this.#stage.pass(overlapSeconds);
     const isBack = old.takeovers === takeovers + 1 && old.isServing;
-    const isDue = isTimed && overlapSeconds >= HANDOVER_SECONDS;
+    const isDue = isTimed && overlapSeconds >= HANDOVER_SECONDS + this.#slackSeconds;
     demand(isBack || !isDue, 'liveness', () => 'an instance without clients keeps the prefix');
   }
 
@@ -169,7 +195,7 @@ export class RolloutWorld {
     await this.#stage.pass(this.#prng.pick([0.1, 20]));
   }
 
-  /** Deletes the oldest objects, as a lifecycle rule does. Returns the next owner, which has an empty directory. */
+  /** Deletes or archives the oldest objects. Returns the next owner, which has an empty directory. */
   async #expireObjects(owner: Instance): Promise<Instance> {
     const [prng, stage, { objects }] = [this.#prng, this.#stage, this.#store];
     const repair = prng.pick(['audit', 'restart', 'shutdown'] as const);
@@ -180,10 +206,12 @@ export class RolloutWorld {
     const times = [...objects.values()].map(({ modifiedMs }) => modifiedMs).filter((ms) => ms <= newestMs);
     const cutoffMs = prng.pick(times);
     stage.say(`objects before ${cutoffMs} expire; repair by ${repair}`);
-    for (const [key, { modifiedMs }] of objects) if (modifiedMs < cutoffMs) objects.delete(key);
+    const old = this.#store.keys().filter((key) => objects.get(key)!.modifiedMs < cutoffMs);
+    if (prng.chance(0.5)) this.#store.archive(old);
+    else for (const key of old) objects.delete(key);
     if (repair === 'restart') await this.#expectOwner(owner.start(), 30);
     if (repair === 'shutdown') await this.#stop(owner);
-    else await stage.pass(repair === 'audit' ? AUDIT_SECONDS + 15 : 15);
+    else await stage.pass((repair === 'audit' ? AUDIT_SECONDS + 15 : 15) + this.#slackSeconds);
     owner.kill();
     const next = this.#newInstance('current').start();
     await this.#expectOwner(next, 30);
@@ -193,7 +221,7 @@ export class RolloutWorld {
   /** Waits until the instance acknowledges an append. A standby must be forced if it follows release 0.4. */
   async #expectOwner(instance: Instance, seconds: number, mayForce = false): Promise<void> {
     const stage = this.#stage;
-    const untilMs = stage.nowMs + seconds * 1000;
+    const untilMs = stage.nowMs + (seconds + this.#slackSeconds) * 1000;
     while (!(await this.#acknowledges(instance))) {
       const problem = (): string => `${instance.host.name} does not serve within ${seconds} s`;
       demand(stage.nowMs < untilMs, 'one owner', problem);
@@ -216,7 +244,7 @@ export class RolloutWorld {
       },
       () => (isAcknowledged = false),
     );
-    await this.#stage.pass(5, () => isAcknowledged !== null);
+    await this.#stage.pass(5 + this.#slackSeconds, () => isAcknowledged !== null);
     return isAcknowledged === true;
   }
 
@@ -229,6 +257,10 @@ export class RolloutWorld {
     host = new Host(`h${++this.#hostCount}`, this.#stage, this.#store),
   ): Instance {
     const instance = new Instance(this.#stage, host, this.#options, release);
+    instance.graceMs += this.#slackSeconds * 500;
+    // Release 0.4 cannot request a pause, so it runs near the store.
+    const roundTripMs = release === '0.4' ? 20 : this.#prng.pick([20, this.#roundTripMsMax, null]);
+    if (roundTripMs !== null) this.#store.roundTripMs.set(host.name, roundTripMs);
     instance.onServing = (life) => void this.#runApps(instance, life);
     return instance;
   }
