@@ -159,4 +159,13 @@ test('a node refuses no connection while it becomes a standby and takes over aga
   assert.equal([...refused], []);
 });
 
+test('an owner that cannot finish a repair exits with code 1', async () => {
+  const owner = await bucket.serve([...FLAGS, '--shutdown-grace', '3s']);
+  await post(owner, 'default', 'only on this disk');
+  mock.objects.delete(mock.keysUnder('shop/packs/')[1]!);
+  mock.fault = ({ method, key }) => (method === 'PUT' && key.includes('/runs/') ? 'hang' : undefined);
+  assert.is(await owner.end(), 1);
+  assert.match(owner.output.stderr, 'bucket not repaired');
+});
+
 test.run();
