@@ -3,7 +3,7 @@
 // bucket holds, the memory during an outage, and the downtime of a rolling deploy. It reads /proc, so it needs
 // Linux, and the stores of .ci/long.
 //
-//   node bench/bucket.mjs [--quick] [--case latency,rate,disk,idle,restore,away,deploy]
+//   node bench/bucket.mjs [--quick] [--case latency,rate,disk,idle,restore,away,deploy,takeover]
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { createRequire } from 'node:module';
@@ -15,7 +15,7 @@ import { here, PRODUCE, product, residentMiB } from './processes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
-const CASES = { latency, rate, disk, idle, restore, away, deploy };
+const CASES = { latency, rate, disk, idle, restore, away, deploy, takeover };
 const WRITE_MS = 100;
 const MIB = 1024 * 1024;
 const DOWNLOADS_AT_ONCE = 6;
@@ -195,6 +195,29 @@ async function deploy() {
   console.log(`a rolling deploy with ${mebibytes} MiB: ${describe(good)}`);
   console.log(`a failed rollout with ${mebibytes} MiB: ${describe(failed)}`);
   await next.end();
+}
+
+/** Measures a deploy beside a busy owner, and a rollout whose app sends one request and dies. */
+async function takeover() {
+  proxy.writeMs = 150;
+  const old = await start('bucket');
+  const clients = Array.from({ length: 4 }, startAppending);
+  await Promise.all(clients.map((client) => client.acknowledgedBy(old)));
+  const startedMs = performance.now();
+  const next = await start('bucket', { url: old.url });
+  const readyMs = performance.now();
+  console.log(
+    `a new owner after ${rounded((readyMs - startedMs) / 1000)} s, including its startup (aim: 15 s)`,
+  );
+  await (await fetch(`http://${next.address}/v1/logs`)).arrayBuffer();
+  await clients[0].acknowledgedBy(old);
+  console.log(
+    `a failed rollout healed after ${rounded((performance.now() - readyMs) / 1000)} s (aim: 120 s)`,
+  );
+  for (const client of clients) client.stop();
+  await next.end();
+  await old.end();
+  proxy.writeMs = WRITE_MS;
 }
 
 /** Sends one append at a time to each node, without retries. `acknowledgedBy` adds a node if it is new. */
