@@ -102,7 +102,7 @@ async function limitedPauses(story: Story): Promise<void> {
   const isLimited = pauses.every(
     ({ atMs, ms }, i) => atMs < expiryMs && atMs + 3 * ms <= (pauses[i + 1]?.atMs ?? Infinity),
   );
-  demand(pauses.length > 1 && isLimited, 'liveness', () => `the pauses were ${JSON.stringify(pauses)}`);
+  demand(pauses.length > 1 && isLimited, 'limited pauses', () => `the pauses were ${JSON.stringify(pauses)}`);
 }
 
 async function diskOwner(story: Story): Promise<void> {

@@ -95,10 +95,10 @@ async function retention(story: Story): Promise<void> {
   const life = await story.start(host);
   await story.finish(append(life, LOG, 'third'));
   await story.finish(host.stop(5_000));
-  demand(!expired.some((key) => store.objects.has(key)), 'liveness', () => 'deletable packs remain');
+  demand(!expired.some((key) => store.objects.has(key)), 'cleanup', () => 'deletable packs remain');
   const { undeletedObjects, requests } = life.owner!.status;
   const problem = (): string => `${requests.delete} requests, ${undeletedObjects} objects reported`;
-  demand(undeletedObjects >= 12_000 && requests.delete < 1_000, 'liveness', problem);
+  demand(undeletedObjects >= 12_000 && requests.delete < 1_000, 'cleanup', problem);
   await expectValues(story, ['first', 'second', 'third']);
 }
 
