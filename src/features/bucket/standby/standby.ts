@@ -83,19 +83,20 @@ export class Standby {
         this.blockedReason = null;
         return null;
       }
+      const startedMs = this.#parts.ports.clock.monotonicMs();
       const reason = await this.#poll();
       if (reason !== null) {
         this.#parts.ports.logEvent('info', 'standby takes over', { reason, afterPack: this.pack });
         return this.pack;
       }
-      await this.pause();
+      await this.pause(this.#parts.ports.clock.monotonicMs() - startedMs);
     }
   }
 
-  /** Waits for one poll interval. Rejects with EndedError. */
-  async pause(): Promise<void> {
+  /** Waits for the rest of a poll interval. Rejects with EndedError. */
+  async pause(elapsedMs = 0): Promise<void> {
     this.#parts.traffic.throwIfEnded();
-    await this.#alarm.sleep(this.#parts.pollMs);
+    await this.#alarm.sleep(Math.max(0, this.#parts.pollMs - elapsedMs));
     this.#parts.traffic.throwIfEnded();
   }
 
