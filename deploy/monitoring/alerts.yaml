@@ -396,13 +396,22 @@ groups:
             Writes may be refused everywhere. If the owner no longer runs, delete standby.json in this node's
             data directory to force a takeover.
 
+      - alert: SidelogBucketDeletionFailing
+        expr: sidelog_bucket_undeleted_objects > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot delete old objects from its bucket"
+          description: >-
+            Writes continue, and the bucket grows. The log line "old objects not deleted" has the reason.
+            Check the permission to delete, and the bucket's retention policy.
       - alert: SidelogBucketObjectsMissing
         expr: >-
           sidelog_bucket_missing_objects > 0
           or (sidelog_bucket_repairs_total > 0 unless sidelog_bucket_repairs_total == sidelog_bucket_repairs_total offset 30m)
         labels: { severity: critical }
         annotations:
-          summary: "Something has deleted objects from the bucket of {{ $labels.instance }}"
+          summary: "Something has deleted or archived objects in the bucket of {{ $labels.instance }}"
           description: >-
             Writes continue, and the node uploads its logs again. Keep its disk until it logs "bucket repaired".
             Exclude the prefix from lifecycle rules.

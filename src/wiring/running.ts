@@ -225,21 +225,11 @@ export class RunningSidecar implements Sidecar {
         tls,
       ),
     );
-    if (parts.bucket !== null) this.#reportFirstClient(parts.bucket);
     this.#httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     this.listener = this.#createListener();
     access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
     if (tls !== null) tls.onChange = (renewed) => this.#tlsRenewed(renewed);
-  }
-
-  #reportFirstClient({ owner }: SidecarBucket): void {
-    const onRequest = (request: IncomingMessage): void => {
-      if (!isClientRequest(request)) return;
-      owner.noteClient();
-      this.#http.off('request', onRequest);
-    };
-    this.#http.on('request', onRequest);
   }
 
   async #loadLive(ports: ApiPorts): Promise<Live> {
@@ -253,9 +243,11 @@ export class RunningSidecar implements Sidecar {
 
   #createListener(): Listener {
     const parts = this.#parts;
-    const { settings, logger, access, turn, config, service } = parts;
+    const { settings, logger, access, turn, config } = parts;
     const requestLog = new RequestLog(logger);
     const waitingReads = { count: 0, max: settings.maxWaitingReads };
+    const interfaces = { http: this.#http, isClientRequest, service: parts.service, waitingReads };
+    const service = parts.bucket?.watchClients(interfaces) ?? parts.service;
     return new Listener(
       {
         address: settings.listen,
@@ -270,7 +262,6 @@ export class RunningSidecar implements Sidecar {
         monotonicMs,
         http: this.#http,
         createSession: (host, transport, refuse, sinceMs) => {
-          parts.bucket?.owner.noteClient();
           const { identity, ...rules } = access.enter(host, transport);
           const limits: SessionConfig = {
             ...sessionConfig(settings, config, transport, refuse || this.#refusal),

@@ -103,6 +103,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_bucket_lag: '0x55 0+60x5' }, 'BucketBehind'],
   [{ sidelog_bucket_fenced: '0x45 1x15' }, 'BucketFenced'],
   [{ sidelog_bucket_standby_blocked: '0x55 1x5' }, 'BucketStandbyBlocked'],
+  [{ sidelog_bucket_undeleted: '0x20 3x40' }, 'BucketDeletionFailing'],
+  [{ sidelog_bucket_undeleted: '0x50 3x10' }],
   [{ sidelog_bucket_missing: '0x59 3' }, 'BucketObjectsMissing'],
   [{ sidelog_bucket_repairs: '0x50 1x10' }, 'BucketObjectsMissing'],
   [{ sidelog_bucket_repairs: '0x10 1x50' }],
