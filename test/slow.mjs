@@ -114,6 +114,7 @@ export const LONG = [
   'test/features/bucket/chart',
   'test/features/bucket/conformance',
   'test/features/bucket/proof',
+  'test/features/bucket/returning',
   'test/features/bucket/rollouts',
   'test/catalog/random-worlds',
   'test/cli/buffer',
