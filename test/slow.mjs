@@ -55,6 +55,7 @@ export const SLOW = [
   'test/features/forwards/http/spool',
   'test/features/forwards/operating',
   'test/features/groups/cluster',
+  'test/features/key-index/append-id',
   'test/features/push/serve',
   'test/features/groups/processes',
   'test/hostile/flood',
@@ -100,6 +101,7 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/memory/responses',
   'test/apps/bucket-service',
   'test/apps/edge-hub',
   'test/apps/event-sourcing',
