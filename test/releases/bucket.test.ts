@@ -57,6 +57,7 @@ testWithBuckets(
     const old = await serveBucket(release);
     await post(old, 'default', 'before');
     await old.end();
+    const earlier = store.keysUnder('shop/releases/');
     const standby = await serveBucket(current);
     const owner = await serveBucket(current);
     await post(owner, 'default', 'upgraded');
@@ -64,7 +65,7 @@ testWithBuckets(
     await until(() => standby.output.stderr.includes('"standing by"'));
     await standby.end();
     await owner.end();
-    assert.is(store.keysUnder('shop/releases/').length, 1);
+    assert.is(store.keysUnder('shop/releases/').filter((key) => !earlier.includes(key)).length, 1);
 
     const rolledBack = await serveBucket(release, standby.dataDir);
     await post(rolledBack, 'default', 'rolled back');

@@ -5,12 +5,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, exitOf, serve, skipUnless, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
-import { hasModules, hasVersion3 } from './release.ts';
+import { hasModules, hasVersion3, hasVersion4 } from './release.ts';
 
 /** Those that need no hooks into the server. */
 const PROFILES = ['core', 'idempotence', 'conditional', 'streaming', 'http'];
 const MODULE_PROFILES = ['origin', 'groups'];
 const VERSION_3_PROFILES = ['jobs', 'schedules', 'idempotency'];
+const VERSION_4_PROFILES = ['keys', 'cron', 'outcomes', 'schedule-ids'];
 
 /**
  * Cases of 2b9cc06 that ca5bf8f contradicts, each with the one reason it may fail for. The later release
@@ -41,6 +42,7 @@ async function passesSuiteOf(release) {
     ...PROFILES,
     ...(hasModules(release) ? MODULE_PROFILES : []),
     ...(hasVersion3(release) ? VERSION_3_PROFILES : []),
+    ...(hasVersion4(release) ? VERSION_4_PROFILES : []),
   ];
   const { address } = await serve();
   const report = join(temporaryFolder(), 'report.json');

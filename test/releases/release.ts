@@ -2,7 +2,12 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { ACTIVE_VERSION_MAX, JOBS_VERSION, MODULES_VERSION } from '../../src/node/active-version.ts';
+import {
+  ACTIVE_VERSION_MAX,
+  JOBS_VERSION,
+  MODULES_VERSION,
+  OUTCOMES_VERSION,
+} from '../../src/node/active-version.ts';
 import * as clients from '../support/clients.ts';
 import { BUILT, run, skipUnless, until } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
@@ -46,6 +51,9 @@ export const hasModules = ({ activeVersion }) => activeVersion >= MODULES_VERSIO
 
 /** Active version 3 came with schedules, idempotency keys, SQS, buckets, and the Python and Go libraries. */
 export const hasVersion3 = ({ activeVersion }) => activeVersion >= JOBS_VERSION;
+
+/** The release has crons, job outcomes and the key index. */
+export const hasVersion4 = ({ activeVersion }) => activeVersion >= OUTCOMES_VERSION;
 
 /** True if `cluster upgrade` has a version to raise for data of this release. */
 export const needsUpgrade = ({ activeVersion }) => activeVersion < ACTIVE_VERSION_MAX;

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import { checkRules } from '../http/sqs/rules.ts';
 import { endAll, freeAddress, type Server, serve, temporaryFolder } from '../support/sidecar.ts';
-import { current, hasVersion3, needsUpgrade, testEachRelease } from './release.ts';
+import { current, hasVersion3, hasVersion4, testEachRelease } from './release.ts';
 
 const test = suite('releases: SQS');
 
@@ -31,7 +31,7 @@ testEachRelease(
       killAndRestart: () => replaceServer('SIGKILL'),
     });
   },
-  (release) => hasVersion3(release) && needsUpgrade(release),
+  (release) => hasVersion3(release) && !hasVersion4(release),
 );
 
 test.run();

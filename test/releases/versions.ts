@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { run } from '../support/sidecar.ts';
-import { current, hasModules, hasVersion3, withClient } from './release.ts';
+import { current, hasModules, hasVersion3, hasVersion4, withClient } from './release.ts';
 
 export async function activeVersionAt(address) {
   return (await (await fetch(`http://${address}/status`)).json()).activeVersion;
@@ -18,6 +18,8 @@ export function upgrade(address, ...more) {
 export async function checkNotUpgraded(release, address, log, options) {
   if (!hasModules(release)) return checkRefused(address, log, options);
   assert.is(await activeVersionAt(address), release.activeVersion);
+  // No request needs version 5 yet: it only changes what groups and crons store.
+  if (hasVersion4(release)) return;
   const useNextVersion = (client) =>
     hasVersion3(release) ? client.cron.list(log) : client.senders.list(log);
   const error = await withClient(current, address, (client) => useNextVersion(client).catch((why) => why));
