@@ -12,6 +12,7 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/judges.sh
 source .ci/judges-libraries.sh
+source .ci/judges-test-runners.sh
 source .ci/judges-codegen.sh
 source .ci/judges-web-servers.sh
 

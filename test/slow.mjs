@@ -26,6 +26,7 @@ export const SLOW = [
   'test/cli/terminal',
   'test/client/direct',
   'test/client/failover',
+  'test/client/job-waits',
   'test/clients/go',
   'test/clients/python',
   'test/clients/rust',
@@ -102,6 +103,8 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/client/fake-timers',
+  'test/releases/budget',
   'test/memory/responses',
   'test/apps/bucket-service',
   'test/apps/edge-hub',
