@@ -50,7 +50,7 @@ async function check(): Promise<void> {
   const probe = (path: string): Promise<string> =>
     exchange(target, `GET ${path} HTTP/1.1\r\nHost: ${server.host}\r\nConnection: close\r\n\r\n`);
   if ((await probe('/readyz')).split(' ', 2)[1] === '200') return;
-  if (flags.length > 0 && /^Sidelog-Standby: true/m.test(await probe('/livez'))) return;
+  if (flags.length > 0 && /^Sidelog-Standby:/m.test(await probe('/livez'))) return;
   throw new Error(`${server.host} is not ready; see: sidelog status`);
 }
 
