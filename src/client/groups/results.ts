@@ -31,11 +31,6 @@ export function resultOfBody(contentType: string | undefined, body: Buffer): unk
   return new EncodedResult(encodeValue(text !== null && body.equals(Buffer.from(text)) ? text : body));
 }
 
-/** Returns the value with which a handler reports that its job is done but has no usable result. */
-export function resultThatIsMissing(reason: string): unknown {
-  return new EncodedResult(missingResult(reason));
-}
-
 /**
  * Wraps a job's result so that each BigInt in it is stored as a JSON integer: `return exactJson(row)`.
  * `describeJob` and `waitForJob` return such an integer as a number unless that would change its digits.

@@ -228,7 +228,7 @@ export class Push {
   #logFailures(fields: LogFields): void {
     const { log, group } = this.#settings;
     const effect = 'writes continue; a job becomes a dead letter after its last attempt';
-    const remedy = "check the application's log and the push's url";
+    const remedy = `check the application's log and the push's url; "sidelog job show" has the response`;
     this.#ports.logEvent('warn', 'pushed job failed', { log, group, ...fields, effect, remedy });
   }
 

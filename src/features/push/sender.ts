@@ -145,7 +145,7 @@ export class Sender {
     // A request that was aborted by a shutdown or a cancellation is not a failure of the application.
     const isAborted = job.signal.aborted && job.signal.reason.code !== LocalCode.TIMED_OUT;
     if (action !== 'snooze' && !isAborted)
-      this.#events.failed({ offset, attempt: job.attempt, reason: message });
+      this.#events.failed({ offset, attempt: job.attempt, reason: summary });
     return error;
   }
 }

@@ -79,7 +79,7 @@ test('a connection is not reused after a 5xx, and the log summarizes the failure
   await server.end();
   assert.is(sockets.size, 30);
   const lines = eventsOf(server, 'pushed job failed');
-  assert.is(lines[0].reason, 'the endpoint responded with 500: no database');
+  assert.is(lines[0].reason, 'the endpoint responded with 500');
   assert.equal([lines.length <= 3, lines.reduce((sum, { failures }) => sum + failures, 0)], [true, 30]);
 });
 
