@@ -18,7 +18,8 @@ import { shortened } from '../../wire/shortened.ts';
 /** The records of a source that are waiting to be dead-lettered, according to its committed state. */
 export interface Dying {
   /**
-   * Distinguishes this forward or group from an earlier one with the same name. Must not contain the log_uid.
+   * Distinguishes this forward or group from an earlier one with the same name. It must change with a restore,
+   * which reuses numbers and offsets. After a change, a write whose outcome was unknown is repeated.
    */
   readonly series: string;
   /** The number of the first dying record. Records are numbered from 0, without gaps. */
