@@ -11,7 +11,7 @@ const test = suite('cli/package');
 test.after(endAll);
 
 const NAMES = [
-  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'JobError', 'LocalCode', 'NONE', 'Producer',
+  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'LocalCode', 'NONE', 'Producer',
   'RawProducer', 'serve', 'SidelogError', 'Subscription',
 ];
 

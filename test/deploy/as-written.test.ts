@@ -41,9 +41,9 @@ test('HTTP is served under the names of the certificate and of --advertise, and 
 
 test("the image's health check needs no right, and finds the server by its own settings", async () => {
   const line = /^HEALTHCHECK .* CMD (.*)$/m.exec(readFileSync('deploy/docker/Dockerfile', 'utf8'))![1]!;
-  assert.equal(JSON.parse(line), ['sidelog-health']);
+  assert.equal(JSON.parse(line), ['sidelog-health', '--or-standby']);
   const program = [process.execPath, 'dist/health.cjs'];
-  const check = async (env: Record<string, string>) => (await run([], { env, program })).code;
+  const check = async (env: Record<string, string>) => (await run(['--or-standby'], { env, program })).code;
   const cwd = temporaryFolder();
   await run(['certs', 'init'], { cwd });
   writeFileSync(join(cwd, 'policy'), 'p, root, *, admin\n');
