@@ -484,7 +484,8 @@ export class RunningSidecar implements Sidecar {
 
   get #notReady(): string | null {
     const { lost } = this.#parts.watch;
-    if (this.#stopping) return 'shutting down';
+    if (this.#stopping)
+      return this.bucket?.standbyState?.isStandby ? 'it is becoming a standby' : 'shutting down';
     return lost === ''
       ? (this.node.cluster?.notReady ?? this.bucket?.notReady ?? this.startingReason)
       : `the data directory is lost: ${lost}`;
