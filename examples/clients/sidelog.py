@@ -640,7 +640,10 @@ class Terms(NamedTuple):
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
         payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
         if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
-            raise refusal(Code.UNSUPPORTED_FEATURE, "the server is too old for this request: upgrade it")
+            missing = int(request.needs) & ~self.features
+            names = ", ".join(name.lower() for name, bit in Feature.__members__.items() if bit & missing)
+            message = f"the server is too old for this request: upgrade it (missing features: {names})"
+            raise refusal(Code.UNSUPPORTED_FEATURE, message)
         if len(payload) + 8 > self.max_frame:
             raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")
         return payload
@@ -783,6 +786,10 @@ class Router:
     def expected_cluster(self) -> bytes:
         return ANY_CLUSTER if self._accepts_new_cluster else self.cluster
 
+    def accept_new_cluster(self) -> None:
+        """Lets the next connection go to any cluster. Requests with a pin still fail there."""
+        self._accepts_new_cluster = True
+
     def candidates(self, skip_current: bool) -> list[tuple[int, Address]]:
         """Returns the addresses with their indexes, in the order in which to try them."""
         first, count = self.turn + skip_current, len(self.addresses)
@@ -823,7 +830,7 @@ class Router:
             if error.code != Code.WRONG_CLUSTER or error.outcome_unknown:
                 raise
         if self.cluster == known:  # otherwise another call has already connected to the new cluster
-            self._accepts_new_cluster = True
+            self.accept_new_cluster()
         return (yield from start())
 
 
@@ -1464,7 +1471,7 @@ class KnownLogs:
 
 
 def advise_forget(error: Error) -> None:
-    if error.code == Code.LOG_CHANGED:
+    if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
         error.args = (f"{error}; call client.forget(log) to use the offsets and ids of the new log",)
 
 
@@ -3983,6 +3990,7 @@ class ReadHistory:
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
         self._known.forget(log)
+        self._router.accept_new_cluster()  # a restore also changes the cluster's id
 
     def pin_for(self, log: str) -> bytes:
         cluster, pin = self._pins.get(log, (None, NO_EXT))
@@ -4506,7 +4514,7 @@ class AsyncClient:
         schedule: str | Duration,
         value: Value = None,
         *,
-        zone: str = "UTC",
+        zone: str = "",  # the expression's CRON_TZ, or UTC
         skip_while: str = "",
         key: Text | None = None,
         headers: Headers = (),
@@ -5253,7 +5261,7 @@ class Client:
         schedule: str | Duration,
         value: Value = None,
         *,
-        zone: str = "UTC",
+        zone: str = "",  # the expression's CRON_TZ, or UTC
         skip_while: str = "",
         key: Text | None = None,
         headers: Headers = (),

@@ -392,7 +392,7 @@ class Client:
         schedule: str | Duration,
         value: Value = None,
         *,
-        zone: str = "UTC",
+        zone: str = "",  # the expression's CRON_TZ, or UTC
         skip_while: str = "",
         key: Text | None = None,
         headers: Headers = (),

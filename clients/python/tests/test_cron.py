@@ -38,3 +38,8 @@ async def test_an_interval_appends_records(log):
         record = await client.consume(log, follow=True).__anext__()
         assert (record.value, dict(record.headers)["sidelog-cron"]) == (b"now", b"tick")
         assert await client.delete_cron(log, "tick")
+
+
+def test_the_default_zone_is_that_of_the_expression_or_utc(client, log):
+    assert client.set_cron(log, "pasted", "CRON_TZ=Europe/Berlin 0 9 * * *").zone == "Europe/Berlin"
+    assert client.set_cron(log, "plain", "0 9 * * *").zone == "UTC"

@@ -69,3 +69,24 @@ def test_a_request_of_the_previous_library_is_recognized(client, log, headers, m
         patch.setattr("sidelog._core.append.untraced_fingerprint", lambda *_: sidelog.NO_EXT)
         client.append(log, '["th\\u00e9"]', headers=headers, idempotency_key="k")
     assert client.append(log, ["thé"], headers=headers, idempotency_key="k").duplicate
+
+
+def test_forget_accepts_a_server_whose_data_was_replaced(server, tmp_path):
+    own = type(server)(tmp_path)
+    own.start()
+    try:
+        with sidelog.connect(own.address) as client:
+            client.append("default", "job")
+            own.kill()
+            (tmp_path / "data").rename(tmp_path / "old")
+            own.start()
+            with sidelog.connect(own.address) as other:
+                other.ensure_group("default", "g")
+                other.cancel_job("default", "g", other.append("default", "another job").offset)
+            with pytest.raises(sidelog.Refused, match="WRONG_CLUSTER") as refusal:
+                client.describe_job("default", "g", 0)
+            client.forget("default")
+            assert client.describe_job("default", "g", 0).outcome == "canceled"
+            assert "client.forget" in str(refusal.value)
+    finally:
+        own.kill()

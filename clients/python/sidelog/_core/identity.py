@@ -46,7 +46,7 @@ class KnownLogs:
 
 
 def advise_forget(error: Error) -> None:
-    if error.code == Code.LOG_CHANGED:
+    if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
         error.args = (f"{error}; call client.forget(log) to use the offsets and ids of the new log",)
 
 

@@ -31,7 +31,10 @@ class Terms(NamedTuple):
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
         payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
         if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
-            raise refusal(Code.UNSUPPORTED_FEATURE, "the server is too old for this request: upgrade it")
+            missing = int(request.needs) & ~self.features
+            names = ", ".join(name.lower() for name, bit in Feature.__members__.items() if bit & missing)
+            message = f"the server is too old for this request: upgrade it (missing features: {names})"
+            raise refusal(Code.UNSUPPORTED_FEATURE, message)
         if len(payload) + 8 > self.max_frame:
             raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")
         return payload

@@ -31,6 +31,7 @@ class ReadHistory:
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
         self._known.forget(log)
+        self._router.accept_new_cluster()  # a restore also changes the cluster's id
 
     def pin_for(self, log: str) -> bytes:
         cluster, pin = self._pins.get(log, (None, NO_EXT))

@@ -32,6 +32,10 @@ class Router:
     def expected_cluster(self) -> bytes:
         return ANY_CLUSTER if self._accepts_new_cluster else self.cluster
 
+    def accept_new_cluster(self) -> None:
+        """Lets the next connection go to any cluster. Requests with a pin still fail there."""
+        self._accepts_new_cluster = True
+
     def candidates(self, skip_current: bool) -> list[tuple[int, Address]]:
         """Returns the addresses with their indexes, in the order in which to try them."""
         first, count = self.turn + skip_current, len(self.addresses)
@@ -72,7 +76,7 @@ class Router:
             if error.code != Code.WRONG_CLUSTER or error.outcome_unknown:
                 raise
         if self.cluster == known:  # otherwise another call has already connected to the new cluster
-            self._accepts_new_cluster = True
+            self.accept_new_cluster()
         return (yield from start())
 
 
