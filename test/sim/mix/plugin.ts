@@ -1,11 +1,9 @@
 // The changes to the sources that the combined simulation needs in the simulator's build.
 import { readFileSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { relative } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { type Patch, plant } from '../../planted/plant.ts';
-
-const TIMERS = resolve('test/sim/push/timers.ts');
-const NAMES = 'clearInterval, clearTimeout, performance, setImmediate, setInterval, setTimeout';
+import { redirectTimerImports, withSimulatedGlobals } from '../push/time-plugin.ts';
 
 const ADJUSTABLE_LIMIT: Patch = {
   file: 'src/wire/job-outcomes.ts',
@@ -28,15 +26,13 @@ export function mixPlugin(bugs: readonly Patch[]): Plugin {
   return {
     name: 'mix',
     setup({ onLoad, onResolve }) {
-      onResolve({ filter: /^node:timers\/promises$/ }, ({ importer }) =>
-        /\/src\/(client|features\/push)\//.test(importer) ? { path: TIMERS } : undefined,
-      );
+      redirectTimerImports(onResolve);
       onLoad({ filter: /\/src\/(client\/.*|features\/push\/.*|wire\/job-outcomes)\.ts$/ }, ({ path }) => {
         const errors: { text: string }[] = [];
         const source = readFileSync(path, 'utf8');
         const planted = plant(patches, relative('.', path), source, (text) => errors.push({ text }));
         return {
-          contents: `import { ${NAMES} } from ${JSON.stringify(TIMERS)};${planted}`,
+          contents: withSimulatedGlobals(path, planted),
           loader: 'ts',
           errors,
         };

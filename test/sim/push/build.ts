@@ -5,20 +5,18 @@ import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { PRELUDE, plant } from '../../planted/plant.ts';
 import { pushBugs } from '../../planted/push-bugs.ts';
-
-const TIMERS = resolve('test/sim/push/timers.ts');
-const NAMES = 'clearInterval, clearTimeout, performance, setImmediate, setInterval, setTimeout';
+import { redirectTimerImports, withSimulatedGlobals } from './time-plugin.ts';
 
 const simulated: Plugin = {
   name: 'simulated-time',
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^node:timers\/promises$/ }, () => ({ path: TIMERS }));
+    redirectTimerImports(onResolve);
     onLoad({ filter: /\/src\/(client|features\/push)\/.*\.ts$/ }, ({ path }) => {
       const errors: { text: string }[] = [];
       const source = readFileSync(path, 'utf8');
       const planted = plant(pushBugs, relative('.', path), source, (text) => errors.push({ text }));
       return {
-        contents: `import { ${NAMES} } from ${JSON.stringify(TIMERS)};${planted}`,
+        contents: withSimulatedGlobals(path, planted),
         loader: 'ts',
         errors,
       };

@@ -1,4 +1,4 @@
-// Node's timers and monotonic clock on simulated time. build.ts substitutes them in the client library and in
+// Node's timers and monotonic clock on simulated time. time-plugin.ts substitutes them in the client library and in
 // the push, which use the real ones directly.
 import type { Scheduler } from '../core/scheduler.ts';
 
