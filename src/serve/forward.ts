@@ -12,7 +12,7 @@ import { Reader, readU16, readU32, readU64, Writer } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import type { LeaderHint } from '../wire/errors.ts';
-import { FEATURE_APPEND_ID_CHECK } from '../wire/features.ts';
+import { FEATURES_FORWARDED } from '../wire/features.ts';
 import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { fetchRequest, subscribeRequest } from '../wire/messages.ts';
 import { needsLeader, Op, traitsOf } from '../wire/ops.ts';
@@ -304,7 +304,7 @@ export class Forwarder {
     const task = new ServiceTask(client, op, id, deadlineMs, isRead ? () => {} : null);
     deadlines.add(task);
     const { uid, name } = first.log;
-    const checksAppendId = op === Op.APPEND_IF ? !client.session.lacksFeature?.(FEATURE_APPEND_ID_CHECK) : undefined;
+    const features = FEATURES_FORWARDED.reduce((bits, bit) => (client.session.lacksFeature?.(bit) ? bits : bits | bit), 0);
     while (!task.over) {
       const place = this.#service.find(name, uid);
       const leader = place === null ? null : this.leaderOf(place);
@@ -318,7 +318,7 @@ export class Forwarder {
         return task.error(ErrorCode.NO_LEADER, whyLeaderless(this.#cluster, place));
       }
       try {
-        const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0, checksAppendId } satisfies RequestHead), payload);
+        const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0, features } satisfies RequestHead), payload);
         const askedMs = this.#service.clockMs;
         const asking = leader === null ? null : this.ask(uid, leader.nodeId, question, deadlineMs);
         // A read may wait long at a leader before that one is replaced.

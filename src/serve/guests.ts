@@ -18,7 +18,7 @@ import { Reader, Writer } from '../wire/bytes.ts';
 import { readErrorBody, writeErrorBody } from '../wire/error-body.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
-import { FEATURE_APPEND_ID_CHECK } from '../wire/features.ts';
+import { FEATURES_FORWARDED } from '../wire/features.ts';
 import { Op } from '../wire/ops.ts';
 import { writeError, writeProduceAck } from '../wire/session/answers.ts';
 import { Exchange } from '../wire/session/exchange.ts';
@@ -62,8 +62,8 @@ export interface ChannelHead {
 export interface RequestHead extends Identity {
   readonly log: string;
   readonly term?: number;
-  /** The client has FEATURE_APPEND_ID_CHECK. Releases up to 0.5 neither send nor read this field. */
-  readonly checksAppendId?: boolean;
+  /** The client's bits among FEATURES_FORWARDED. Releases up to 0.5 neither send nor read this field. */
+  readonly features?: number;
 }
 
 /** Asks for one request, or a bundle of them. It is not stamped yet. */
@@ -192,9 +192,10 @@ export class Guests {
     }
   }
 
-  async #request(from: string, op: Op, { log, term = 0, checksAppendId, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+  async #request(from: string, op: Op, { log, term = 0, features = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
     if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
-    const session = new Exchange(this.#service, identity, true, checksAppendId ? 0 : FEATURE_APPEND_ID_CHECK);
+    const lacking = FEATURES_FORWARDED.reduce((bits, bit) => bits | bit) & ~features;
+    const session = new Exchange(this.#service, identity, true, lacking);
     if (op === Op.CLAIM) this.#claims.set(session, from);
     try {
       const { payload: head, data } = await session.ask(op, (w) => w.raw(payload.rest()));

@@ -12,6 +12,7 @@ export const FEATURE_CRON = 64;
 export const FEATURE_SCHEDULE_IDS = 256;
 export const FEATURE_BUDGET = 512;
 export const FEATURE_APPEND_ID_CHECK = 1024;
+export const FEATURE_ATTEMPTS = 2048;
 
 /** All feature bits that this build supports. */
 export const FEATURES_KNOWN =
@@ -25,7 +26,11 @@ export const FEATURES_KNOWN =
   FEATURE_CRON |
   FEATURE_SCHEDULE_IDS |
   FEATURE_BUDGET |
-  FEATURE_APPEND_ID_CHECK;
+  FEATURE_APPEND_ID_CHECK |
+  FEATURE_ATTEMPTS;
+
+/** The bits that change how a log's leader handles a request, so that a node must pass them on with it. */
+export const FEATURES_FORWARDED: readonly number[] = [FEATURE_APPEND_ID_CHECK, FEATURE_ATTEMPTS];
 
 /**
  * The minor protocol version that introduced feature bits. They are ignored for clients of minor version 0.

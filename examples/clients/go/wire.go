@@ -62,7 +62,7 @@ const (
 
 	featureGroups, featureJobs, featureSchedules, featureIdempotency = 2, 4, 8, 16
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
-	featureBudget, featureAppendIDCheck                              = 512, 1024
+	featureBudget, featureAppendIDCheck, featureAttempts             = 512, 1024, 2048
 
 	flagResponse, flagMore = 1, 2
 	tlvLogUID, tlvCritical = 2, 0x8000

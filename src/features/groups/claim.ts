@@ -12,10 +12,11 @@ import type { Waiting } from '../../serve/tasks.ts';
 import { NOT_QUEUED } from '../../serve/tasks.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
-import { FEATURE_JOBS, FEATURE_OUTCOMES } from '../../wire/features.ts';
+import { FEATURE_ATTEMPTS, FEATURE_JOBS, FEATURE_OUTCOMES } from '../../wire/features.ts';
 import type { ClaimRequest, ClaimResponse } from '../../wire/groups.ts';
 import {
   CLAIM_BYTES_MAX,
+  CLAIMED_INTERRUPTED,
   CLAIMED_OVERHEAD_SIZE,
   claimRequest,
   claimResponse,
@@ -127,6 +128,9 @@ abstract class Claim implements Fetching, Waiting {
     const timeoutMs = session.lacksFeature?.(FEATURE_JOBS) ? undefined : answer.timeoutMs;
     const resultSizeMax = session.lacksFeature?.(FEATURE_OUTCOMES) ? undefined : answer.resultSizeMax;
     const { leaseMs, maxAttempts, backlog, records, isAtLimit } = answer;
+    if (session.lacksFeature?.(FEATURE_ATTEMPTS)) {
+      for (const record of records) record.flags &= ~CLAIMED_INTERRUPTED;
+    }
     const sent = { leaseMs, maxAttempts, backlog, records: isWanted ? records : [], timeoutMs, isAtLimit };
     session.reply(this.id, Op.CLAIM, (w) => claimResponse.write(w, { resultSizeMax, ...sent }));
     return isWanted;

@@ -2,6 +2,7 @@
 import { Errand } from '../../serve/client.ts';
 import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { FEATURE_ATTEMPTS } from '../../wire/features.ts';
 import { JobOutcome, type JobResult, missingResult, NO_RESULT, ResultKind } from '../../wire/job-outcomes.ts';
 import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from '../../wire/job-status.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
@@ -73,9 +74,13 @@ async function statusOf(request: Request, led: LedGroup, leader: Leader): Promis
   await replica.modules.confirmed(service.deadline());
   const status = await withResult(request, led, leader, { job, outcome, ...NO_RESULT });
   // The permission is checked last, because the policy may have changed during the reads.
-  if (request.mayRead(replica)) return fitted(request, status);
+  if (request.mayRead(replica)) return forClient(request, status);
   const hasResult = status.outcome === JobOutcome.DONE && led.dispatcher.group.resultsMs > 0;
-  return { ...status, job: { ...status.job, error: '' }, ...(hasResult ? FORBIDDEN_RESULT : NO_RESULT) };
+  return forClient(request, {
+    ...status,
+    job: { ...status.job, error: '' },
+    ...(hasResult ? FORBIDDEN_RESULT : NO_RESULT),
+  });
 }
 
 /** Adds what the results log knows about the job. A result can show that a forgotten job is done. */
@@ -108,6 +113,12 @@ function fitted({ client }: Request, status: JobStatusResponse): JobStatusRespon
   };
 }
 
+/** Adapts the response to the features and the frame limit of the client's connection. */
+function forClient(request: Request, status: JobStatusResponse): JobStatusResponse {
+  const lacksAttempts = request.client.session.lacksFeature?.(FEATURE_ATTEMPTS);
+  return fitted(request, lacksAttempts ? { ...status, completion: undefined } : status);
+}
+
 async function waitElsewhere(request: Request): Promise<JobStatusResponse | undefined> {
   const { groups, service, client, fields } = request;
   const wait = new StatusWait(request, Math.min(fields.waitMs, STATUS_WAIT_MS_MAX));
@@ -122,7 +133,7 @@ async function waitElsewhere(request: Request): Promise<JobStatusResponse | unde
         .invoke(JOB_STATUS, { ...fields, waitMs })
         .finally(() => groups.waitsElsewhere--);
       if (wait.isAbandoned) return undefined;
-      if (status.outcome !== JobOutcome.NONE || wait.leftMs === 0) return fitted(request, status);
+      if (status.outcome !== JobOutcome.NONE || wait.leftMs === 0) return forClient(request, status);
       if (!mayWait) await wait.pause(CHECK_EVERY_MS);
     }
   } catch (error) {

@@ -50,6 +50,7 @@ class Feature(enum.IntFlag):
     SCHEDULE_IDS = 256
     BUDGET = 512
     APPEND_ID_CHECK = 1024
+    ATTEMPTS = 2048
 
 
 @functools.lru_cache(maxsize=None)
