@@ -484,8 +484,8 @@ export class RunningSidecar implements Sidecar {
 
   get #notReady(): string | null {
     const { lost } = this.#parts.watch;
-    if (this.#stopping)
-      return this.bucket?.standbyState?.isStandby ? 'it is becoming a standby' : 'shutting down';
+    if (this.#stopping && this.bucket?.standbyState?.isStandby) return 'it is becoming a standby';
+    if (this.#stopping) return 'shutting down';
     return lost === ''
       ? (this.node.cluster?.notReady ?? this.bucket?.notReady ?? this.startingReason)
       : `the data directory is lost: ${lost}`;
