@@ -24,9 +24,9 @@ async function startAll() {
   return { folder, address, launch, all, as };
 }
 
+/** Kills `sidelog run`, and waits until its app has been stopped too. */
 function crash(host) {
   host.kill(/sidelog.* run/);
-  host.kill(/^bin\//);
   return host.ended();
 }
 

@@ -13,6 +13,7 @@ test.after.each(killApps);
 
 const APP_PROCESS = /^node --import tsx/;
 const SERVER_PROCESS = /sidelog.* run/;
+const SERVER_READY = /"event":"ready"/;
 
 async function install() {
   const folder = copyApp('event-sourcing');
@@ -109,7 +110,14 @@ test('each command is stored and projected once across kill -9 of the app and of
   await deposits.progress();
 
   second.kill(SERVER_PROCESS);
-  await launch('npm run server', port, /"event":"ready"/);
+  await second.ended();
+  const server = await launch('npm run server', port, SERVER_READY);
+  await launch('npm run app', port);
+  await deposits.progress();
+
+  server.kill(/sidelog.* serve/);
+  await server.ended();
+  await launch('npm run server', port, SERVER_READY);
   await deposits.progress();
 
   const { ids, balances } = await deposits.stop();
