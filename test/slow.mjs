@@ -150,6 +150,7 @@ export const LONG = [
   'test/features/forwards/http/proof',
   'test/features/forwards/dead-letter-commands',
   'test/features/forwards/kills',
+  'test/idempotency/wrong-date',
   'test/libraries/go',
   'test/features/pool/outage',
   'test/features/pool/serve',

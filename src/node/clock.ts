@@ -101,6 +101,8 @@ export class TrustedClock {
   #aheadMs = 0;
   /** The part of the gap at startup that `appendTimeMs` includes and `#nowMs` does not include yet. */
   #startupGapMs = 0;
+  /** A long gap at startup that most servers agreed on, and the `passedMs` until which `ageMs` excludes it. */
+  #agreedGap: { readonly lengthMs: number; readonly untilMs: number } | null = null;
   /** The records before the last step that counted after ten minutes. */
   #lateStamps: LateStamps = { fromMs: 0, toMs: -1, passedMs: 0 };
   #suspect = false;
@@ -203,6 +205,14 @@ export class TrustedClock {
     return this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs);
   }
 
+  /** The time that has certainly passed since `nowMs` returned `stampMs`, on this node or another. */
+  ageMs(stampMs: number): number {
+    const ageMs = this.passedMs() - this.passedAt(stampMs);
+    // A more recent stamp was made after the gap.
+    if (this.#agreedGap === null || ageMs <= STARTUP_GAP_MS_MAX) return ageMs;
+    return Math.max(0, ageMs - this.#agreedGap.lengthMs);
+  }
+
   /** What the next process starts from. */
   store(): StoredTime {
     this.observe();
@@ -268,8 +278,7 @@ export class TrustedClock {
   #followServers(wall: number, clocks: ServerClocks): void {
     const agreedMs = this.#agreedAheadMs === null ? 0 : wall + this.#agreedAheadMs;
     if (agreedMs >= CLOCK_SET_MS) {
-      if (this.#source !== 'agreed') this.#nowMs = agreedMs;
-      this.#source = 'agreed';
+      if (this.#source !== 'agreed') this.#adopt(agreedMs);
       return this.#compare(agreedMs);
     }
     this.#aheadMs = 0;
@@ -277,6 +286,13 @@ export class TrustedClock {
     if (this.#source !== 'guess') return;
     // In doubt the earlier clock counts: a stamp that is too late can never be taken back.
     for (const ms of clocks) if (ms !== null && wall + ms >= CLOCK_SET_MS) this.#nowMs = Math.min(this.#nowMs, wall + ms + CLOCKS_AGREE_MS);
+  }
+
+  #adopt(agreedMs: number): void {
+    const lengthMs = agreedMs - this.#nowMs;
+    if (lengthMs > STARTUP_GAP_MS_MAX) this.#agreedGap = { lengthMs, untilMs: this.#passedMs + CLOCK_SUSPECT_MS };
+    this.#nowMs = agreedMs;
+    this.#source = 'agreed';
   }
 
   #compare(wall: number): void {
@@ -309,6 +325,7 @@ export class TrustedClock {
   }
 
   #believe(): void {
+    if (this.#agreedGap !== null && this.#passedMs >= this.#agreedGap.untilMs) this.#agreedGap = null;
     this.#startupGapMs = 0;
     this.#aheadMs = 0;
     this.#doubt.clear();

@@ -63,6 +63,8 @@ export interface ReplicaClock {
   passedMsMax(): number;
   /** The latest `passedMs` at which a record with this append time can have been written. */
   passedAt(appendTimeMs: number): number;
+  /** The time that has certainly passed since `nowMs` returned `stampMs`. */
+  ageMs(stampMs: number): number;
 }
 
 /** How old the records of each log are (node/ages.ts). Times are `passedMs`. */

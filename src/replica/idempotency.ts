@@ -95,5 +95,5 @@ function countExpired(replica: LogReplica, { rows, windowMs }: KeyTable): number
 
 /** Uses the conservative clock, so that new keys do not age when the wall clock catches up after downtime. */
 function ageMsOf({ context: { clock } }: LogReplica, storedAt: number): number {
-  return clock.passedMs() - clock.passedAt(storedAt);
+  return clock.ageMs(storedAt);
 }

@@ -22,8 +22,7 @@ export function addToRuns(runs: IdRun[], id: number): void {
 export function historyChangeOf(replica: LogReplica, runs: IdRun[], offset: number): HistoryChange {
   const { clock } = replica.context;
   const history = replica.modules.view(SCHEDULE_HISTORY);
-  const isExpired = (run: number): boolean =>
-    clock.passedMs() - clock.passedAt(history.timeOf(run)) >= HISTORY_MS;
+  const isExpired = (run: number): boolean => clock.ageMs(history.timeOf(run)) >= HISTORY_MS;
   let dropped = Math.max(0, history.size + runs.length - HISTORY_RUNS_MAX);
   while (dropped < history.size && isExpired(dropped)) dropped++;
   return { dropped, time: clock.nowMs(), offset, runs };
