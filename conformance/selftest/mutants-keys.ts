@@ -15,7 +15,7 @@ export const keyMutants: readonly Fault[] = [
   {
     faults: { 'keys-for-ever': 'a key never leaves its window' },
     file: 'src/replica/idempotency.ts',
-    find: 'return clock.passedMs() - clock.passedAt(storedAt);',
-    replace: "return MUT('keys-for-ever') ? 0 : clock.passedMs() - clock.passedAt(storedAt);",
+    find: 'return clock.ageMs(storedAt);',
+    replace: "return MUT('keys-for-ever') ? 0 : clock.ageMs(storedAt);",
   },
 ];
