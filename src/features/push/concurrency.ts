@@ -1,7 +1,7 @@
 // Adapts a push's concurrency to its application. Pure; times are monotonic. docs/internals/push.md gives the
 // reasons for these rules.
 //
-// Invariant: a job lowers the limit at most once, so a few bad jobs cannot keep the others slow.
+// Invariant: a job halves the limit at most once, so a few bad jobs cannot keep the others slow.
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 
 const JOBS_BEFORE_BACKOFF = 5;
@@ -14,6 +14,9 @@ const FAST_SHARE = 1 / 4;
 /** Requests that start within this time of each other may reach the application in either order. */
 const REORDER_MS = 100;
 const FAILED_JOBS_MAX = 4_096;
+
+/** A proxy reports an application that has crashed or is down as a bad gateway. */
+export type Overload = 'timeout' | 'bad-gateway' | 'rejected';
 
 export interface EndedRequest {
   readonly offset: number;
@@ -36,6 +39,8 @@ export class Concurrency {
   readonly #failed = new Map<number, boolean>();
   #failedInARow = 0;
   #pauses = 0;
+  /** The offset of the job that caused the last pause of this backoff. */
+  #pausedBy: number | null = null;
   /** True from the end of a backoff until the next overload. */
   #isRecovering = false;
   #respondedMs = 0;
@@ -76,20 +81,23 @@ export class Concurrency {
   }
 
   /** Records a timeout, or a status that indicates an overload. */
-  overloaded(request: EndedRequest, isTimeout: boolean, nowMs: number): void {
+  overloaded(request: EndedRequest, kind: Overload, nowMs: number): void {
     const { offset, startedMs, timeoutMs, isConcurrent } = request;
     // If the application has handled a later request, this one was not waiting in a queue.
     const wasOvertaken = this.#handledStartMs > startedMs + REORDER_MS;
     if (!this.#failed.has(offset)) this.#lower();
+    else if (kind === 'bad-gateway' && !isConcurrent) this.#beginBackoff();
     this.#failed.set(offset, !wasOvertaken && (isConcurrent || startedMs < this.busyUntilMs));
     if (this.#failed.size > FAILED_JOBS_MAX) this.#failed.delete(this.#failed.keys().next().value!);
-    if (isTimeout && !wasOvertaken) {
+    if (kind === 'timeout' && !wasOvertaken) {
       this.busyUntilMs = Math.max(this.busyUntilMs, startedMs, this.#respondedMs) + timeoutMs;
       this.#timedOutStartMs = Math.max(this.#timedOutStartMs, startedMs);
     }
     // Requests that were already open when a pause began do not lengthen it.
     if (!this.isBackingOff || startedMs < this.pausedUntilMs) return;
-    const pauseMs = exponentialDelayMs(PAUSE_MS_FIRST, PAUSE_MS_MAX, this.#pauses++);
+    if (offset !== this.#pausedBy) this.#pauses++;
+    this.#pausedBy = offset;
+    const pauseMs = exponentialDelayMs(PAUSE_MS_FIRST, PAUSE_MS_MAX, this.#pauses - 1);
     this.pausedUntilMs = Math.min(nowMs + pauseMs, Math.max(nowMs, startedMs + PAUSE_MS_MAX));
   }
 
@@ -97,7 +105,13 @@ export class Concurrency {
     this.#isRecovering ||= this.isBackingOff;
     this.#failedInARow = 0;
     this.#pauses = 0;
+    this.#pausedBy = null;
     this.pausedUntilMs = 0;
+  }
+
+  #beginBackoff(): void {
+    this.#failedInARow = JOBS_BEFORE_BACKOFF;
+    this.#limit = 1;
   }
 
   #lower(): void {

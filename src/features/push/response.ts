@@ -1,11 +1,12 @@
 // Decides what an HTTP response means for its job.
 import { JobError } from '../../client/groups/job-error.ts';
+import type { Overload } from './concurrency.ts';
 import type { PushResponse } from './endpoint.ts';
 
 const TOO_MANY_REQUESTS = 429;
-export const BAD_GATEWAY = 502;
+const BAD_GATEWAY = 502;
 const UNAVAILABLE = 503;
-export const GATEWAY_TIMEOUT = 504;
+const GATEWAY_TIMEOUT = 504;
 const DELAY_MS_MIN = 1_000;
 const DELAY_MS_MAX = 3_600_000;
 
@@ -21,11 +22,13 @@ export function jobErrorOf(response: PushResponse): JobError | null {
   return new JobError(describe(response));
 }
 
-/** True if the response indicates that the application is down or has too many requests. */
-export function isOverload({ status, retryAfterMs, isDead }: PushResponse): boolean {
-  if (isDead) return false;
-  if (status === TOO_MANY_REQUESTS) return retryAfterMs === null;
-  return status >= BAD_GATEWAY && status <= GATEWAY_TIMEOUT;
+/** Returns null unless the response indicates that the application is down or has too many requests. */
+export function overloadOf({ status, retryAfterMs, isDead }: PushResponse): Overload | null {
+  if (isDead) return null;
+  if (status === BAD_GATEWAY) return 'bad-gateway';
+  if (status === GATEWAY_TIMEOUT) return 'timeout';
+  const isRejected = status === UNAVAILABLE || (status === TOO_MANY_REQUESTS && retryAfterMs === null);
+  return isRejected ? 'rejected' : null;
 }
 
 /** Describes a response without its body, which may quote the job. */

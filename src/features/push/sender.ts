@@ -10,10 +10,10 @@ import type { LogRecord } from '../../client/types.ts';
 import { UpstreamTimeout } from '../../outbound/timeout.ts';
 import { CONNECT_MS_MAX } from './breaker.ts';
 import type { GatedRequests, Gates } from './claims.ts';
-import type { EndedRequest } from './concurrency.ts';
+import type { EndedRequest, Overload } from './concurrency.ts';
 import { type Endpoint, NotSent, type PushResponse } from './endpoint.ts';
 import type { FailedAttempt } from './failure-log.ts';
-import { BAD_GATEWAY, GATEWAY_TIMEOUT, isOverload, jobErrorOf, summaryOf } from './response.ts';
+import { jobErrorOf, overloadOf, summaryOf } from './response.ts';
 import type { PushResult } from './status.ts';
 
 /** The time that a request may take if the group has no timeout. */
@@ -90,20 +90,21 @@ export class Sender {
       return this.#counted(delivery, new JobError(error.message, { action: 'snooze', delayMs: 0 }));
     }
     const failure = this.#counted(delivery, new JobError((signal.reason ?? error).message));
-    if (isTimeout) this.#overloaded(delivery, true);
+    if (isTimeout) this.#overloaded(delivery, 'timeout');
     else if (!signal.aborted) await this.#broke(delivery);
     return failure;
   }
 
   async #rejected(delivery: Delivery, response: PushResponse, failure: JobError): Promise<JobError> {
     this.#counted(delivery, failure, summaryOf(response));
-    if (!isOverload(response)) {
+    const overload = overloadOf(response);
+    if (overload === null) {
       this.#handled(delivery, false);
       return failure;
     }
-    this.#overloaded(delivery, response.status === GATEWAY_TIMEOUT);
+    this.#overloaded(delivery, overload);
     // A proxy responds with 502 when its own connection to the application breaks.
-    if (response.status === BAD_GATEWAY) await this.#broke(delivery);
+    if (overload === 'bad-gateway') await this.#broke(delivery);
     return failure;
   }
 
@@ -128,8 +129,8 @@ export class Sender {
     if (isBackingOff) this.#events.changed();
   }
 
-  #overloaded(delivery: Delivery, isTimeout: boolean): void {
-    this.#gates.concurrency.overloaded(delivery, isTimeout, performance.now());
+  #overloaded(delivery: Delivery, kind: Overload): void {
+    this.#gates.concurrency.overloaded(delivery, kind, performance.now());
     this.#events.changed();
   }
 

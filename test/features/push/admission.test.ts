@@ -28,7 +28,7 @@ function simulate({ count, parallel = 8, timeoutMs = 3000 }, app) {
       const ended = { ...request, isConcurrent: request.isConcurrent || open.size > 0 };
       const isDone = ok && atMs <= nowMs;
       if (isDone) concurrency.handled(ended, true, nowMs);
-      else concurrency.overloaded(ended, atMs > nowMs, nowMs);
+      else concurrency.overloaded(ended, atMs > nowMs ? 'timeout' : (request.kind ?? 'rejected'), nowMs);
       if (!isDone && job.attempt === 3) result.dead.push(job.offset);
       if (isDone || job.attempt === 3) jobs.delete(job);
       job.dueMs = nowMs + 1000 * job.attempt++;
@@ -79,9 +79,35 @@ test('an outage of an hour behind a proxy loses none of 1,000 jobs, and the conc
   const { dead, starts, concurrency } = simulate({ count: 1000 }, (_, atMs) => ({
     atMs,
     ok: atMs > HOUR_MS,
+    kind: 'bad-gateway',
   }));
   assert.equal([dead, longestGap(starts), concurrency.limit], [[], 30_000, 8]);
   assert.ok(starts.filter((ms) => ms <= HOUR_MS).length < 140);
+});
+
+test('the restarts of an application behind a proxy lose only the job that crashes it', () => {
+  for (const restartMs of [200, 500, 1000, 2000, 4000]) {
+    for (const count of [8, 80]) {
+      let upMs = 0;
+      const { dead } = simulate({ count, parallel: 1 }, (offset, nowMs) => {
+        if (nowMs < upMs) return { atMs: nowMs, ok: false, kind: 'bad-gateway' };
+        if (offset > 0) return { atMs: nowMs + 600, ok: true };
+        upMs = nowMs + 300 + restartMs;
+        return { atMs: nowMs + 300, ok: false, kind: 'bad-gateway' };
+      });
+      assert.equal(dead, [0], JSON.stringify({ restartMs, count }));
+    }
+  }
+});
+
+test('a job that always gets 502 pauses the push for 1 s per retry, and not at all beside other requests', () => {
+  for (const isConcurrent of [false, true]) {
+    const concurrency = new Concurrency(8);
+    for (let ms = 0; ms <= HOUR_MS; ms += 60_000) {
+      concurrency.overloaded({ offset: 7, startedMs: ms, isConcurrent }, 'bad-gateway', ms);
+    }
+    assert.is(concurrency.pausedUntilMs, isConcurrent ? 0 : HOUR_MS + 1000);
+  }
 });
 
 test('hanging jobs run out of attempts, and delay the next job by at most 30 s', () => {
@@ -94,9 +120,9 @@ test('hanging jobs run out of attempts, and delay the next job by at most 30 s',
   assert.ok(healthy[0] <= 660_000, `${healthy[0]}`);
 });
 
-test('one job lowers the limit only once, and never causes a backoff', () => {
+test('one rejected job lowers the limit only once, and never causes a backoff', () => {
   const concurrency = new Concurrency(8);
-  for (let ms = 0; ms < 10; ms++) concurrency.overloaded({ offset: 7, startedMs: ms }, false, ms);
+  for (let ms = 0; ms < 10; ms++) concurrency.overloaded({ offset: 7, startedMs: ms }, 'rejected', ms);
   assert.equal([concurrency.limit, concurrency.isBackingOff], [4, false]);
 });
 
