@@ -2,7 +2,7 @@
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
 import { fstatSync } from 'node:fs';
 import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../client/client.ts';
-import type { BufferPage } from '../http/stream-buffer.ts';
+import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import {

@@ -2,7 +2,7 @@
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
 import { ErrorCode, SidelogError } from '../client/client.ts';
-import type { BufferPage } from '../http/stream-buffer.ts';
+import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import {
   exactDuration, exactSize, formatSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes,
 } from '../text/units.ts';

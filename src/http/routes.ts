@@ -7,7 +7,7 @@ import { LOG, LOGS } from './logs/log-routes.ts';
 import { POSITION, POSITIONS } from './logs/position-routes.ts';
 import { RECORDS } from './logs/record-routes.ts';
 import { type Route, Router } from './route-table.ts';
-import { STREAM } from './stream-routes.ts';
+import { STREAM } from './streams/stream-routes.ts';
 
 const LEVEL: Methods = { GET: level, HEAD: level, POST: level };
 const OPENAPI: Methods = { GET: openApi, HEAD: openApi };

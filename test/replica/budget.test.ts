@@ -1,7 +1,7 @@
 // A log as a buffer, on a whole node with simulated disk and clocks: a budget that refuses, and records that go once read.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { bufferChangeOf } from '../../src/http/stream-buffer.ts';
+import { bufferChangeOf } from '../../src/http/streams/stream-buffer.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { putPositionRequest, putPositionResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';

@@ -2,8 +2,8 @@
 // themselves.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { appendTo, makeStream } from '../../src/http/stream-write.ts';
-import type { Write, Written } from '../../src/http/stream-write.ts';
+import { appendTo, makeStream } from '../../src/http/streams/stream-write.ts';
+import type { Write, Written } from '../../src/http/streams/stream-write.ts';
 import { HttpError } from '../../src/http/http-error.ts';
 import { batchCount, batchSize } from '../../src/wire/batch.ts';
 import { ProtocolError } from '../../src/wire/errors.ts';

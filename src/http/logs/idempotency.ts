@@ -11,7 +11,7 @@ import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { Headers } from '../http-error.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { batchOf } from '../new-batch.ts';
-import { traceOf } from '../stream-headers.ts';
+import { traceOf } from '../streams/stream-headers.ts';
 
 export interface Idempotency {
   readonly key: Buffer;

@@ -13,8 +13,8 @@ import type { Call } from '../call.ts';
 import { ScannedRecord } from '../chunk.ts';
 import type { Values } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
-import { formatUid } from '../stream-offset.ts';
-import { rangeError } from '../stream-read.ts';
+import { formatUid } from '../streams/stream-offset.ts';
+import { rangeError } from '../streams/stream-read.ts';
 import type { APPEND_QUERY, READ_QUERY } from './record-routes.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 

@@ -12,8 +12,8 @@ import type { BufferRules, StreamProperties } from '../../wire/stream.ts';
 import { flag, oneOf, text, whole, wholeOrZero } from '../fields.ts';
 import type { Field, Values } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
-import { mediaTypeOf } from '../stream-format.ts';
-import { SECONDS_MAX } from '../stream-headers.ts';
+import { mediaTypeOf } from '../streams/stream-format.ts';
+import { SECONDS_MAX } from '../streams/stream-headers.ts';
 
 const MIB = 1024 * 1024;
 /** The latest time that a Date can represent. */

@@ -2,9 +2,9 @@
 //
 // An offset names the log by the beginning of its log_uid, then the record: 3f0c9a1be2d45a77_0000000000000042. So a
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
-import { U64_MAX } from '../wire/limits.ts';
-import type { LogState } from '../wire/session/logs.ts';
-import { HttpError } from './http-error.ts';
+import { U64_MAX } from '../../wire/limits.ts';
+import type { LogState } from '../../wire/session/logs.ts';
+import { HttpError } from '../http-error.ts';
 
 /** Hex digits of the log_uid: 64 bits. */
 const UID_LENGTH = 16;

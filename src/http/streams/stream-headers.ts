@@ -1,11 +1,11 @@
 // The request headers of streams (Durable Streams §5), checked where they come in. Each function throws HttpError 400
 // with the name of the header and what is accepted.
 import type { IncomingHttpHeaders } from 'node:http';
-import { NONE } from '../wire/limits.ts';
-import { NO_NOTE, STREAM_TEXT_SIZE_MAX } from '../wire/stream.ts';
-import type { StreamNote, StreamProducer, StreamProperties } from '../wire/stream.ts';
-import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
-import { HttpError } from './http-error.ts';
+import { NONE } from '../../wire/limits.ts';
+import { NO_NOTE, STREAM_TEXT_SIZE_MAX } from '../../wire/stream.ts';
+import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/stream.ts';
+import { TRACE_HEADER, traceparentOf } from '../../wire/trace.ts';
+import { HttpError } from '../http-error.ts';
 
 const DEFAULT_TYPE = 'application/octet-stream';
 const TYPE = /^[\w!#$&^.+-]+\/[\w!#$&^.+-]+\s*(;[\x20-\x7e]*)?$/;

@@ -1,7 +1,7 @@
 // The two forms in which a stream's records are sent: as a response body, and as a server-sent event.
-import type { LogState } from '../wire/session/logs.ts';
-import { NO_BODY } from './body.ts';
-import type { Encoder } from './encodings.ts';
+import type { LogState } from '../../wire/session/logs.ts';
+import { NO_BODY } from '../body.ts';
+import type { Encoder } from '../encodings.ts';
 import { dataEvent, formatOf } from './stream-format.ts';
 import { formatOffset, formatUid } from './stream-offset.ts';
 

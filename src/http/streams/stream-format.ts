@@ -1,10 +1,10 @@
 // How a body becomes the records of a stream, and records the body of an answer or server-sent events. The
 // content type that a log was made with decides (Durable Streams §7).
 import { isUtf8 } from 'node:buffer';
-import { readJson } from '../text/json.ts';
-import { Writer } from '../wire/bytes.ts';
-import { itemsOf, jsonOf } from './json-body.ts';
-import type { RecordSource } from './new-batch.ts';
+import { readJson } from '../../text/json.ts';
+import { Writer } from '../../wire/bytes.ts';
+import { itemsOf, jsonOf } from '../json-body.ts';
+import type { RecordSource } from '../new-batch.ts';
 
 export interface Format {
   /** Content-Type of an answer. */

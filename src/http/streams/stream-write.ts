@@ -4,24 +4,24 @@
 // Invariants: success is answered only once the service has acked the entry. A request that is sent again
 // finds what the first one did. A refusal that time will not mend rests on a state that the leader confirmed.
 import type { IncomingHttpHeaders } from 'node:http';
-import { ErrorCode, hasCode } from '../wire/errors.ts';
-import { NONE } from '../wire/limits.ts';
-import { DEFAULT_SETTINGS } from '../wire/session/logs.ts';
-import type { Append, Logs, LogState } from '../wire/session/logs.ts';
-import { NO_NOTE, Outcome } from '../wire/stream.ts';
-import type { AppendStreamResponse, StreamNote, StreamProperties } from '../wire/stream.ts';
-import { checkConditions, isConditional, preconditionFailed } from './conditions.ts';
-import { ensureLog, isBlank, keepsChanging, TRIES_MAX } from './ensure-log.ts';
-import { HttpError } from './http-error.ts';
-import type { Headers } from './http-error.ts';
-import { batchOf } from './new-batch.ts';
-import { NO_BODY } from './body.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { NONE } from '../../wire/limits.ts';
+import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
+import type { Append, Logs, LogState } from '../../wire/session/logs.ts';
+import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+import type { AppendStreamResponse, StreamNote, StreamProperties } from '../../wire/stream.ts';
+import { checkConditions, isConditional, preconditionFailed } from '../conditions.ts';
+import { ensureLog, isBlank, keepsChanging, TRIES_MAX } from '../ensure-log.ts';
+import { HttpError } from '../http-error.ts';
+import type { Headers } from '../http-error.ts';
+import { batchOf } from '../new-batch.ts';
+import { NO_BODY } from '../body.ts';
 import { formatOf, mediaTypeOf } from './stream-format.ts';
 import { closesStream, contentTypeOf, noteOf, propertiesOf, propertyHeaders, traceOf } from './stream-headers.ts';
 import { formatOffset, parseOffset, tagsOf } from './stream-offset.ts';
-import { digestOf } from '../wire/idempotency.ts';
-import type { Appended } from './logs/idempotency.ts';
-import { appendOnce, idempotencyOf, keyHeaders } from './logs/idempotency.ts';
+import { digestOf } from '../../wire/idempotency.ts';
+import type { Appended } from '../logs/idempotency.ts';
+import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
 
 /** What a write needs of its request. */
 export interface Write {

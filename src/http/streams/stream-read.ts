@@ -1,10 +1,10 @@
 // Where a read of a stream begins, and the read itself.
-import { ErrorCode, hasCode } from '../wire/errors.ts';
-import { From } from '../wire/ops.ts';
-import type { LogState, ReadResult, ReadStart } from '../wire/session/logs.ts';
-import type { Call } from './call.ts';
-import { CHUNK_SIZE } from './chunk.ts';
-import { HttpError } from './http-error.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { From } from '../../wire/ops.ts';
+import type { LogState, ReadResult, ReadStart } from '../../wire/session/logs.ts';
+import type { Call } from '../call.ts';
+import { CHUNK_SIZE } from '../chunk.ts';
+import { HttpError } from '../http-error.ts';
 import { parseOffset } from './stream-offset.ts';
 
 /** The `offset` of a request; '-1' is the beginning. */

@@ -3,14 +3,14 @@
 // Invariants: the response headers are written after the first read, so an error gets its proper status. The
 // id of every event is the offset that follows it, so a browser that reconnects sees no gaps or duplicates.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ProtocolError } from '../wire/errors.ts';
-import { From } from '../wire/ops.ts';
-import type { LogState, ReadStart } from '../wire/session/logs.ts';
-import { answer, beginAnswer } from './answer.ts';
-import type { Call } from './call.ts';
-import type { Chunk } from './chunk.ts';
-import { HttpError, httpErrorOf } from './http-error.ts';
-import type { Headers } from './http-error.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import { From } from '../../wire/ops.ts';
+import type { LogState, ReadStart } from '../../wire/session/logs.ts';
+import { answer, beginAnswer } from '../answer.ts';
+import type { Call } from '../call.ts';
+import type { Chunk } from '../chunk.ts';
+import { HttpError, httpErrorOf } from '../http-error.ts';
+import type { Headers } from '../http-error.ts';
 import { eventEncoder } from './stream-encoders.ts';
 import { formatOf } from './stream-format.ts';
 import { formatOffset, nextCursor } from './stream-offset.ts';

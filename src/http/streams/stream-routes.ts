@@ -1,14 +1,14 @@
 // Serves logs as streams at /v1/stream/NAME. This implements the published Durable Streams protocol, and is
 // also the simple interface for curl.
 import type { IncomingMessage } from 'node:http';
-import { isTls } from '../tls/node-tls.ts';
-import type { LogRef } from '../wire/session/logs.ts';
-import { hasDueHeader, refuseDueTime } from './schedules/add.ts';
-import { answer, answerJson } from './answer.ts';
-import type { Call, Methods } from './call.ts';
-import { checkConditions, isConditional, isUnchanged } from './conditions.ts';
-import { HttpError } from './http-error.ts';
-import type { Headers } from './http-error.ts';
+import { isTls } from '../../tls/node-tls.ts';
+import type { LogRef } from '../../wire/session/logs.ts';
+import { hasDueHeader, refuseDueTime } from '../schedules/add.ts';
+import { answer, answerJson } from '../answer.ts';
+import type { Call, Methods } from '../call.ts';
+import { checkConditions, isConditional, isUnchanged } from '../conditions.ts';
+import { HttpError } from '../http-error.ts';
+import type { Headers } from '../http-error.ts';
 import { bufferChangeOf, describeBuffer } from './stream-buffer.ts';
 import { bodyEncoder } from './stream-encoders.ts';
 import { sendEvents } from './stream-events.ts';
