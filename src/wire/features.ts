@@ -13,6 +13,9 @@ export const FEATURE_SCHEDULE_IDS = 256;
 export const FEATURE_BUDGET = 512;
 export const FEATURE_APPEND_ID_CHECK = 1024;
 export const FEATURE_ATTEMPTS = 2048;
+export const FEATURE_FOLLOW_KEY = 4096;
+export const FEATURE_FAIR = 8192;
+export const FEATURE_JOB_SEARCH = 16384;
 
 /** All feature bits that this build supports. */
 export const FEATURES_KNOWN =
@@ -27,7 +30,10 @@ export const FEATURES_KNOWN =
   FEATURE_SCHEDULE_IDS |
   FEATURE_BUDGET |
   FEATURE_APPEND_ID_CHECK |
-  FEATURE_ATTEMPTS;
+  FEATURE_ATTEMPTS |
+  FEATURE_FOLLOW_KEY |
+  FEATURE_FAIR |
+  FEATURE_JOB_SEARCH;
 
 /** The bits that change how a log's leader handles a request, so that a node must pass them on with it. */
 export const FEATURES_FORWARDED: readonly number[] = [FEATURE_APPEND_ID_CHECK, FEATURE_ATTEMPTS];
