@@ -180,6 +180,16 @@ groups:
             After that, new TLS connections fail. Renew it with `sidelog certs renew` or `helm upgrade`; no
             restart is needed.
 
+      - alert: SidelogLogLimit
+        expr: max by (job) (sidelog_logs_limit_used_ratio) >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of --max-logs"
+          description: >-
+            At the limit, new logs and queues are refused; writes to existing logs continue. Delete logs, raise
+            `--max-logs` on every node, or keep streams under keys of one log.
+
       - alert: SidelogClockSuspect
         expr: sidelog_clock_suspect == 1
         for: 15m

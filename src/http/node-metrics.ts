@@ -1,5 +1,6 @@
 // The names, help texts and values of all metrics. Values are read when scraped: hot paths only add to plain
 // number fields.
+import { logLimitShare } from '../node/log-limit.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
@@ -82,6 +83,8 @@ function addLogs(text: MetricsText, { node }: SidecarFacts): void {
   const { counters } = node;
   const slots = slotsByName(node);
   text.single('sidelog_logs', 'gauge', 'Named logs.', slots.length);
+  const share = logLimitShare(node.directory, node.context);
+  text.single('sidelog_logs_limit_used_ratio', 'gauge', 'Logs of the whole cluster, divided by --max-logs.', share);
   text.single('sidelog_logs_open', 'gauge', 'Logs that are open.', node.replicas.opener.openCount);
   text.single('sidelog_logs_stopped', 'gauge', 'Logs that refuse records until an operator intervenes.', stoppedLogs(node).length);
   const leaderless = slots.filter(({ replica }) => replica?.condition.writes === ErrorCode.NO_LEADER);

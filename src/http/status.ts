@@ -6,6 +6,7 @@ import type { Settings } from '../start/config.ts';
 import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/known-damage.ts';
+import { logLimitNote } from '../node/log-limit.ts';
 import type { LogSlot } from '../node/opener.ts';
 import type { SenderStats } from '../node/sender-watch.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
@@ -181,7 +182,8 @@ function notesOf({ node, settings, work }: SidecarFacts): string[] {
     const damage = replica && damageIn(replica);
     return damage ? [`${name} is damaged here: ${damage.detail}`] : [];
   });
-  const notes = [addressWarning(settings), ...(node.cluster?.notes ?? []), ...damaged, ...keyIndexNotes(work)];
+  const ofNode = node.cluster?.notes ?? [logLimitNote(node.directory, node.context)];
+  const notes = [addressWarning(settings), ...ofNode, ...damaged, ...keyIndexNotes(work)];
   return notes.filter((note) => note !== '');
 }
 

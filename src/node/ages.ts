@@ -12,6 +12,7 @@ import type { Disk } from '../index/disk.ts';
 import type { LogEvent } from '../replica/context.ts';
 import { messageOf } from '../segment/damage.ts';
 import { crc32 } from '../wire/checksum.ts';
+import type { StreamProperties } from '../wire/stream.ts';
 import type { StoredTime } from './clock.ts';
 
 /** Between two marks of a log lies at most this part (1/8) of its retention. Records may be kept that much too long. */
@@ -22,17 +23,22 @@ interface Mark {
   readonly atMs: number;
 }
 
+export type ExpiryRule = Pick<StreamProperties, 'ttlSeconds' | 'expiresAtMs'>;
+
 /** What is kept over a restart: by log_uid, offsets and times in turn; and when logs were deleted or last used. */
 export interface StoredAges {
   readonly logs: Readonly<Record<string, readonly number[]>>;
   readonly deleted: Readonly<Record<string, number>>;
   readonly used?: Readonly<Record<string, number>>;
+  readonly expiries?: Readonly<Record<string, ExpiryRule>>;
 }
 
 export class Ages {
   readonly #logs = new Map<string, Mark[]>();
   readonly #deleted = new Map<string, number>();
   readonly #used = new Map<string, number>();
+  /** The logs that can stay closed until they expire. A rule only decides when its log is opened. */
+  readonly #expiries: Map<string, ExpiryRule>;
   /** Logs with a new limit. */
   readonly #limited = new Set<string>();
 
@@ -44,6 +50,7 @@ export class Ages {
     }
     for (const [uid, atMs] of Object.entries(stored.deleted)) this.#deleted.set(uid, atMs);
     for (const [uid, atMs] of Object.entries(stored.used ?? {})) this.#used.set(uid, atMs);
+    this.#expiries = new Map(Object.entries(stored.expiries ?? {}));
   }
 
   /** Whether anything was noted of a log, even that it is empty. */
@@ -118,10 +125,32 @@ export class Ages {
     return this.#used.get(uid);
   }
 
+  /** Lets a log stay closed after a restart until it expires. Null withdraws that. */
+  noteExpiry(uid: string, rule: ExpiryRule | null): void {
+    if (rule === null) this.#expiries.delete(uid);
+    else this.#expiries.set(uid, { ttlSeconds: rule.ttlSeconds, expiresAtMs: rule.expiresAtMs });
+  }
+
+  expiryOf(uid: string): ExpiryRule | null {
+    return this.#expiries.get(uid) ?? null;
+  }
+
+  /** Records that a log has background work, so that it is opened after a restart. */
+  noteWork(uid: string, atMs: number): void {
+    this.#expiries.delete(uid);
+    if (!this.#used.has(uid)) this.#used.set(uid, atMs);
+  }
+
+  /** Whether a log must be opened once after a restart, even if no client uses it. */
+  mayHaveWork(uid: string): boolean {
+    return this.#used.has(uid) && !this.#expiries.has(uid);
+  }
+
   /** A deleted log was restored as log `to`, or with null was removed for ever. */
   leftTrash(uid: string, to: string | null): void {
     this.#deleted.delete(uid);
     this.#used.delete(uid);
+    this.#expiries.delete(uid);
     const marks = this.#logs.get(uid);
     this.#logs.delete(uid);
     if (to !== null && marks !== undefined) this.#logs.set(to, marks);
@@ -155,13 +184,14 @@ export class Ages {
 
   /** Drops what belongs to none of these logs. */
   keepOnly(uids: ReadonlySet<string>): void {
-    for (const map of [this.#logs, this.#deleted, this.#used]) for (const uid of map.keys()) if (!uids.has(uid)) map.delete(uid);
+    for (const map of [this.#logs, this.#deleted, this.#used, this.#expiries]) for (const uid of map.keys()) if (!uids.has(uid)) map.delete(uid);
   }
 
   store(): StoredAges {
     const logs: Record<string, number[]> = {};
     for (const [uid, marks] of this.#logs) logs[uid] = marks.flatMap(({ offset, atMs }) => [offset, Math.ceil(atMs)]);
-    return { logs, deleted: storedTimes(this.#deleted), used: storedTimes(this.#used) };
+    const times = { logs, deleted: storedTimes(this.#deleted), used: storedTimes(this.#used) };
+    return this.#expiries.size === 0 ? times : { ...times, expiries: Object.fromEntries(this.#expiries) };
   }
 }
 

@@ -4,11 +4,13 @@
 // Invariant: a log never ends too early. Where a time is uncertain, because of a restart or a wrong clock, it counts
 // from later on. Only the replica that can commit the end decides.
 import { DiskError } from '../index/disk.ts';
+import { GROUPS } from '../replica/modules/groups.ts';
+import { SENDERS } from '../replica/modules/senders.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import { NONE } from '../wire/limits.ts';
 import { ProtocolError } from '../wire/errors.ts';
-import type { StreamProperties } from '../wire/stream.ts';
+import type { ExpiryRule } from './ages.ts';
 import type { NodeContext } from './context.ts';
 import type { Directory } from './directory.ts';
 import type { LeaderService } from './leader-work.ts';
@@ -45,16 +47,20 @@ export class Expiry implements LeaderService {
     this.#seen.set(replica, activity);
     if (isUsed) this.#directory.cluster?.tellUse(replica);
     if (isUsed || ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
+    const { modules } = replica.state;
+    ages.noteExpiry(slot.uid, modules.has(GROUPS) || modules.has(SENDERS) ? null : properties);
     if (replica.condition.writes === 0 && this.#isOver(slot.uid, properties, isAlone ? 0 : HEARSAY_MS)) void this.#end(slot);
   }
 
-  /** One that was not open since the start must be opened to learn how it ends; `Ages` knows that it does. */
+  /** A closed log is opened when it seems to have expired, or if `Ages` does not have its rule. */
   needsOpen({ uid, figures, properties }: LogSlot): boolean {
-    if (figures === null) return this.#context.ages.usedAt(uid) !== undefined;
-    return properties !== null && this.#isOver(uid, properties);
+    const { ages } = this.#context;
+    if (figures === null && ages.mayHaveWork(uid)) return true;
+    const rule = figures === null ? ages.expiryOf(uid) : properties;
+    return rule !== null && this.#isOver(uid, rule);
   }
 
-  #isOver(uid: string, { ttlSeconds, expiresAtMs }: StreamProperties, graceMs = 0): boolean {
+  #isOver(uid: string, { ttlSeconds, expiresAtMs }: ExpiryRule, graceMs = 0): boolean {
     const { ages, clock } = this.#context;
     if (expiresAtMs !== NONE) return clock.nowMs() >= expiresAtMs;
     const usedMs = ages.usedAt(uid);

@@ -36,6 +36,7 @@ import type { NodePast } from './cluster/standing.ts';
 import { LocalDirectory } from './directory.ts';
 import type { Directory } from './directory.ts';
 import { Expiry } from './expiry.ts';
+import { LogLimitWarnings } from './log-limit.ts';
 import { PeerInbox } from './inbox.ts';
 import { LeaderWork } from './leader-work.ts';
 import { planMemory } from './memory-budget.ts';
@@ -161,6 +162,7 @@ export class Node {
   readonly #scrub: Scrub;
   readonly #inbox: PeerInbox;
   readonly #timeFile: TimeFile;
+  readonly #logLimit: LogLimitWarnings;
   #spaceAtMs = -Infinity;
   /** The last reported reasons why records are refused, and why the free space is not known; '' = none. */
   #saidReason = '';
@@ -194,6 +196,7 @@ export class Node {
     const directory = local ?? this.cluster!.directory;
     this.directory = directory;
     this.#owner = directory;
+    this.#logLimit = new LogLimitWarnings(directory, context);
     this.#scrub = new Scrub(context, config.scrubBytes);
     this.leaderWork = new LeaderWork(() => this.replicas.slots(), this.replicas.opener);
     this.leaderWork.add(new Expiry(context, this.directory));
@@ -346,6 +349,7 @@ export class Node {
     if (!clock.suspect) ages.settle(clock.passedMsMax());
     else if (clock.vagueSinceMs >= 0) ages.renew(clock.vagueSinceMs, clock.passedMsMax());
     this.#timeFile.tick(nowMs);
+    this.#logLimit.tick(nowMs);
     this.context.handles.shrink();
     this.context.recordBudget.tick(nowMs);
     this.context.memoryBudget.tick(nowMs);

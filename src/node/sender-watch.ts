@@ -40,12 +40,11 @@ export class SenderWatch implements LeaderService {
     const table = modules.has(SENDERS) ? modules.of(SENDERS) : null;
     this.#tables.set(slot, table);
     const { ages, clock } = this.#node.context;
-    // Store a last-use time for a log with senders, so that `needsOpen` opens the log after a restart.
-    if (table !== null && ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
+    if (table !== null) ages.noteWork(slot.uid, clock.passedMsMax());
   }
 
   needsOpen(slot: LogSlot): boolean {
-    return !this.#tables.has(slot) && this.#node.context.ages.usedAt(slot.uid) !== undefined;
+    return !this.#tables.has(slot) && this.#node.context.ages.mayHaveWork(slot.uid);
   }
 
   /** Returns the statistics, with at most `most` senders in `silent`. */

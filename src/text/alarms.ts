@@ -9,6 +9,7 @@ export interface Advice {
 }
 
 const WHILE_MAJORITY = 'writes continue on logs that still have a majority; an error follows if one has none';
+const MORE_LOGS = 'delete logs, raise --max-logs, or keep streams under keys of one log';
 
 export const ALARMS: Readonly<Record<string, Advice>> = {
   // Disks
@@ -272,6 +273,14 @@ export const ALARMS: Readonly<Record<string, Advice>> = {
   'fewer logs open at once than --max-logs': {
     effect: 'writes continue; beyond this number, logs take turns and are slower',
     remedy: 'raise the limit of open files (ulimit -n, LimitNOFILE)',
+  },
+  'log limit almost reached': {
+    effect: 'writes continue; new logs will be refused at the limit',
+    remedy: MORE_LOGS,
+  },
+  'log limit reached': {
+    effect: 'new logs, including dead-letter logs and SQS queues, are refused; existing logs continue',
+    remedy: MORE_LOGS,
   },
   'connection not accepted': {
     effect: 'open connections continue',

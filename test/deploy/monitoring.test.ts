@@ -64,6 +64,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_uptime: '0+60x55 0 60 0 60 0' }, 'Restarts'],
   [{ sidelog_connections_refused: '0+1x60' }, 'ConnectionsRefused'],
   [{ sidelog_certificate: '86400x60' }, 'CertificateEnds'],
+  [{ sidelog_logs_limit_used: '0.79x60' }],
+  [{ sidelog_logs_limit_used: '0.8x60' }, 'LogLimit'],
   [{ sidelog_clock_suspect: '1x60' }, 'ClockSuspect'],
   [{ sidelog_log_bytes: '95x60', sidelog_log_budget: '100x60' }, 'BudgetFillsUp'],
   // A short outage of the upstream, a burst of jobs, and dead letters of long ago.

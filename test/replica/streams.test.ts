@@ -89,6 +89,22 @@ test('a log with a time to live ends when it was not used for so long, counted o
   await world.stop();
 });
 
+for (const how of ['restart', 'crash']) {
+  test(`after a ${how}, expiring logs stay closed until they expire`, async () => {
+    let world = await World.start();
+    await put(world, 'ttl', { 'stream-ttl': '100' });
+    await put(world, 'date', { 'stream-expires-at': new Date(world.clock.wall + 100_000).toISOString() });
+    await world.advance(20_000);
+    world = await world[how]();
+    await world.advance(20_000);
+    const places = () => ['ttl', 'date'].map((name) => world.node.directory.find(name));
+    assert.equal(places().map(({ here }) => here.isKnown), [false, false]);
+    await world.advance(90_000);
+    assert.equal(places(), [null, null]);
+    await world.stop();
+  });
+}
+
 test('one that ended is brought back for good', async () => {
   const world = await World.start();
   const untilMs = world.clock.wall + 10_000;

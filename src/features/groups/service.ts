@@ -68,8 +68,7 @@ export class GroupService implements LeaderService<LogGroups> {
   start(replica: LogReplica, slot: LogSlot): LogGroups | null {
     if (!replica.overlay.modules.has(GROUPS)) return null;
     const { ages, clock } = this.#node.context;
-    // Store a last-use time, so that `needsOpen` opens this log after a restart, before any request arrives.
-    if (ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
+    ages.noteWork(slot.uid, clock.passedMsMax());
     const before = this.#statsOfClosed(slot);
     return new LogGroups(new Leader(this.service, replica), before, (groups) => {
       if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
@@ -85,8 +84,7 @@ export class GroupService implements LeaderService<LogGroups> {
    * A log is opened once after startup, so that leases run, dead letters are written and stats are available.
    */
   needsOpen(slot: LogSlot): boolean {
-    const isNoted = this.#node.context.ages.usedAt(slot.uid) !== undefined;
-    return isNoted && slot.properties === null && !this.#wereOpen.has(slot);
+    return this.#node.context.ages.mayHaveWork(slot.uid) && !this.#wereOpen.has(slot);
   }
 
   /** Null if the log has never had a group, or this node does not lead it. */

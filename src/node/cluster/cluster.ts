@@ -19,6 +19,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ServerClocks } from '../clock.ts';
 import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
+import { logLimitNote } from '../log-limit.ts';
 import { FIRST_REPLICA } from '../replicas.ts';
 import type { Replicas } from '../replicas.ts';
 import { ownUid } from './belonging.ts';
@@ -221,7 +222,8 @@ export class Cluster {
 
   /** What is worth knowing about this node, and no reason to wait. */
   get notes(): string[] {
-    return [this.#selfEntry.mismatch, ...this.#inspector.setAside].filter((note) => note !== '');
+    const logLimit = logLimitNote(this.directory, this.#options.context);
+    return [this.#selfEntry.mismatch, logLimit, ...this.#inspector.setAside].filter((note) => note !== '');
   }
 
   /** Why the directory hides a log that this node leads; '' = it does not. */

@@ -34,5 +34,9 @@ function underPresentUids({ clock, ages }: TimeKept, ledger: Ledger): TimeKept {
     );
     return Object.fromEntries(entries.filter((entry): entry is [string, Value] => entry[1] !== undefined));
   };
-  return { clock, ages: { logs: renamed(ages.logs), used: renamed(ages.used), deleted: {} } };
+  const { logs, used, expiries } = ages;
+  return {
+    clock,
+    ages: { logs: renamed(logs), used: renamed(used), expiries: renamed(expiries), deleted: {} },
+  };
 }
