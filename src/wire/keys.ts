@@ -74,7 +74,12 @@ export const fetchKeyRequest = layout(
     /** 0 selects the default. */
     maxBytes: u32,
   },
-  { after: tlv(1, false, u64), logUid: logUidTlv },
+  {
+    after: tlv(1, false, u64),
+    logUid: logUidTlv,
+    /** How long to wait if the key has no record at or after `from`. It needs FEATURE_FOLLOW_KEY. */
+    maxWaitMs: tlv(3, false, u32),
+  },
 );
 export type FetchKeyRequest = Values<typeof fetchKeyRequest>;
 
