@@ -79,7 +79,7 @@ function describe(status: Status): string {
 
 function describeClock({ timeMs }: Status): string {
   const stamp = timeMs === undefined ? '' : `, records get the time ${new Date(timeMs).toISOString()}`;
-  const rule = "after a stop or a clock change, the host's time is trusted once it has held for 10 minutes";
+  const rule = "check the host's clock; after a jump or over 4 days of downtime, it is trusted in 10 minutes";
   return `not trusted yet${stamp}, retention by age waits; ${rule}`;
 }
 

@@ -157,5 +157,5 @@ function addProcess(text: MetricsText, { node }: SidecarFacts): void {
   if (openFiles !== null) text.single('process_open_fds', 'gauge', 'Open file descriptors.', openFiles);
   const openFilesMax = descriptorLimit();
   if (openFilesMax !== null) text.single('process_max_fds', 'gauge', 'File descriptors that may be open.', openFilesMax);
-  text.single('sidelog_clock_suspect', 'gauge', '1 while the wall clock is not trusted, after a jump or a long stop.', node.context.clock.suspect ? 1 : 0);
+  text.single('sidelog_clock_suspect', 'gauge', '1 while the wall clock is not trusted, after a jump or over four days of downtime.', node.context.clock.needsWarning ? 1 : 0);
 }

@@ -158,7 +158,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     reserveBytes: space.reserveBytes,
     storageFull: space.full,
     storageReason: space.reason,
-    clockSuspect: clock.suspect,
+    clockSuspect: clock.needsWarning,
     timeMs: clock.appendTimeMs(),
     peers: facts.peers?.list() ?? [],
     stopped: stoppedLogs(node),

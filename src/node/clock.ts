@@ -197,6 +197,16 @@ export class TrustedClock {
     return this.#suspect || Boolean(this.#agreedAheadMs);
   }
 
+  /**
+   * Like `suspect`, but false if ordinary downtime explains the difference. Append times are correct in that case, so
+   * an operator has nothing to do.
+   */
+  get needsWarning(): boolean {
+    const unexplainedMs = this.#wallMs - this.#nowMs - this.#startupGapMs;
+    const isDowntime = this.#startupGapMs > 0 && Math.abs(unexplainedMs) <= CLOCK_JUMP_MS;
+    return (this.#suspect && !isDowntime) || Boolean(this.#agreedAheadMs);
+  }
+
   /** The latest `passedMs` at which a record with this append time was written, if the clock was right then. */
   passedAt(appendTimeMs: number): number {
     if (this.#agreedAheadMs === null) return this.passedMs();

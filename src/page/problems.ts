@@ -47,8 +47,8 @@ export function showProblems(snapshot: Snapshot): void {
   add(problems, status.node, problemOfBucket(status.bucket));
   for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
   const clockNote =
-    'the node distrusts its clock for 10 minutes after downtime or a clock change, so ' +
-    'record times may be inaccurate and retention by age is paused';
+    "the clock jumped or differs from the other nodes' clocks, or the node was down for over 4 days, so " +
+    "record times may be inaccurate and retention by age may be delayed → check the host's clock";
   add(notes, status.node, status.clockSuspect && clockNote);
   show('problems', ...section('Problems', problems), ...section('Notes', notes));
   const isGood = problems.size === 0 && isWell !== false;

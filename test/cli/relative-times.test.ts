@@ -47,10 +47,20 @@ test('a reversed range is pointed out, and still exits with 0', async () => {
   assert.match((await consume('--from', '2', '--until', '1')).stderr, '--until lies before --from');
 });
 
-test('the status does not claim that the clock jumped', async () => {
-  if (!skipUnless(hasTerminal, 'no terminal')) return;
-  const { screen } = await onTerminal(['status', '--to', server.address]);
-  assert.match(screen, /clock +not trusted yet, records get the time 20.*after a stop/);
+test('the status warns of a clock that went back a day, but not of a day of downtime', async () => {
+  const tomorrow = join(temporaryFolder(), 'tomorrow.cjs');
+  writeFileSync(tomorrow, 'const now = Date.now; Date.now = () => now() + 86_400_000;');
+  const before = await serve({ env: { NODE_OPTIONS: `--require ${tomorrow}` } });
+  await before.end();
+  const wrong = await serve({ dataDir: before.dataDir });
+  for (const { address } of [server, wrong]) {
+    const isWrong = address === wrong.address;
+    assert.is((await (await fetch(`http://${address}/status`)).json()).clockSuspect, isWrong);
+    const metrics = await (await fetch(`http://${address}/metrics`)).text();
+    assert.match(metrics, `\nsidelog_clock_suspect ${Number(isWrong)}\n`);
+    if (!skipUnless(hasTerminal, 'no terminal')) continue;
+    assert.is(/clock +not trusted yet/.test((await onTerminal(['status', '--to', address])).screen), isWrong);
+  }
 });
 
 test("the dashboard goes back from the server's time", async () => {

@@ -89,6 +89,27 @@ class Machine {
 
 const near = (value: number, expected: number, ms = 20_000): void => assert.ok(Math.abs(value - expected) <= ms, `${value} is not near ${expected}`);
 
+test('downtime of up to four days needs no warning, but any other difference does', () => {
+  const machine = new Machine();
+  for (const downMs of [2 * MINUTE, 3 * DAY, HOUR, HOUR]) {
+    machine.restart(downMs);
+    for (let minutes = 0; minutes < 7; minutes++) {
+      assert.equal([machine.clock.suspect, machine.clock.needsWarning], [true, false]);
+      machine.run(MINUTE);
+    }
+  }
+  for (const wrongMs of [HOUR, -10 * MINUTE, -DAY, -START_MS, 0]) {
+    machine.wrongMs = wrongMs;
+    machine.look();
+    assert.is(machine.clock.needsWarning, wrongMs !== 0);
+  }
+  for (const wrongMs of [-HOUR, 365 * DAY, -START_MS]) {
+    const restarted = new Machine();
+    restarted.restart(wrongMs);
+    assert.ok(restarted.clock.needsWarning);
+  }
+});
+
 test('small steps are followed at once, a jump counts after ten minutes', () => {
   const machine = new Machine();
   machine.wrongMs = 31_000;
