@@ -1,0 +1,82 @@
+// GET /v1/logs/NAME/records?key=KEY&scan=true: finds the records of a key without a key index.
+//
+// Invariant: a request reads a bounded part of the log. The client continues from `nextOffset`.
+import { randomUUID } from 'node:crypto';
+import { From } from '../../wire/ops.ts';
+import type { ReadStart } from '../../wire/session/logs.ts';
+import { JSON_TYPE } from '../answer.ts';
+import type { Call } from '../call.ts';
+import { CHUNK_SIZE } from '../chunk.ts';
+import type { Encoder } from '../encodings.ts';
+import { HttpError } from '../http-error.ts';
+import { formatUid } from '../streams/stream-offset.ts';
+import { rangeError } from '../streams/stream-read.ts';
+import { writeAscii, writeJsonRecord } from './record-writer.ts';
+
+const LIMIT_DEFAULT = 1000;
+const PARAMETERS = ['scan', 'key', 'keyBase64', 'from', 'limit', 'logUid'];
+
+interface ScanQuery {
+  readonly key?: Buffer | undefined;
+  readonly keyBase64?: Buffer | undefined;
+  readonly from?: ReadStart | undefined;
+  readonly limit?: number | undefined;
+  readonly logUid?: Buffer | undefined;
+}
+
+export async function scanForKey(call: Call, query: ScanQuery): Promise<void> {
+  const { from = { from: From.EARLIEST }, limit = LIMIT_DEFAULT, logUid } = query;
+  const encoder = new MatchEncoder(keyOf(query), limit);
+  const state = await call.logs.confirmedState({ log: call.log, logUid });
+  const { chunk, bytes } = await call.logs.read(state, from, { maxBytes: CHUNK_SIZE, waitMs: 0 }).then(
+    (read) => call.encode(read, encoder),
+    (error: unknown) => {
+      throw rangeError(error, from.value ?? 0, 'from=earliest');
+    },
+  );
+  const nextOffset = encoder.firstOmitted ?? chunk.nextOffset;
+  const committedEnd = Math.max(chunk.committedEnd, state.nextOffset);
+  const upToDate = nextOffset >= committedEnd;
+  const range = { nextOffset, logStart: chunk.logStart, committedEnd };
+  const end = { ...range, upToDate, closed: upToDate && state.closed, logUid: formatUid(state.logUid) };
+  const rest = Buffer.from(`],${JSON.stringify(end).slice(1)}\n`);
+  call.answerEncoded({ 'Content-Type': JSON_TYPE }, [Buffer.from('{"records":['), bytes, rest]);
+}
+
+/** Also checks that the other parameters suit a scan. Throws HttpError 400. */
+function keyOf(query: ScanQuery): Buffer {
+  const other = Object.entries(query).find(
+    ([name, value]) => value && value !== 'false' && !PARAMETERS.includes(name),
+  );
+  if (other !== undefined) throw new HttpError(400, `scan cannot be combined with ${other[0]}`);
+  const keys = [query.key, query.keyBase64].filter((key) => key !== undefined);
+  if (keys.length !== 1) throw new HttpError(400, 'a scan must have either key or keyBase64');
+  return keys[0]!;
+}
+
+class MatchEncoder implements Encoder {
+  /** The encoder has state, so two requests must not share its output. */
+  readonly id = randomUUID();
+  readonly countMax = Number.POSITIVE_INFINITY;
+  /** The offset of the first match beyond the limit. */
+  firstOmitted: number | null = null;
+  readonly #key: Buffer;
+  #left: number;
+
+  constructor(key: Buffer, limit: number) {
+    this.#key = key;
+    this.#left = limit;
+  }
+
+  readonly add: Encoder['add'] = (body, record) => {
+    if (this.firstOmitted !== null || !record.key()?.equals(this.#key)) return;
+    if (this.#left-- === 0) {
+      this.firstOmitted = record.offset;
+      return;
+    }
+    if (body.length > 0) writeAscii(body, ',');
+    writeJsonRecord(body, record);
+  };
+
+  readonly finish: Encoder['finish'] = (body) => body.view();
+}
