@@ -4,7 +4,7 @@ import { FORWARD_STATES } from '../features/forwards/control.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import { FORWARD_STATISTICS, GROUP_STATISTICS, type StatisticTable } from '../wire/statistics.ts';
 import type { MetricsText } from './metrics.ts';
-import { busiest, localForwards, localGroups, type Work } from './work-status.ts';
+import { busiest, type GroupStatus, localForwards, localGroups, type Work } from './work-status.ts';
 
 /** Limits the size of a scrape. */
 const GROUPS_MAX = 1000;
@@ -34,12 +34,17 @@ const FORWARD_METRICS = metricsOf<ForwardView>(FORWARD_STATISTICS, (forward, nam
   return hasTotals || WITHOUT_TOTALS.has(name) ? forward[name] : null;
 });
 
-const GROUP_METRICS: readonly Metric<GroupView>[] = [
+const GROUP_METRICS: readonly Metric<GroupStatus>[] = [
   ...metricsOf<GroupView>(GROUP_STATISTICS, (group, name) => group[name]),
   ['in_work_records', 'Jobs that are running.', ({ inWork }) => inWork],
   ['failed_records', 'Records of the backlog that wait for a retry or a dead letter.', (one) => one.failed],
   ['blocked', '1 while the group cannot move on to new records.', (one) => Number(one.blockedReason !== '')],
   ['paused', '1 while the group is paused.', ({ paused }) => Number(paused)],
+  [
+    'read_ahead_paused',
+    '1 while a limit keeps the group from sorting more jobs by key.',
+    ({ readAheadPaused }) => Number(readAheadPaused !== null),
+  ],
 ];
 
 export function addWork(text: MetricsText, work: Work): void {

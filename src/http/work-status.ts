@@ -8,6 +8,7 @@ import type { SenderWatch } from '../node/sender-watch.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import type { GroupDetails } from '../wire/jobs.ts';
 import type { Identity } from '../wire/session/ports.ts';
+import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../wire/lanes.ts';
 import { FORWARD_STATISTICS, GROUP_STATISTICS, monitored } from '../wire/statistics.ts';
 
 /** A worker that restarts or looks for a new leader reconnects within this time. */
@@ -48,8 +49,12 @@ export function forwardViewOf(status: ForwardStatus, isPublic: boolean): Forward
   };
 }
 
-export function groupViewOf(log: string, info: GroupDetails): GroupView {
-  const { group, backlog, held, blockedReason } = info;
+export interface GroupStatus extends GroupView {
+  readonly readAheadPaused: ReadAheadPauseName | null;
+}
+
+export function groupViewOf(log: string, info: GroupDetails): GroupStatus {
+  const { group, backlog, held, blockedReason, laneCount = 0, readAheadPause = ReadAheadPause.NONE } = info;
   const failed = info.delayed + info.dying;
   const unread = backlog - info.waiting - held - failed;
   return {
@@ -57,7 +62,7 @@ export function groupViewOf(log: string, info: GroupDetails): GroupView {
     group,
     deadLetterLog: info.deadLog,
     end: info.nextOffset + unread,
-    ...monitored(GROUP_STATISTICS, info),
+    ...monitored(GROUP_STATISTICS, { ...info, laneCount }),
     waiting: info.waiting + unread,
     inWork: held,
     failed,
@@ -66,6 +71,7 @@ export function groupViewOf(log: string, info: GroupDetails): GroupView {
     paused: info.paused,
     isUnattended: info.unattendedMs >= UNATTENDED_MS_MIN,
     blockedReason,
+    readAheadPaused: readAheadPauseName(readAheadPause),
   };
 }
 
@@ -77,7 +83,7 @@ function ageOf(backlog: number, ageMs: number): number | null {
 }
 
 /** The groups of the logs that this node leads, by log and name. */
-export function localGroups(work: Work): GroupView[] {
+export function localGroups(work: Work): GroupStatus[] {
   const stats = work.groups.stats();
   return stats.flatMap(({ log, groups }) => groups.map((info) => groupViewOf(log, info)));
 }
@@ -87,7 +93,7 @@ export function localForwards(work: Work, isPublic: boolean): ForwardView[] {
 }
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */
-export function busiest(groups: readonly GroupView[], most: number): GroupView[] {
+export function busiest<Group extends GroupView>(groups: readonly Group[], most: number): Group[] {
   const kept = new Set(groups.toSorted((a, b) => b.backlog - a.backlog).slice(0, most));
   return groups.filter((group) => kept.has(group));
 }

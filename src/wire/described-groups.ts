@@ -7,6 +7,7 @@ import type { Labels } from './group-settings.ts';
 import { JobOutcome } from './job-outcomes.ts';
 import { detailsOf, JobAction, JobState, outcomeOfState } from './jobs.ts';
 import type { JobInfo, ListJobsResponse } from './jobs.ts';
+import { type LaneDescription, laneOf, type ReadAheadPauseName, readAheadPauseName } from './lanes.ts';
 import { NONE } from './limits.ts';
 import { shortened } from './shortened.ts';
 import type { GroupStatistics } from './statistics.ts';
@@ -74,6 +75,11 @@ export interface GroupSummary extends GroupSettingValues, GroupStatistics {
   readonly byKey: boolean;
   /** A sentence that says why the group cannot make progress, or null if it is not blocked. */
   readonly blocked: string | null;
+  /**
+   * The limit that keeps the leader from sorting more jobs into lanes, or null. While it is set, later jobs
+   * wait in log order.
+   */
+  readonly readAheadPaused: ReadAheadPauseName | null;
 }
 
 export interface WorkerDescription {
@@ -93,6 +99,8 @@ export interface GroupDescription extends GroupSummary {
   /** The workers, sorted by the number of records held, highest first. */
   readonly workers: readonly WorkerDescription[];
   readonly labels: Labels;
+  /** The ten keys with the most jobs, largest first. Empty without the permission `consume`. */
+  readonly lanes: readonly LaneDescription[];
 }
 
 /** `info` may be a `GroupDetails`. Otherwise the missing fields get their defaults. */
@@ -105,6 +113,8 @@ export function summaryOf(log: string, info: GroupInfo): GroupSummary {
     open: _o,
     workers: _w,
     labels: _l,
+    lanes: _lanes,
+    readAheadPause,
     ...stats
   } = detailsOf(info);
   return {
@@ -113,13 +123,14 @@ export function summaryOf(log: string, info: GroupInfo): GroupSummary {
     byKey: (flags & GROUP_BY_KEY) !== 0,
     ...stats,
     blocked: blocked === Blocked.NO ? null : blockedReason,
+    readAheadPaused: readAheadPauseName(readAheadPause),
   };
 }
 
 export function descriptionOf(log: string, info: GroupInfo): GroupDescription {
-  const { workers, labels } = detailsOf(info);
+  const { workers, labels, lanes } = detailsOf(info);
   const open = info.open.map((record) => ({ ...record, state: STATE_NAMES[record.state] }));
-  return { ...summaryOf(log, info), open, workers, labels };
+  return { ...summaryOf(log, info), open, workers, labels, lanes: lanes.map(laneOf) };
 }
 
 // Single jobs

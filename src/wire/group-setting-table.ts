@@ -98,6 +98,20 @@ export const GROUP_SETTING_TABLE = {
     description: 'The number of records that all workers together may hold at once; 0 = no limit.',
     flag: { name: 'max-held', help: 'concurrency limit: jobs running at once, over all workers' },
   },
+  maxHeldPerKey: {
+    kind: 'count',
+    default: 0,
+    min: 0,
+    max: OPEN_PER_GROUP_MAX,
+    noun: 'the concurrency limit per key',
+    description: 'The number of jobs with the same key that may run at once; 0 = no limit.',
+    flag: { name: 'max-held-per-key', help: 'concurrency limit for the jobs of each key' },
+  },
+  fair: {
+    kind: 'switch',
+    default: false,
+    description: 'Keys share the workers: the key with the fewest running jobs goes next.',
+  },
   rateLimit: {
     kind: 'count',
     default: 0,

@@ -14,8 +14,12 @@ export const LABELS_MAX = 100;
 /** The maximum total size of a group's label keys and values, in bytes. */
 export const LABELS_SIZE_MAX = 4_096;
 
+/** The settings that were added after the layout of the others was released. Each travels in a TLV. */
+const TLV_SETTINGS = ['resultsMs', 'fair', 'maxHeldPerKey'] as const;
+type TlvSetting = (typeof TLV_SETTINGS)[number];
+
 /** The settings that need active version 3. */
-export type GroupControls = Omit<GroupSettingValues, keyof GroupSettings | 'resultsMs'>;
+export type GroupControls = Omit<GroupSettingValues, keyof GroupSettings | TlvSetting>;
 
 export type Labels = Readonly<Record<string, string>>;
 /** Null removes a label. Omitted labels are kept. */
@@ -114,26 +118,37 @@ const changeFields = struct({
   isolation: optional(flag),
   sharesDeadLog: optional(flag),
   labels: optional(labelChanges),
-} satisfies Record<Exclude<keyof Changeable, 'resultsMs'>, unknown>);
+} satisfies Record<Exclude<keyof Changeable, TlvSetting>, unknown>);
 
 const changes: Field<GroupChanges> = changeFields as Field<GroupChanges>;
 
 // DEFINE_GROUP, ALTER_GROUP
 
-const changeTlvs = { logUid: logUidTlv, resultsMs: tlv(0x10, true, within(u32, TABLE.resultsMs)) };
+/** The TLVs are critical, so that a server that lacks a setting refuses the request instead of ignoring it. */
+const changeTlvs = {
+  logUid: logUidTlv,
+  resultsMs: tlv(0x10, true, within(u32, TABLE.resultsMs)),
+  fair: tlv(0x11, true, flag),
+  maxHeldPerKey: tlv(0x12, true, within(u32, TABLE.maxHeldPerKey)),
+};
 
-/** `resultsMs` is one of the `changes`, but travels in a TLV because the layout of the others is fixed. */
-function withResultsMs<T extends { changes: GroupChanges; resultsMs?: number | undefined }>(
+/** Moves the `TLV_SETTINGS` between `changes` and the request's TLVs. */
+function withTlvSettings<T extends { changes: GroupChanges } & Pick<GroupChanges, TlvSetting>>(
   inner: Layout<T>,
-): Layout<Omit<T, 'resultsMs'>> {
+): Layout<Omit<T, TlvSetting>> {
   return {
-    write: (w, value, grease) =>
-      inner.write(w, { ...value, resultsMs: value.changes.resultsMs } as T, grease),
+    write: (w, value, grease) => inner.write(w, { ...value, ...tlvSettingsOf(value.changes) } as T, grease),
     read(r) {
-      const { resultsMs, ...value } = inner.read(r);
-      return resultsMs === undefined ? value : { ...value, changes: { ...value.changes, resultsMs } };
+      const { resultsMs, fair, maxHeldPerKey, ...value } = inner.read(r);
+      const given = tlvSettingsOf({ resultsMs, fair, maxHeldPerKey });
+      return { ...value, changes: { ...value.changes, ...given } };
     },
   };
+}
+
+function tlvSettingsOf(changes: GroupChanges): GroupChanges {
+  const given = TLV_SETTINGS.filter((key) => changes[key] !== undefined);
+  return Object.fromEntries(given.map((key) => [key, changes[key]]));
 }
 
 export type DefineGroupRequest = Values<typeof defineGroupRequest>;
@@ -141,7 +156,7 @@ export type DefineGroupRequest = Values<typeof defineGroupRequest>;
  * Like CREATE_GROUP, but carries any setting as a change to the defaults. The response is
  * `createGroupResponse`.
  */
-export const defineGroupRequest = withResultsMs(
+export const defineGroupRequest = withTlvSettings(
   layout({ log: name, group: name, ...groupStart, changes }, changeTlvs),
 );
 
@@ -150,7 +165,7 @@ export type AlterGroupRequest = Values<typeof alterGroupRequest>;
  * The request is safe to repeat, and the response is `emptyResponse`. Open records keep their attempts,
  * leases and delays.
  */
-export const alterGroupRequest = withResultsMs(layout({ log: name, group: name, changes }, changeTlvs));
+export const alterGroupRequest = withTlvSettings(layout({ log: name, group: name, changes }, changeTlvs));
 
 /** The request of the private op GET_GROUP_CONFIG. */
 export const groupConfigRequest = layout({ log: name, group: name }, { logUid: logUidTlv });
@@ -174,8 +189,8 @@ export const groupConfigResponse = answer({
  */
 export function asCreateGroup({ changes, ...start }: DefineGroupRequest): CreateGroupRequest | null {
   const hasControls = CONTROL_NAMES.some((key) => changes[key] !== undefined) || changes.labels !== undefined;
-  if (hasControls || changes.resultsMs !== undefined || changes.delayMs === 0 || changes.maxDelayMs === 0)
-    return null;
+  const hasTlvs = TLV_SETTINGS.some((key) => changes[key] !== undefined);
+  if (hasControls || hasTlvs || changes.delayMs === 0 || changes.maxDelayMs === 0) return null;
   const { leaseMs = 0, maxAttempts = 0, delayMs = 0, maxDelayMs = 0, deadLog = '' } = changes;
   return { ...start, leaseMs, maxAttempts, delayMs, maxDelayMs, deadLog };
 }

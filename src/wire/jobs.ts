@@ -5,6 +5,14 @@ import { controlFields, DEFAULT_CONTROLS, labels } from './group-settings.ts';
 import type { GroupInfo } from './groups.ts';
 import { groupInfoFields, RowState } from './groups.ts';
 import { JobOutcome } from './job-outcomes.ts';
+import {
+  type FairnessInfo,
+  fairnessInfo,
+  LANES_SHOWN_MAX,
+  type LaneInfo,
+  laneInfo,
+  NO_FAIRNESS,
+} from './lanes.ts';
 import type { Layout, Values } from './layout.ts';
 import { answer, checked, id16, layout, list, listOf, name, oneOf, str, struct, tlv } from './layout.ts';
 import { u16, u32, u64, u64OrNone } from './layout.ts';
@@ -38,8 +46,15 @@ const workerInfo = struct({
   silentMs: u32,
 });
 
+/** The fields of a group that travel in TLVs. A missing field has its default. */
+interface GroupTlvFields extends Partial<FairnessInfo> {
+  resultsMs?: number;
+  /** The lanes with the most jobs, largest first. Only for a named group, and a client with `consume`. */
+  lanes?: LaneInfo[];
+}
+
 /** `GroupInfo` plus the fields that only INSPECT_GROUPS returns. */
-export type GroupDetails = Values<typeof groupDetails> & { resultsMs?: number };
+export type GroupDetails = Values<typeof groupDetails> & GroupTlvFields;
 const groupDetails = struct({
   ...groupInfoFields,
   ...controlFields,
@@ -65,23 +80,43 @@ const groupDetails = struct({
 
 const inspection = answer(
   { logUid: id16, groups: list(groupDetails) },
-  { resultsMs: tlv(0x10, false, listOf(u32)) },
+  {
+    resultsMs: tlv(0x10, false, listOf(u32)),
+    fairness: tlv(0x11, false, list(fairnessInfo)),
+    lanes: tlv(0x12, false, list(laneInfo)),
+  },
 );
 
-/** The request is `describeGroupsRequest`. The groups' `resultsMs` travel in a TLV, unless all are 0. */
+/** The request is `describeGroupsRequest`. A TLV is omitted if it would hold only defaults. */
 export const inspectGroupsResponse: Layout<{ logUid: Buffer; groups: GroupDetails[] }> = {
-  write(w, value, grease) {
-    const all = value.groups.map(({ resultsMs = 0 }) => resultsMs);
-    inspection.write(w, { ...value, resultsMs: all.some((ms) => ms > 0) ? all : undefined }, grease);
+  write(w, { logUid, groups }, grease) {
+    const all = groups.map(({ resultsMs = 0 }) => resultsMs);
+    const resultsMs = all.some((ms) => ms > 0) ? all : undefined;
+    const fairness = groups.some(hasFairness) ? groups.map(detailsOf) : undefined;
+    const shown = groups.length === 1 ? groups[0]!.lanes : undefined;
+    const lanes = shown?.length ? shown.slice(0, LANES_SHOWN_MAX) : undefined;
+    inspection.write(w, { logUid, groups, resultsMs, fairness, lanes }, grease);
   },
   read(r) {
-    const { resultsMs: all, logUid, groups } = inspection.read(r);
-    return {
-      logUid,
-      groups: all ? groups.map((group, at) => ({ ...group, resultsMs: all[at] ?? 0 })) : groups,
-    };
+    const { logUid, groups, resultsMs, fairness, lanes } = inspection.read(r);
+    const complete = groups.map((group, at) => ({
+      ...group,
+      ...(resultsMs && { resultsMs: resultsMs[at] ?? 0 }),
+      ...fairness?.[at],
+      ...(lanes && { lanes }),
+    }));
+    return { logUid, groups: complete };
   },
 };
+
+function hasFairness({ fair, maxHeldPerKey, laneCount, readAheadPause }: GroupDetails): boolean {
+  return Boolean(fair || maxHeldPerKey || laneCount || readAheadPause);
+}
+
+/** Resets the fields that must not be sent to a client without FEATURE_FAIR. */
+export function withoutFairness(group: GroupDetails): GroupDetails {
+  return { ...group, ...NO_FAIRNESS, lanes: [] };
+}
 
 /** Fills in the fields that are missing when the group's leader supports only DESCRIBE_GROUPS. */
 export function detailsOf(info: GroupInfo): Required<GroupDetails> {
@@ -89,6 +124,8 @@ export function detailsOf(info: GroupInfo): Required<GroupDetails> {
   return {
     ...controls,
     resultsMs: 0,
+    ...NO_FAIRNESS,
+    lanes: [],
     snoozed: 0,
     canceled: 0,
     discarded: 0,

@@ -46,6 +46,10 @@ export const GROUP_STATISTICS = {
     description: 'Workers that run a job, wait for one, or have recently asked for one.',
     metric: 'workers',
   },
+  laneCount: {
+    description: 'Keys with unfinished jobs, in a group that is fair, ordered by key or limited per key.',
+    metric: 'lanes',
+  },
 } as const satisfies StatisticTable;
 
 export const FORWARD_STATISTICS = {

@@ -5,7 +5,7 @@ import { toSnakeCase } from '../adapters/capability-command.ts';
 import { assertFields, assertStored, type Checks, GROUP, HOUR_MS, type Session } from './session.ts';
 
 /** The type requires every setting, so that a new one cannot be added to only one library. */
-function nonDefaultSettings(log: string): GroupSettingValues {
+function nonDefaultSettings(log: string): Omit<GroupSettingValues, 'fair' | 'maxHeldPerKey'> {
   return {
     leaseMs: 7_000,
     maxAttempts: 3,

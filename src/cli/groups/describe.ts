@@ -4,6 +4,7 @@ import type {
   GroupSummary,
   JobDescription,
   JobStatus,
+  LaneDescription,
   OpenRecord,
   WorkerDescription,
 } from '../../client/client.ts';
@@ -60,6 +61,26 @@ const WORKER_COLUMNS: Columns<WorkerDescription> = {
     waitingClaims > 0 ? 'waits for jobs' : `${formatAge(silentMs)} ago`,
 };
 
+const LANE_COLUMNS: Columns<LaneDescription> = {
+  WAITING: ({ waiting }) => number(waiting),
+  RUNNING: ({ running }) => number(running),
+  KEY: laneKeyText,
+};
+
+/** A key is quoted unless it is a plain word, so that no key can be mistaken for one of the notes in parentheses. */
+function laneKeyText({ key, keyBase64, keyTruncated }: LaneDescription): string {
+  if (key === null) return '(no key)';
+  const text = /^[\p{L}\p{N}_.:/@-]+$/u.test(key) ? key : JSON.stringify(key);
+  return `${keyBase64 === undefined ? text : `${keyBase64} (base64)`}${keyTruncated ? ' (truncated)' : ''}`;
+}
+
+const READ_AHEAD_LIMITS: Readonly<Record<NonNullable<GroupSummary['readAheadPaused']>, string>> = {
+  lanes: 'the limit on keys with waiting jobs',
+  jobs: 'the limit on waiting jobs',
+  memory: "the node's memory budget",
+  other: 'a limit',
+};
+
 /** Fits an error on one line. A long error keeps its start and its end, because either may name the cause. */
 function inOneLine(error: string): string {
   const characters = [...error.replace(/\s+/g, ' ')];
@@ -75,26 +96,29 @@ function formatFacts(facts: readonly Fact[]): string {
 }
 
 export function describeGroup(group: GroupDescription): string {
-  const { open, workers } = group;
+  const { open, workers, lanes } = group;
   return [
     formatFacts([...settingFacts(group), ...progressFacts(group)]),
     ...(workers.length === 0 ? [] : [tableOf(workers, WORKER_COLUMNS)]),
+    ...(lanes.length === 0 ? [] : [tableOf(lanes, LANE_COLUMNS)]),
     ...(open.length === 0 ? [] : [tableOf<OpenRecord>(open, { ...OPEN_COLUMNS, ...ERROR_COLUMN })]),
   ].join('\n');
 }
 
 function settingFacts(group: GroupDescription): Fact[] {
-  const { timeoutMs, maxHeld, rateLimit } = group;
+  const { timeoutMs, maxHeld, maxHeldPerKey, rateLimit } = group;
   const delays = `${exactDuration(group.delayMs)} to ${exactDuration(group.maxDelayMs)}`;
   return [
     ['group', `${group.group} of log ${group.log}`],
     ['paused', group.paused && `resume with: sidelog group resume ${group.log} ${group.group}`],
     ['order', group.byKey ? 'by key' : 'none'],
+    ['fair', group.fair && 'keys share the workers'],
     ['lease', exactDuration(group.leaseMs)],
     ['retries', `${counted(group.maxAttempts, 'attempt')} at most, ${delays} apart`],
     ['timeout', timeoutMs > 0 && exactDuration(timeoutMs)],
     ['rate', rateLimit > 0 && `${counted(rateLimit, 'attempt')} in ${exactDuration(group.ratePerMs)}`],
     ['limit', maxHeld > 0 && `${counted(maxHeld, 'job')} running`],
+    ['limit per key', maxHeldPerKey > 0 && `${counted(maxHeldPerKey, 'job')} running`],
     ['results', group.resultsMs > 0 && `kept for ${exactDuration(group.resultsMs)}`],
     ['isolation', !group.isolation && 'off'],
     ...Object.entries(group.labels).map(([key, value]): Fact => ['label', `${key}=${value}`]),
@@ -102,7 +126,7 @@ function settingFacts(group: GroupDescription): Fact[] {
 }
 
 function progressFacts(group: GroupDescription): Fact[] {
-  const { backlog, unattendedMs, snoozed, canceled } = group;
+  const { backlog, unattendedMs, snoozed, canceled, laneCount, readAheadPaused } = group;
   const oldest = backlog === 0 ? '' : `, the oldest appended ${formatAge(group.oldestAgeMs)} ago`;
   const repeats = `${number(group.redeliveries)} repeated, ${counted(group.expiredLeases, 'expired lease')}`;
   const handled = `${number(group.retried)} retried, ${number(group.discarded)} discarded`;
@@ -110,6 +134,12 @@ function progressFacts(group: GroupDescription): Fact[] {
     ['backlog', `${counted(backlog, 'record')}${oldest}`],
     ['running', number(group.held)],
     ['delayed', number(group.delayed)],
+    ['keys', laneCount > 0 && `${number(laneCount)} with unfinished jobs`],
+    [
+      'read-ahead',
+      readAheadPaused !== null &&
+        `paused at ${READ_AHEAD_LIMITS[readAheadPaused]}; later jobs wait in log order`,
+    ],
     [
       'workers',
       unattendedMs > 0

@@ -25,7 +25,8 @@ export const groupCommands: readonly Command[] = [
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
     details: `Each record is delivered at least once. Creating a group again with its first or its present
 settings does nothing; to change them, use group alter.
-  sidelog group create jobs mail --by-key --attempts 5`,
+  sidelog group create jobs mail --by-key --attempts 5
+  sidelog group create jobs import --fair --max-held-per-key 5`,
     run: create,
   },
   {
@@ -66,7 +67,7 @@ none removes a timeout, limit or rate.
   {
     name: 'group show',
     ...OF_ONE_GROUP,
-    summary: "show a group's settings, progress, workers and oldest unfinished jobs",
+    summary: "show a group's settings, progress, workers, largest keys and oldest unfinished jobs",
     options: COMMON_OPTIONS,
     run: (input) =>
       withGroup(input, async (client, log, group) => {

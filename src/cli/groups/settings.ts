@@ -24,6 +24,11 @@ const RATE_OPTION: OptionSpecs[string] = {
   help: 'rate limit for attempts, such as 10/s or 500/15m (default none)',
 };
 
+const FAIR_OPTIONS: OptionSpecs = {
+  fair: { type: 'boolean', help: "share the workers among keys, so that one key's backlog delays no other" },
+  'no-fair': { type: 'boolean', help: 'deliver jobs in log order (default)' },
+};
+
 function defaultText(setting: Setting): string {
   if (setting.kind === 'switch') return setting.default ? 'on' : 'off';
   if (setting.default === 0) return 'none';
@@ -34,6 +39,7 @@ function settingOptions(): OptionSpecs {
   const options: Record<string, OptionSpecs[string]> = {};
   for (const [key, setting] of GROUP_SETTING_ROWS) {
     if (key === 'rateLimit') options.rate = RATE_OPTION;
+    if (key === 'fair') Object.assign(options, FAIR_OPTIONS);
     if (setting.flag === undefined) continue;
     const help = `${setting.flag.help} (default ${defaultText(setting)})`;
     options[setting.flag.name] = { type: 'string', hint: HINTS[setting.kind], help };
@@ -66,8 +72,16 @@ export function changesOf(values: OptionValues): GroupChanges {
   return {
     ...Object.fromEntries(changes),
     ...parsedOption(values, 'rate', parseRate),
+    fair: readFair(values),
     labels: labelsOf(values['label'] as string[] | undefined),
   };
+}
+
+function readFair(values: OptionValues): boolean | undefined {
+  const isOn = values['fair'] === true;
+  const isOff = values['no-fair'] === true;
+  if (isOn && isOff) throw new CliError('--fair and --no-fair cannot be used together', Exit.usage);
+  return isOn || isOff ? isOn : undefined;
 }
 
 function readFlag(values: OptionValues, name: string, setting: Setting): unknown {

@@ -14,6 +14,7 @@ export type {
   TokenOutcome,
   WorkerDescription,
 } from '../../wire/described-groups.ts';
+export type { LaneDescription } from '../../wire/lanes.ts';
 
 /** An omitted setting keeps its value, or gets its default in a new group. */
 export interface GroupChanges extends GroupSettingChanges {
@@ -33,6 +34,10 @@ export interface GroupChanges extends GroupSettingChanges {
   paused?: boolean | undefined;
   /** The concurrency limit: how many records all workers together may hold. Default 0: no limit. */
   maxHeld?: number | undefined;
+  /** How many jobs with the same key may run at once. Jobs without a key are exempt. Default 0: no limit. */
+  maxHeldPerKey?: number | undefined;
+  /** Shares the workers among the records' keys: the key with the fewest running jobs goes next. Default false. */
+  fair?: boolean | undefined;
   /** How many attempts may start within `ratePerMs`, across all workers. Default 0: no limit. */
   rateLimit?: number | undefined;
   /** The period to which `rateLimit` applies. Default 1,000. */

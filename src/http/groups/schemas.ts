@@ -7,6 +7,7 @@ import {
 } from '../../wire/described-groups.ts';
 import { RESULT_STATE_NAMES } from '../../wire/described-status.ts';
 import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
+import { LANE_KEY_SIZE_MAX, LANES_SHOWN_MAX, READ_AHEAD_PAUSE_NAMES } from '../../wire/lanes.ts';
 import type { Schema } from '../fields.ts';
 import {
   answerOf,
@@ -33,7 +34,22 @@ const SUMMARY = {
   ...schemasOf(GROUP_SETTINGS),
   ...statisticSchemas(GROUP_STATISTICS),
   blocked: { ...orNull(STRING), description: 'Why the group is blocked.' },
+  readAheadPaused: {
+    enum: [null, ...READ_AHEAD_PAUSE_NAMES],
+    description:
+      'The limit that keeps the leader from sorting more jobs by key. Later jobs wait in log order.',
+  },
 };
+
+const LANE = answerOf(
+  {
+    key: orNull(words('The key as text; null for the jobs without a key.')),
+    keyTruncated: flag(`The key is longer than ${LANE_KEY_SIZE_MAX} bytes, and only its beginning is shown.`),
+    waiting: count('Jobs that wait for a worker, among those that the leader has read.'),
+    running: count('Jobs that workers hold.'),
+  },
+  { keyBase64: words('The bytes of the key, if they are not UTF-8.') },
+);
 
 const OPEN_RECORD = {
   offset: count('Of the record.'),
@@ -114,6 +130,10 @@ export const SCHEMAS = {
   GroupChange: requestOf(schemasOf(CHANGE_FIELDS)),
   Group: answerOf({
     ...SUMMARY,
+    lanes: {
+      ...listOf(LANE),
+      description: `The ${LANES_SHOWN_MAX} keys with the most jobs. Empty without the permission consume.`,
+    },
     open: { ...listOf(answerOf(OPEN_RECORD)), description: 'Its lowest open records.' },
     workers: { ...listOf(WORKER), description: 'Those that hold the most come first.' },
     labels: { type: 'object', additionalProperties: STRING },

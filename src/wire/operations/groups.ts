@@ -1,15 +1,33 @@
 // The ops about consumer groups and their jobs.
-import { FEATURE_GROUPS, FEATURE_JOBS } from '../features.ts';
+import { FEATURE_FAIR, FEATURE_GROUPS, FEATURE_JOBS } from '../features.ts';
 import * as settings from '../group-settings.ts';
 import * as groups from '../groups.ts';
 import * as jobs from '../jobs.ts';
 import { emptyResponse } from '../messages.ts';
-import { type AuditFields, actionName, logOperation, needs, raises } from '../operation.ts';
+import {
+  type AuditFields,
+  actionName,
+  logOperation,
+  needs,
+  type RequiredVersion,
+  raises,
+} from '../operation.ts';
 import { Op } from '../ops.ts';
 
 const NEEDS_GROUPS = needs(2, 'a group');
 const NEEDS_JOBS = needs(3, 'a look at single jobs');
 const NEEDS_RESULTS = needs(4, 'a group with results');
+
+/** Returns the active version that the settings need, or null if version 3 can store them. */
+function versionOfSettings(changes: settings.GroupChanges): RequiredVersion | null {
+  if (changes.fair) return needs(5, 'a fair group');
+  if (changes.maxHeldPerKey) return needs(5, 'a concurrency limit per key');
+  return changes.resultsMs ? NEEDS_RESULTS : null;
+}
+
+function featureOfSettings({ changes }: settings.AlterGroupRequest): number {
+  return changes.fair === undefined && changes.maxHeldPerKey === undefined ? FEATURE_JOBS : FEATURE_FAIR;
+}
 
 function groupName({ group }: { group: string }): AuditFields {
   return { group: group || undefined };
@@ -42,7 +60,8 @@ export const DEFINE_GROUP = logOperation({
   request: settings.defineGroupRequest,
   response: groups.createGroupResponse,
   permission: 'manage',
-  version: ({ changes }) => (changes.resultsMs ? NEEDS_RESULTS : raises(3, 'a group with these settings')),
+  version: ({ changes }) => versionOfSettings(changes) ?? raises(3, 'a group with these settings'),
+  feature: featureOfSettings,
   retry: 'always',
   audit: groupName,
 });
@@ -52,7 +71,8 @@ export const ALTER_GROUP = logOperation({
   request: settings.alterGroupRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: ({ changes }) => (changes.resultsMs ? NEEDS_RESULTS : raises(3, 'changing a group')),
+  version: ({ changes }) => versionOfSettings(changes) ?? raises(3, 'changing a group'),
+  feature: featureOfSettings,
   retry: 'always',
   audit: changedSettings,
 });
