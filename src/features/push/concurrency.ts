@@ -15,8 +15,8 @@ const FAST_SHARE = 1 / 4;
 const REORDER_MS = 100;
 const FAILED_JOBS_MAX = 4_096;
 
-/** A proxy reports an application that has crashed or is down as a bad gateway. */
-export type Overload = 'timeout' | 'bad-gateway' | 'rejected';
+/** Proxies report an application that has crashed or is down as a bad gateway (nginx) or unavailable (Envoy). */
+export type Overload = 'timeout' | 'bad-gateway' | 'unavailable' | 'rejected';
 
 export interface EndedRequest {
   readonly offset: number;
@@ -86,7 +86,7 @@ export class Concurrency {
     // If the application has handled a later request, this one was not waiting in a queue.
     const wasOvertaken = this.#handledStartMs > startedMs + REORDER_MS;
     if (!this.#failed.has(offset)) this.#lower();
-    else if (kind === 'bad-gateway' && !isConcurrent) this.#beginBackoff();
+    else if ((kind === 'bad-gateway' || kind === 'unavailable') && !isConcurrent) this.#beginBackoff();
     this.#failed.set(offset, !wasOvertaken && (isConcurrent || startedMs < this.busyUntilMs));
     if (this.#failed.size > FAILED_JOBS_MAX) this.#failed.delete(this.#failed.keys().next().value!);
     if (kind === 'timeout' && !wasOvertaken) {

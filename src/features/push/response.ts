@@ -27,8 +27,8 @@ export function overloadOf({ status, retryAfterMs, isDead }: PushResponse): Over
   if (isDead) return null;
   if (status === BAD_GATEWAY) return 'bad-gateway';
   if (status === GATEWAY_TIMEOUT) return 'timeout';
-  const isRejected = status === UNAVAILABLE || (status === TOO_MANY_REQUESTS && retryAfterMs === null);
-  return isRejected ? 'rejected' : null;
+  if (status === UNAVAILABLE) return retryAfterMs === null ? 'unavailable' : 'rejected';
+  return status === TOO_MANY_REQUESTS && retryAfterMs === null ? 'rejected' : null;
 }
 
 /** Describes a response without its body, which may quote the job. */

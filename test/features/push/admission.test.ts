@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Admission } from '../../../src/features/push/admission.ts';
 import { Concurrency } from '../../../src/features/push/concurrency.ts';
+import { overloadOf } from '../../../src/features/push/response.ts';
 
 const test = suite('push/admission');
 const STEP_MS = 50;
@@ -56,15 +57,16 @@ function simulate({ count, parallel = 8, timeoutMs = 3000 }, app) {
 
 const longestGap = (times) => Math.max(...times.slice(1).map((ms, i) => ms - times[i]));
 
-for (const queues of [true, false]) {
-  test(`an application that serves one request and ${queues ? 'queues' : 'rejects'} others loses no job`, () => {
+for (const kind of ['queued', 'rejected', 'unavailable']) {
+  const queues = kind === 'queued';
+  test(`an application that serves one request at a time loses no job (others: ${kind})`, () => {
     const timings = [100, 1000, 1600, 2900].map((ms) => [ms, 3000]).concat([[50_000, 120_000]]);
     for (const [jobMs, timeoutMs] of timings) {
       for (const parallel of [2, 8, 64]) {
         for (const count of [3, 4, 16, 80]) {
           let freeMs = 0;
           const { dead } = simulate({ count, parallel, timeoutMs }, (_, nowMs) => {
-            if (!queues && nowMs < freeMs) return { atMs: nowMs, ok: false };
+            if (!queues && nowMs < freeMs) return { atMs: nowMs, ok: false, kind };
             freeMs = Math.max(freeMs, nowMs) + jobMs;
             return { atMs: freeMs, ok: true };
           });
@@ -85,20 +87,23 @@ test('an outage of an hour behind a proxy loses none of 1,000 jobs, and the conc
   assert.ok(starts.filter((ms) => ms <= HOUR_MS).length < 140);
 });
 
-test('the restarts of an application behind a proxy lose only the job that crashes it', () => {
-  for (const restartMs of [200, 500, 1000, 2000, 4000]) {
-    for (const count of [8, 80]) {
-      let upMs = 0;
-      const { dead } = simulate({ count, parallel: 1 }, (offset, nowMs) => {
-        if (nowMs < upMs) return { atMs: nowMs, ok: false, kind: 'bad-gateway' };
-        if (offset > 0) return { atMs: nowMs + 600, ok: true };
-        upMs = nowMs + 300 + restartMs;
-        return { atMs: nowMs + 300, ok: false, kind: 'bad-gateway' };
-      });
-      assert.equal(dead, [0], JSON.stringify({ restartMs, count }));
+for (const status of [502, 503]) {
+  test(`only the job that crashes an application is lost if a proxy reports ${status}`, () => {
+    const kind = overloadOf({ status, retryAfterMs: null, isDead: false });
+    for (const restartMs of [200, 500, 1000, 2000, 4000]) {
+      for (const count of [8, 80]) {
+        let upMs = 0;
+        const { dead } = simulate({ count, parallel: 1 }, (offset, nowMs) => {
+          if (nowMs < upMs) return { atMs: nowMs, ok: false, kind };
+          if (offset > 0) return { atMs: nowMs + 600, ok: true };
+          upMs = nowMs + 300 + restartMs;
+          return { atMs: nowMs + 300, ok: false, kind };
+        });
+        assert.equal(dead, [0], JSON.stringify({ restartMs, count }));
+      }
     }
-  }
-});
+  });
+}
 
 test('a job that always gets 502 pauses the push for 1 s per retry, and not at all beside other requests', () => {
   for (const isConcurrent of [false, true]) {

@@ -40,7 +40,7 @@ function start(program, args, output = { text: '' }) {
 
 const startExpress = (port) => start(process.execPath, ['express-app.cjs', port]);
 
-async function startNginx(appPort) {
+async function startNginx(appPort, directives = '') {
   const [folder, port] = [temporaryFolder(), await freePort()];
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (name) => `${name}_temp_path ${name};`,
@@ -48,7 +48,7 @@ async function startNginx(appPort) {
   const config = `daemon off; master_process off; pid nginx.pid; events {}
     http {
       access_log off; ${paths.join(' ')}
-      server { listen 127.0.0.1:${port}; location / { proxy_pass http://127.0.0.1:${appPort}; } }
+      server { listen 127.0.0.1:${port}; ${directives} location / { proxy_pass http://127.0.0.1:${appPort}; } }
     }`;
   writeFileSync(join(folder, 'nginx.conf'), config);
   start(NGINX, ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr']);
@@ -111,13 +111,19 @@ test("a job that crashes Express takes no other job along, and an exception's te
   assert.match((await push.client.groups.waitForJob('jobs', 'mail', 0)).error, 'invoice 42 is missing');
 });
 
-test('a job that crashes Express behind nginx takes no other job along', async () => {
-  if (!has(NGINX, NODE_PATH)) return;
-  const port = await freePort();
-  startExpress(port);
-  await until(() => fetch(`http://127.0.0.1:${port}`).catch(() => null), TIMEOUT_MS);
-  const push = await pushJobs(await startNginx(port), { maxAttempts: 3 }, ['crash', ...'abcdefg']);
-  assert.equal(await push.outcomes(), { done: 7, dead: 1 });
-});
+const AS_503 = 'error_page 502 = @down; location @down { return 503; }';
+for (const [status, directives] of Object.entries({ 502: '', 503: AS_503 })) {
+  test(`a job that crashes Express takes no other job along if nginx reports ${status}`, async () => {
+    if (!has(NGINX, NODE_PATH)) return;
+    const port = await freePort();
+    startExpress(port);
+    await until(() => fetch(`http://127.0.0.1:${port}`).catch(() => null), TIMEOUT_MS);
+    const push = await pushJobs(await startNginx(port, directives), { maxAttempts: 3 }, [
+      'crash',
+      ...'abcdefg',
+    ]);
+    assert.equal(await push.outcomes(), { done: 7, dead: 1 });
+  });
+}
 
 test.run();
