@@ -80,6 +80,9 @@ const OPS = {
   /** The receiving node translates these two into private ops (serve/budget.ts). */
   SET_BUDGET: { code: 0x2d, kind: REQUEST, feature: FEATURE_BUDGET, route: 'here', effect: 'change' },
   DESCRIBE_BUDGET: { code: 0x2e, kind: REQUEST, feature: FEATURE_BUDGET, route: 'here', effect: 'none' },
+  /** Private: the HTTP API's streams under a key (features/key-streams/operations.ts). */
+  CHANGE_KEY_STREAM: { code: 0x2f, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
+  READ_KEY_STREAM: { code: 0x3e, kind: UNKNOWN, feature: 0, route: 'replica', effect: 'none' },
   FETCH: { code: 0x30, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   SUBSCRIBE: { code: 0x31, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   CREDIT: { code: 0x32, kind: ABOUT, feature: 0, route: 'here', effect: 'none' },
