@@ -5,8 +5,11 @@ import {
   FEATURE_APPEND_ID_CHECK,
   FEATURE_BUDGET,
   FEATURE_CRON,
+  FEATURE_FAIR,
+  FEATURE_FOLLOW_KEY,
   FEATURE_GROUPS,
   FEATURE_IDEMPOTENCY,
+  FEATURE_JOB_SEARCH,
   FEATURE_JOBS,
   FEATURE_KEYS,
   FEATURE_ORIGIN,
@@ -30,6 +33,9 @@ const NAMES: Readonly<Record<Feature, string>> = {
   cron: 'crons',
   budget: "the ops for a log's budget and drop-read setting",
   appendIdCheck: 'the check for reused append ids',
+  followKey: 'support for following a key',
+  fair: 'fair groups and concurrency limits per key',
+  jobSearch: 'job filters and bulk actions',
 };
 
 export function featuresOf(bits: number): ServerFeatures {
@@ -45,6 +51,9 @@ export function featuresOf(bits: number): ServerFeatures {
     cron: (bits & FEATURE_CRON) !== 0,
     budget: (bits & FEATURE_BUDGET) !== 0,
     appendIdCheck: (bits & FEATURE_APPEND_ID_CHECK) !== 0,
+    followKey: (bits & FEATURE_FOLLOW_KEY) !== 0,
+    fair: (bits & FEATURE_FAIR) !== 0,
+    jobSearch: (bits & FEATURE_JOB_SEARCH) !== 0,
   };
 }
 

@@ -4,8 +4,11 @@ import { Reader } from '../wire/bytes.ts';
 import {
   FEATURE_BUDGET,
   FEATURE_CRON,
+  FEATURE_FAIR,
+  FEATURE_FOLLOW_KEY,
   FEATURE_GROUPS,
   FEATURE_IDEMPOTENCY,
+  FEATURE_JOB_SEARCH,
   FEATURE_JOBS,
   FEATURE_KEYS,
   FEATURE_ORIGIN,
@@ -29,6 +32,9 @@ const FEATURE_NAMES: Readonly<Record<number, Feature>> = {
   [FEATURE_KEYS]: 'keyIndex',
   [FEATURE_CRON]: 'cron',
   [FEATURE_BUDGET]: 'budget',
+  [FEATURE_FOLLOW_KEY]: 'followKey',
+  [FEATURE_FAIR]: 'fair',
+  [FEATURE_JOB_SEARCH]: 'jobSearch',
 };
 
 export interface InvokeOptions<Fields, Response, Result> {

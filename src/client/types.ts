@@ -115,6 +115,12 @@ export interface ServerFeatures {
   readonly budget: boolean;
   /** The server refuses an `appendId` that is reused with other keys or another number of records. */
   readonly appendIdCheck: boolean;
+  /** A read by key can wait for new records. */
+  readonly followKey: boolean;
+  /** Groups have the settings `fair` and `maxHeldPerKey`, and report their lanes. */
+  readonly fair: boolean;
+  /** Jobs can be filtered, and retried, canceled or discarded in bulk. */
+  readonly jobSearch: boolean;
 }
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';

@@ -36,7 +36,11 @@ export const FEATURES_KNOWN =
   FEATURE_JOB_SEARCH;
 
 /** The bits that change how a log's leader handles a request, so that a node must pass them on with it. */
-export const FEATURES_FORWARDED: readonly number[] = [FEATURE_APPEND_ID_CHECK, FEATURE_ATTEMPTS];
+export const FEATURES_FORWARDED: readonly number[] = [
+  FEATURE_APPEND_ID_CHECK,
+  FEATURE_ATTEMPTS,
+  FEATURE_FAIR,
+];
 
 /**
  * The minor protocol version that introduced feature bits. They are ignored for clients of minor version 0.

@@ -5,7 +5,8 @@ import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { lacksVersion } from '../../serve/version.ts';
-import { detailsOf } from '../../wire/jobs.ts';
+import { FEATURE_FAIR } from '../../wire/features.ts';
+import { detailsOf, withoutFairness } from '../../wire/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { Op } from '../../wire/ops.ts';
@@ -44,7 +45,11 @@ async function describe(request: Request, replica: LogReplica, groups: LedGroup[
     isSingle ? stats.details(request.mayRead(replica)) : stats.info(),
   );
   await replica.modules.confirmed(request.service.deadline());
-  return { logUid: replica.uid, groups: infos };
+  return { logUid: replica.uid, groups: forClient(request, infos) };
+}
+
+function forClient({ client }: Request, groups: Response['groups']): Response['groups'] {
+  return client.session.lacksFeature?.(FEATURE_FAIR) ? groups.map(withoutFairness) : groups;
 }
 
 /**
@@ -69,7 +74,8 @@ async function askLeader(request: Request): Promise<Response> {
   const errand = new Errand(service, client.session.identity);
   try {
     if (await hasVersion(service.parts.directory.activeVersion, JOBS_VERSION)) {
-      return await errand.invoke(ops.INSPECT_GROUPS, request.fields);
+      const response = await errand.invoke(ops.INSPECT_GROUPS, request.fields);
+      return { ...response, groups: forClient(request, response.groups) };
     }
     const { logUid, groups } = await errand.invoke(ops.DESCRIBE_GROUPS, request.fields);
     return { logUid, groups: groups.map(detailsOf) };
