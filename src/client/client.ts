@@ -34,6 +34,7 @@ import type {
 import { Workers } from './groups/workers.ts';
 import { Forwards } from './forwards/forwards.ts';
 import { withKey } from './idempotency.ts';
+import { type FollowKeyOptions, KeyFollower } from './key-follower.ts';
 import { appendIf, fetchKey } from './keys.ts';
 import type { FetchKeyOptions, FetchKeyResult } from './keys.ts';
 import { Link } from './link.ts';
@@ -76,6 +77,7 @@ export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } 
 export type {
   ForwardDeadLetter, ForwardDeadLetterOptions, ForwardDeadLetterPage, ForwardLetterResult, ForwardRetryOptions,
 } from './forwards/forwards.ts';
+export type { FollowKeyOptions, KeyFollower } from './key-follower.ts';
 export type { FetchKeyOptions, FetchKeyResult, KeyConditions, KeyIndexStatus } from './keys.ts';
 export type { LogAdmin } from './logs.ts';
 export type { PositionOptions, Positions } from './logs.ts';
@@ -313,6 +315,14 @@ export class Client {
    */
   fetchKey(log: string, key: string | Uint8Array, options?: FetchKeyOptions): Promise<FetchKeyResult> {
     return fetchKey(this.#context, log, key, options);
+  }
+
+  /**
+   * Iterates over the records of one key and waits for new ones. It resumes after a restart or a failover. The log
+   * must have a key index.
+   */
+  followKey(log: string, key: string | Uint8Array, options?: FollowKeyOptions): KeyFollower {
+    return new KeyFollower(this.#context, log, key, options);
   }
 
   /** Records as they come, without end. After a lost connection it continues exactly where it was. */

@@ -85,7 +85,6 @@ export async function fetchKey(
     logUid,
   };
   const records: LogRecord[] = [];
-  const map = (page: wire.FetchKeyResponse) => ({ ...page, records: page.records.map(decodeRecord) });
   const fallBack = ({ status, detail }: ProtocolError): boolean => {
     const logStart = status === ErrorCode.OFFSET_OUT_OF_RANGE ? (detail.range?.logStart ?? 0) : 0;
     // After the first record, skipping to the log's start would leave a gap in the result.
@@ -94,10 +93,12 @@ export async function fetchKey(
     return true;
   };
   for (;;) {
-    const page = await invoke(context, FETCH_KEY, request, { map, fallBack }).catch((error: unknown) => {
-      if (hasCode(error, ErrorCode.BEHIND)) pins.forgetEnd(log);
-      throw error;
-    });
+    const page = await invoke(context, FETCH_KEY, request, { map: decodePage, fallBack }).catch(
+      (error: unknown) => {
+        if (hasCode(error, ErrorCode.BEHIND)) pins.forgetEnd(log);
+        throw error;
+      },
+    );
     pins.learn(log, page.logUid);
     request.logUid ??= page.logUid;
     for (const record of page.records) records.push(record);
@@ -173,7 +174,7 @@ function conditionsOf(given: KeyConditions): wire.KeyCondition[] {
   });
 }
 
-function checkKey(field: string, given: unknown): Buffer {
+export function checkKey(field: string, given: unknown): Buffer {
   const key = Buffer.from(bytesOf(field, given));
   if (key.length <= RECORD_KEY_SIZE_MAX) return key;
   throw new RangeError(`${field} has ${key.length} bytes; at most ${RECORD_KEY_SIZE_MAX}`);
@@ -181,6 +182,13 @@ function checkKey(field: string, given: unknown): Buffer {
 
 function randomAppendId(): number {
   return Number(randomBytes(8).readBigUInt64BE() % BigInt(U64_MAX)) + 1;
+}
+
+export type KeyPage = Omit<wire.FetchKeyResponse, 'records'> & { readonly records: LogRecord[] };
+
+export function decodePage(page: wire.FetchKeyResponse): KeyPage {
+  const { nextOffset, logStart, committedEnd, logUid } = page;
+  return { nextOffset, logStart, committedEnd, logUid, records: page.records.map(decodeRecord) };
 }
 
 function decodeRecord({ offset, appendTime, term, record }: wire.KeyedRecord): LogRecord {

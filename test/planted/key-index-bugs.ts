@@ -44,4 +44,14 @@ export const keyIndexBugs: readonly Patch[] = [
     replace: `if (conflict !== null) return this.#answerConflict(conflict);
       if (MUT('no-check-after-search')) return this.#append();`,
   },
+  {
+    file: `${FOLDER}/follow/local.ts`,
+    find: 'absentEnd < index.endOffset ?',
+    replace: "absentEnd < index.endOffset && !MUT('follower-skips-uncommitted-row') ?",
+  },
+  {
+    file: `${FOLDER}/follow/watchers.ts`,
+    find: 'this.#pending.size === 0',
+    replace: "this.#pending.size === 0 || MUT('follower-not-woken')",
+  },
 ];

@@ -5,11 +5,15 @@ import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { Client } from '../../serve/client.ts';
+import type { NodeService } from '../../serve/service.ts';
 import type { FetchKeyRequest, KeyIndexDescription } from '../../wire/keys.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
 import { ConditionalAppend, type ConditionalRequest } from './append.ts';
 import { IndexMemory } from './budget.ts';
 import type { OpenFiles } from './files.ts';
+import { LocalFollow } from './follow/local.ts';
+import { type RemoteContext, RemoteFollow } from './follow/remote.ts';
+import { KeyWait, type WaitContext } from './follow/wait.ts';
 import { indexFolderOf, KeyIndex, type SharedResources } from './key-index.ts';
 import { INDEX_LIMITS, type IndexLimits } from './limits.ts';
 import { KeyRead } from './read.ts';
@@ -18,6 +22,7 @@ import type { KeyIndexStats } from './stats.ts';
 /** The number of logs that are read from disk at once, and the bytes of one such read. */
 const SCANS_AT_ONCE = 2;
 const SCAN_SIZE = 1024 * 1024;
+const REMOTE_READS_AT_ONCE = 128;
 
 export class KeyIndexes implements SharedResources {
   readonly limits: IndexLimits;
@@ -26,6 +31,8 @@ export class KeyIndexes implements SharedResources {
   readonly flushGate = new SyncGate(2);
   readonly mergeGate = new SyncGate(1);
   readonly #node: Node;
+  readonly #waits: WaitContext;
+  readonly #remote: RemoteContext = { tails: new Map(), gate: new SyncGate(REMOTE_READS_AT_ONCE) };
   readonly #indexes = new Map<LogReplica, KeyIndex>();
   /** The open replicas whose index is disabled, and whose files are deleted or being deleted. */
   readonly #cleaned = new WeakSet<LogReplica>();
@@ -36,6 +43,7 @@ export class KeyIndexes implements SharedResources {
 
   constructor(node: Node, limits: Partial<IndexLimits>) {
     this.#node = node;
+    this.#waits = { clock: node.context.clock, longKeyBytes: 0 };
     const { memoryBudget } = node.context;
     const memoryBytes = Math.min(INDEX_LIMITS.memoryBytes, memoryBudget.plan.bufferBytes / 2);
     this.limits = { ...INDEX_LIMITS, memoryBytes, ...limits };
@@ -75,6 +83,22 @@ export class KeyIndexes implements SharedResources {
 
   read(client: Client, id: number, replica: LogReplica, request: FetchKeyRequest): void {
     const read = new KeyRead(client, replica, id, request, () => this.indexOf(replica));
+    client.fetches.set(id, read);
+    read.advance();
+  }
+
+  /** Starts a read that waits for records at the local replica. */
+  follow(client: Client, id: number, replica: LogReplica, request: FetchKeyRequest): void {
+    const read = new LocalFollow(new KeyWait(this.#waits, client, id, request), replica, () =>
+      this.indexOf(replica),
+    );
+    client.fetches.set(id, read);
+    read.advance();
+  }
+
+  /** Starts a read that waits for records of a log that another node serves. */
+  followRemotely(service: NodeService, client: Client, id: number, request: FetchKeyRequest): void {
+    const read = new RemoteFollow(service, this.#remote, new KeyWait(this.#waits, client, id, request));
     client.fetches.set(id, read);
     read.advance();
   }
@@ -142,6 +166,7 @@ export class KeyIndexes implements SharedResources {
       });
     const deletion = { logChanged: (): void => {}, close: (): Promise<void> => deleting };
     replica.derived = deletion;
+    this.#indexes.get(replica)?.watchers.advance();
   }
 }
 

@@ -10,6 +10,7 @@ import { Latch, type SyncGate } from '../../segment/gates.ts';
 import type { IndexMemory } from './budget.ts';
 import type { IndexContext } from './context.ts';
 import { IndexFiles, type OpenFiles } from './files.ts';
+import { KeyWatchers } from './follow/watchers.ts';
 import { KeyHasher, SALT_SIZE } from './hash.ts';
 import { Job } from './job.ts';
 import type { IndexLimits } from './limits.ts';
@@ -47,6 +48,7 @@ export class KeyIndex implements DerivedIndex {
   readonly reader: DirectReader;
   /** Released whenever the index has made progress, when it is closed, and once a second. */
   readonly changed = new Latch();
+  readonly watchers: KeyWatchers;
   isClosed = false;
   readonly #shared: SharedResources;
   readonly #context: IndexContext;
@@ -66,7 +68,15 @@ export class KeyIndex implements DerivedIndex {
     const files = new IndexFiles(replica.context.disk, openFiles);
     this.replica = replica;
     this.#shared = shared;
-    this.#context = { node: replica.context, limits, budget, files, folder: indexFolderOf(replica) };
+    this.watchers = new KeyWatchers(replica);
+    this.#context = {
+      node: replica.context,
+      limits,
+      budget,
+      files,
+      listener: this.watchers,
+      folder: indexFolderOf(replica),
+    };
     this.reader = new DirectReader(replica.log, (segment, target, at) => files.read(segment, target, at));
     this.#scanJob = this.#job(this.#isScanDue, () => shared.withScratch((scratch) => this.#scan(scratch)));
     this.#flushJob = this.#job(this.#isFlushDue, () => shared.flushGate.run(() => this.#flush()));
@@ -107,7 +117,7 @@ export class KeyIndex implements DerivedIndex {
     this.replica.context.defer(() => {
       this.#isDeferred = false;
       this.catchUp(Infinity);
-      this.changed.release();
+      this.#announce();
     });
   }
 
@@ -120,7 +130,7 @@ export class KeyIndex implements DerivedIndex {
     this.#discard(runs.splice(0, trimmedCount));
     for (const job of this.#jobs) job.resume();
     this.catchUp();
-    this.changed.release();
+    this.#announce();
   }
 
   startJobs(): void {
@@ -158,13 +168,18 @@ export class KeyIndex implements DerivedIndex {
     this.#shared.closed(this);
   }
 
+  #announce(): void {
+    this.changed.release();
+    this.watchers.wakeCommitted();
+  }
+
   /** The log stays open while one of its jobs runs. */
   #job(isDue: () => boolean, step: () => Promise<void>): Job {
     const { replica } = this;
     const onEnd = (error: DiskError | null): void => {
       replica.unpin();
       if (error !== null) this.#report(error);
-      this.changed.release();
+      this.#announce();
       this.startJobs();
     };
     return new Job({

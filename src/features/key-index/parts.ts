@@ -52,6 +52,7 @@ export class Parts {
       if (record === null) continue;
       hasher.compute(records, record.keyStart, record.keyEnd);
       active.add(hasher, offset, position, size);
+      this.#context.listener.rowAdded(hasher, offset);
     }
   }
 
@@ -73,6 +74,7 @@ export class Parts {
   /** Moves the end of the index past entries that cannot be read. */
   skip(lastIndex: number, endOffset: number, error: Error): void {
     const { coverage, gaps } = this.active;
+    this.#context.listener.rowsUnknown(coverage.endOffset);
     if (endOffset > coverage.endOffset) gaps.push({ firstOffset: coverage.endOffset, endOffset, error });
     coverage.lastIndex = lastIndex;
     coverage.endOffset = Math.max(coverage.endOffset, endOffset);
@@ -87,6 +89,7 @@ export class Parts {
 
   /** Discards the rows that a truncation of the log may have invalidated. */
   dropUnfinalTables(start: Start): void {
+    this.#context.listener.rowsUnknown(0);
     const finalCount = this.frozen.findLastIndex((table) => table.isFinal) + 1;
     for (const table of [...this.frozen.splice(finalCount), this.active]) table.release();
     this.active = this.#nextTable(start);

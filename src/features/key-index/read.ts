@@ -28,7 +28,7 @@ const PAGE_READ_BYTES_MAX = 16 * 1024 * 1024;
  */
 const READ_SHARE = 0.25;
 
-interface Page {
+export interface Page {
   readonly records: KeyedRecord[];
   readonly nextOffset: number;
 }
@@ -37,7 +37,7 @@ export class KeyRead extends StartingRead implements Fetching {
   protected readonly op: Op = Op.FETCH_KEY;
   readonly #request: FetchKeyRequest;
   readonly #indexOf: () => KeyIndex | null;
-  readonly #indexDeadlineMs: number;
+  #indexDeadlineMs: number;
   #deadlineMs: number;
   /** The committed end when the read was first served, so that it does not chase a growing log. */
   #end = NONE;
@@ -53,6 +53,7 @@ export class KeyRead extends StartingRead implements Fetching {
     const nowMs = replica.context.clock.monotonicMs();
     this.#request = request;
     this.#indexOf = indexOf;
+    this.offset = Math.max(0, request.from);
     this.#deadlineMs = nowMs + CONFIRM_MS;
     this.#indexDeadlineMs = nowMs + INDEX_WAIT_MS;
   }
@@ -73,6 +74,19 @@ export class KeyRead extends StartingRead implements Fetching {
 
   protected writeRequest(w: Writer): void {
     wire.fetchKeyRequest.write(w, this.#request);
+  }
+
+  protected get searchStart(): number {
+    return this.offset;
+  }
+
+  /** Makes the next `advance` search up to the current committed end, with new time limits. */
+  protected restart(): void {
+    const nowMs = this.replica.context.clock.monotonicMs();
+    this.ticket = 0;
+    this.#end = NONE;
+    this.#deadlineMs = nowMs + CONFIRM_MS;
+    this.#indexDeadlineMs = nowMs + INDEX_WAIT_MS;
   }
 
   protected serve(): void {
@@ -125,7 +139,7 @@ export class KeyRead extends StartingRead implements Fetching {
     let finish: () => void;
     const work = reading.then(
       (page) => {
-        finish = () => this.#respond(page);
+        finish = () => this.finish(page, index);
       },
       (error: unknown) => {
         finish = () => this.#searchFailed(index, error);
@@ -154,7 +168,7 @@ export class KeyRead extends StartingRead implements Fetching {
     const recordsMax = this.#request.maxRecords || wire.KEY_PAGE_RECORDS_DEFAULT;
     const records: KeyedRecord[] = [];
     let bytesLeft = pageBytesOf(this.#request);
-    for (let at = this.offset; at < this.#end && !this.done; ) {
+    for (let at = this.searchStart; at < this.#end && !this.done; ) {
       const { rows, reached } = await search.stepForward(at, this.#end);
       let aheadEnd = 0;
       for (const [number, row] of rows.entries()) {
@@ -173,21 +187,27 @@ export class KeyRead extends StartingRead implements Fetching {
   }
 
   #searchFailed(index: KeyIndex, error: unknown): void {
-    const { logStart, condition } = this.replica;
-    const isOutdated = index.isClosed || this.offset < logStart || condition.reads !== 0;
+    const { logStart, condition, log } = this.replica;
+    const wasDeleted = this.searchStart < Math.min(logStart, log.firstOffset);
+    const isOutdated = index.isClosed || wasDeleted || this.offset < logStart || condition.reads !== 0;
     if (isOutdated || error instanceof IndexNotReadyError) this.advance();
     else this.#refuse(searchFailure(this.replica, error));
   }
 
-  #respond({ records, nextOffset }: Page): void {
-    const { client, replica } = this;
-    if (!this.checkSources()) return;
+  /** Receives the result of a search. */
+  protected finish(page: Page, _index: KeyIndex): void {
     // The key may have had records in the trimmed part of the log.
-    const isUnknown = records.length === 0 && this.#request.from === NONE && this.offset > 0;
+    const isUnknown = page.records.length === 0 && this.#request.from === NONE && this.offset > 0;
     if (isUnknown) {
-      this.fail(ErrorCode.OFFSET_OUT_OF_RANGE);
+      if (this.checkSources()) this.fail(ErrorCode.OFFSET_OUT_OF_RANGE);
       return;
     }
+    this.respond(page);
+  }
+
+  protected respond({ records, nextOffset }: Page): void {
+    const { client, replica } = this;
+    if (!this.checkSources()) return;
     this.drop();
     replica.countRead(records.reduce((sum, { record }) => sum + record.length, 0));
     const logStart = Math.min(replica.logStart, this.offset);
@@ -223,18 +243,18 @@ function pageBytesOf({ maxBytes }: FetchKeyRequest): number {
 
 /**
  * Converts a read by key to a FETCH request. A read of the key's whole history starts at offset 0, so it
- * fails as out of range if the log was trimmed.
+ * fails as out of range if the log was trimmed. With NEXT, StartingRead starts at the `offset` that the read has set.
  */
 function asFetch(request: FetchKeyRequest): FetchRequest {
   const { log, logUid, after } = request;
-  const from = request.from === NONE && isLast(request) ? From.EARLIEST : From.OFFSET;
+  const from = request.from === NONE && isLast(request) ? From.EARLIEST : From.NEXT;
   const limits = { minBytes: 0, maxBytes: 0, maxWaitMs: 0 };
   return {
     log,
     logUid,
     after,
     from,
-    value: Math.max(0, request.from),
+    value: 0,
     positionName: '',
     flags: 0,
     ...limits,

@@ -35,7 +35,7 @@ export class KeySearch {
   bytesRead = 0;
   readonly #index: KeyIndex;
   readonly #key: Buffer;
-  readonly #hash: KeyHash;
+  readonly hash: KeyHash;
   #open: OpenBatch | null = null;
   /** The batches that were read ahead, by their first candidate. */
   #ahead: Map<Candidate, Promise<Buffer>> | null = null;
@@ -44,7 +44,7 @@ export class KeySearch {
   constructor(index: KeyIndex, key: Buffer) {
     this.#index = index;
     this.#key = key;
-    this.#hash = index.parts!.hasher.hashOf(key);
+    this.hash = index.parts!.hasher.hashOf(key);
   }
 
   /** Returns the offset up to which memory alone proves that the key has no record at or after `from`. */
@@ -55,7 +55,7 @@ export class KeySearch {
       const part = parts.partWith(at);
       if (part === null || part.gaps.some((gap) => gap.endOffset > at)) break;
       const partEnd = Math.min(end, part.coverage.endOffset);
-      if (!part.lacks(this.#hash, at, partEnd)) break;
+      if (!part.lacks(this.hash, at, partEnd)) break;
       at = partEnd;
     }
     return at;
@@ -68,7 +68,7 @@ export class KeySearch {
     const part = this.#partWith(start);
     const gap = part.gaps.find(({ endOffset }) => endOffset > start);
     const stepEnd = Math.min(end, gap?.firstOffset ?? part.coverage.endOffset);
-    return this.#orRetry(part.searchForward(this.#hash, start, stepEnd), start);
+    return this.#orRetry(part.searchForward(this.hash, start, stepEnd), start);
   }
 
   /**
@@ -123,9 +123,9 @@ export class KeySearch {
       const part = this.#partWith(at - 1);
       const gap = part.gaps.findLast(({ endOffset }) => endOffset < at);
       const start = Math.max(from, gap?.endOffset ?? part.coverage.firstOffset);
-      const { rows, reached } = part.lacks(this.#hash, start, at)
+      const { rows, reached } = part.lacks(this.hash, start, at)
         ? { rows: [], reached: start }
-        : await this.#orRetry(part.searchBackward(this.#hash, start, at), at);
+        : await this.#orRetry(part.searchBackward(this.hash, start, at), at);
       const match = await this.#firstMatch(rows);
       if (match !== null) return match;
       at = reached;

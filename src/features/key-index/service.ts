@@ -5,13 +5,15 @@ import type { Node } from '../../node/node.ts';
 import { requireFsync, requireWritable } from '../../replica/admission.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { Errand } from '../../serve/client.ts';
 import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
 import { handler, type Incoming, LogRequest, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { sourcesOf } from '../../serve/sources.ts';
+import { ServiceTask } from '../../serve/tasks.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
-import { FEATURE_APPEND_ID_CHECK } from '../../wire/features.ts';
-import { KEY_PAGE_BYTES_MAX, type KeyIndexDescription } from '../../wire/keys.ts';
+import { FEATURE_APPEND_ID_CHECK, FEATURE_FOLLOW_KEY } from '../../wire/features.ts';
+import { FETCH_KEY_LAST, KEY_PAGE_BYTES_MAX, type KeyIndexDescription } from '../../wire/keys.ts';
 import * as ops from '../../wire/operations/keys.ts';
 import { Compression, Op } from '../../wire/ops.ts';
 import type { KeyIndexes } from './indexes.ts';
@@ -46,7 +48,7 @@ export class KeyIndexService implements LeaderService {
   watch(replica: LogReplica): void {
     if (!replica.state.modules.has(KEY_INDEX)) return;
     if (this.indexes !== null) this.indexes.watch(replica);
-    else void this.#load().then(() => this.#node.leaderWork.sweepSoon());
+    else void this.load().then(() => this.#node.leaderWork.sweepSoon());
   }
 
   stats(): KeyIndexStats[] {
@@ -58,7 +60,7 @@ export class KeyIndexService implements LeaderService {
     return budget === undefined ? 0 : budget.reservedBytes + budget.filterBytes;
   }
 
-  async #load(): Promise<KeyIndexes> {
+  async load(): Promise<KeyIndexes> {
     const { KeyIndexes } = await import('./indexes.ts');
     this.indexes ??= new KeyIndexes(this.#node, this.limits);
     return this.indexes;
@@ -68,7 +70,7 @@ export class KeyIndexService implements LeaderService {
   async #withIndexes<T>(replica: LogReplica, work: (indexes: KeyIndexes) => T | Promise<T>): Promise<T> {
     if (this.indexes !== null) return work(this.indexes);
     replica.pin();
-    return work(await this.#load().finally(() => replica.unpin()));
+    return work(await this.load().finally(() => replica.unpin()));
   }
 
   #appendIf(incoming: Incoming): void {
@@ -94,9 +96,39 @@ export class KeyIndexService implements LeaderService {
       return;
     }
     if (!request.checkVersion()) return;
+    if (fields.maxWaitMs && !client.session.lacksFeature?.(FEATURE_FOLLOW_KEY)) {
+      this.#followKey(request);
+      return;
+    }
     request.atReplica((replica) =>
       this.#withIndexes(replica, (indexes) => void indexes.read(client, id, replica, fields)),
     );
+  }
+
+  #followKey(request: RequestFor<typeof ops.FETCH_KEY>): void {
+    const { service, client, id, op, fields } = request;
+    const { indexes } = this;
+    if ((fields.flags & FETCH_KEY_LAST) !== 0) {
+      const message =
+        "a read of a key's last record cannot wait: follow the key from that read's next offset";
+      throw new FieldError('max_wait_ms', ErrorCode.INVALID_ARGUMENT, { message });
+    }
+    if (indexes === null) {
+      // The task lets CANCEL find the request while the feature loads.
+      const task = new ServiceTask(client, op, id, service.deadline(), () => {});
+      const repeat = (): void => client.askAgain(id, op, (w) => w.raw(request.payload));
+      void this.load().then(() => task.succeed(repeat));
+      return;
+    }
+    // A request waits only on the node that the client is connected to.
+    const mayWait = !client.session.isForwarded && !(client.session instanceof Errand);
+    const place = service.find(fields.log, null);
+    if (mayWait && place !== null && service.forwarder.mustPass(op, place)) {
+      if (request.allow(fields.log)) indexes.followRemotely(service, client, id, fields);
+    } else {
+      const follow = mayWait ? fields : { ...fields, maxWaitMs: 0 };
+      request.atReplica((replica) => void indexes.follow(client, id, replica, follow));
+    }
   }
 
   async #set(

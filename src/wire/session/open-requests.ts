@@ -2,7 +2,7 @@
 // wait. In flight are unanswered requests other than waiting FETCHes and subscriptions, which have limits
 // of their own (docs/protocol.md §5.8). The limit of requests in flight is not enforced here: the session
 // stops reading instead.
-// Invariant: inFlight + waits + subscriptions = ids.size.
+// Invariant: inFlight + waits + subscriptions + keyWaits = ids.size.
 import { assert } from '../assert.ts';
 import { Op } from '../ops.ts';
 
@@ -11,8 +11,17 @@ const OP_MASK = 0x7f;
 const KIND_WAIT = 0x80;
 const KIND_SUBSCRIPTION = 0x100;
 const KIND_MASK = KIND_WAIT | KIND_SUBSCRIPTION;
+const KIND_KEY = KIND_MASK;
+const KINDS = {
+  fetch: { bit: KIND_WAIT, counter: 'waits' },
+  subscription: { bit: KIND_SUBSCRIPTION, counter: 'subscriptions' },
+  key: { bit: KIND_KEY, counter: 'keyWaits' },
+} as const;
 /** An answer with MORE was sent. */
 const ANSWERED = 0x200;
+
+/** Waiting reads by key per connection. They have their own limit, so they cannot crowd out other waits. */
+export const KEY_WAITS_MAX = 16_384;
 
 /** Subscriptions and waiting FETCHes of all connections of a node. */
 export interface WaitingReads {
@@ -24,6 +33,7 @@ export class OpenRequests {
   inFlight = 0;
   waits = 0;
   subscriptions = 0;
+  keyWaits = 0;
   readonly #ids = new IdSet();
   readonly #shared: WaitingReads;
 
@@ -76,28 +86,28 @@ export class OpenRequests {
   }
 
   /** False when `max` of that kind wait already, or the id is not open. */
-  toWaiting(id: number, kind: 'fetch' | 'subscription', max: number): boolean {
+  toWaiting(id: number, kind: 'fetch' | 'subscription' | 'key', max: number): boolean {
     const value = this.#ids.get(id);
     if (value === 0) return false;
-    const bit = kind === 'fetch' ? KIND_WAIT : KIND_SUBSCRIPTION;
+    const { bit, counter } = KINDS[kind];
     if ((value & KIND_MASK) !== 0) {
       assert((value & KIND_MASK) === bit, 'a waiting request keeps its kind');
       return true;
     }
-    if ((kind === 'fetch' ? this.waits : this.subscriptions) >= max) return false;
+    if (this[counter] >= max) return false;
     if (this.sharedLimitReached !== null) return false;
     this.#shared.count++;
     this.#ids.set(id, value | bit);
     this.inFlight--;
-    if (kind === 'fetch') this.waits++;
-    else this.subscriptions++;
+    this[counter]++;
     return true;
   }
 
   /** Ends all that waits, without an answer. */
   dropWaiting(): void {
     this.#ids.removeWhere((value) => (value & KIND_MASK) !== 0);
-    this.#shared.count -= this.waits + this.subscriptions;
+    this.#shared.count -= this.waits + this.subscriptions + this.keyWaits;
+    this.keyWaits = 0;
     this.waits = 0;
     this.subscriptions = 0;
   }
@@ -109,6 +119,7 @@ export class OpenRequests {
   #uncount(value: number): void {
     if ((value & KIND_MASK) !== 0) this.#shared.count--;
     if ((value & KIND_MASK) === 0) this.inFlight--;
+    else if ((value & KIND_MASK) === KIND_KEY) this.keyWaits--;
     else if ((value & KIND_WAIT) !== 0) this.waits--;
     else this.subscriptions--;
   }

@@ -10,7 +10,7 @@ import { greaseAtRandom } from '../layout.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../limits.ts';
 import { Op } from '../ops.ts';
 import { writeError, writeOk, writeProduceAck } from './answers.ts';
-import { OpenRequests } from './open-requests.ts';
+import { KEY_WAITS_MAX, OpenRequests } from './open-requests.ts';
 import type { ConnectedSession, Identity, SessionConfig, SessionHost } from './ports.ts';
 
 /** With more bytes of unsent output than this, nothing more is read. */
@@ -140,7 +140,7 @@ export abstract class SessionOutput implements ConnectedSession {
     this.queued();
   }
 
-  toWaiting(id: number, kind: 'fetch' | 'subscription'): boolean {
+  toWaiting(id: number, kind: 'fetch' | 'subscription' | 'key'): boolean {
     if (this.dead) return true;
     if (this.closedTold) {
       // The peer's stream has ended: a wait that would begin now is cancelled like the others.
@@ -149,7 +149,7 @@ export abstract class SessionOutput implements ConnectedSession {
       return true;
     }
     const max = kind === 'fetch' ? this.config.maxWaits : this.config.maxSubscriptions;
-    const isWaiting = this.requests.toWaiting(id, kind, max);
+    const isWaiting = this.requests.toWaiting(id, kind, kind === 'key' ? KEY_WAITS_MAX : max);
     if (isWaiting && this.blocked) this.signal();
     return isWaiting;
   }

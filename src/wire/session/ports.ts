@@ -172,7 +172,7 @@ export interface Session {
    */
   replyWithData(id: number, op: Op, head: (w: Writer) => void, data: readonly Buffer[], more: boolean): boolean;
   /** From now on `id` does not count as in flight. False when too many of its kind wait: answer TOO_MANY_INFLIGHT. */
-  toWaiting(id: number, kind: 'fetch' | 'subscription'): boolean;
+  toWaiting(id: number, kind: 'fetch' | 'subscription' | 'key'): boolean;
 }
 
 /** One connection, as its host sees it. The class in session.ts satisfies it. */

@@ -1,5 +1,6 @@
 // What reads by key and conditional appends must never do, checked against the final contents of their log.
-import type { KeyCondition } from '../../../src/wire/keys.ts';
+import type { KeyCondition, KeyedRecord } from '../../../src/wire/keys.ts';
+import { RecordReader } from '../../../src/wire/record.ts';
 import { demand } from '../core/failure.ts';
 
 export interface Read {
@@ -34,6 +35,12 @@ export interface KeyHistory {
   readonly reads: Read[];
   readonly appends: Append[];
   ackedEnd: number;
+}
+
+export function describeRecord({ offset, record }: KeyedRecord): string {
+  const reader = new RecordReader().reset(record, 0, record.length);
+  reader.next();
+  return `${offset} ${reader.key()} ${reader.value()}`;
 }
 
 export function checkHistory(history: KeyHistory): void {

@@ -1,4 +1,4 @@
-// A simulation run with key indexes: apps read keys and append conditionally through any node, while nodes crash,
+// A simulation run with key indexes: apps read, follow and conditionally append keys, while nodes crash,
 // disks fill up and index files are deleted or corrupted. The hash has 8 bits and the tables are tiny, so collisions,
 // runs and merges are frequent. After a final power cut, every response is checked against the log.
 import { buildBatch } from '../../../src/wire/batch.ts';
@@ -8,12 +8,12 @@ import { NONE } from '../../../src/wire/limits.ts';
 import * as messages from '../../../src/wire/messages.ts';
 import { APPEND_IF, FETCH_KEY, SET_KEY_INDEX } from '../../../src/wire/operations/keys.ts';
 import { Op, PRODUCE_DUPLICATE } from '../../../src/wire/ops.ts';
-import { RecordReader } from '../../../src/wire/record.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
 import { App } from './app.ts';
-import { type Append, checkHistory, type KeyHistory, type Read } from './key-index-checks.ts';
+import { type Append, checkHistory, type KeyHistory, describeRecord } from './key-index-checks.ts';
+import { Follower } from './key-index-follower.ts';
 import { Installation, Stage } from './stage.ts';
 
 const KEY_COUNT = 300;
@@ -61,14 +61,24 @@ export class KeyIndexWorld {
     const appOf = (name: string): App => new App(stage, name, site.nodes);
     site.start();
     await stage.finish(this.#setUp(), () => 'the logs could not be created');
+    const followers = ['f', 'g']
+      .map(appOf)
+      .flatMap((app) =>
+        this.#logs.map((history) => new Follower(stage, app, history, () => this.#drawKey())),
+      );
     const apps = ['a', 'b', 'c', 'd'].map((name) => this.#runApp(appOf(name)));
     apps.push(this.#producePlainly(appOf('bulk')), this.#trim(), this.#damageIndexFiles());
+    apps.push(...followers.map((follower) => follower.run(() => this.#isStopping)));
     site.beginFaults();
     await stage.pass(stage.options.seconds);
 
     site.heal();
     this.#isStopping = true;
     await stage.finish(Promise.all(apps), () => 'the apps did not finish');
+    await stage.finish(
+      Promise.all(followers.map((follower) => follower.checkWakeUp(this.#admin))),
+      () => 'a follower did not get its record',
+    );
     site.cutPower();
     for (const history of this.#logs) {
       await stage.finish(this.#readEverything(history), () => 'the log could not be read');
@@ -131,11 +141,7 @@ export class KeyIndexWorld {
     ]);
     if (!outcome.ok) return this.#read(app, history, key, outcome.error.detail.range!.logStart);
     const { records, nextOffset, committedEnd } = outcome.value;
-    const found: Read['found'] = records.map(({ offset, record }) => {
-      const reader = new RecordReader().reset(record, 0, record.length);
-      reader.next();
-      return `${offset} ${reader.key()} ${reader.value()}`;
-    });
+    const found = records.map(describeRecord);
     history.reads.push({ key, from: Math.max(0, from), isLast, found, nextOffset, committedEnd, endMin });
     return nextOffset;
   }
