@@ -44,9 +44,7 @@ export function hasSameSchedule(a: CronSchedule, b: CronSchedule): boolean {
 /** Whether the group has yet to finish the record at `offset`. A dead or canceled job is finished. */
 export function isUnfinished(group: GroupRows | undefined, offset: number): boolean {
   if (group === undefined || offset === NONE) return false;
-  if (offset >= group.next) return !group.canceledAhead.has(offset);
-  const job = group.get(offset);
-  return job !== undefined && job.state !== RowState.DYING;
+  return !group.isFinished(offset) && group.get(offset)?.state !== RowState.DYING;
 }
 
 /** Builds the batch of one run. `run` has no `missed` if the run is manual. */

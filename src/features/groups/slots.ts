@@ -111,7 +111,7 @@ export class Slots {
   /** The new slot is in no queue. */
   add(row: Row): Slot {
     const slot = new Slot(row);
-    if (row.letterOffset === NONE) this.#byOffset.append(slot);
+    if (row.letterOffset === NONE) this.#byOffset.add(slot);
     else this.#retried.set(row.offset, slot);
     if (row.key === NO_KEY) return slot;
     const known = this.#keys.get(row.key);

@@ -45,6 +45,9 @@ export const GroupChangeType = {
   DONE_WITH_RESULT: 30,
   VOIDS_WRITTEN: 31,
   RESUME: 32,
+  SET_FAIRNESS: 33,
+  OPEN_AT: 34,
+  FORGET_OUTCOMES: 35,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -96,6 +99,10 @@ export const groupConfig = struct({
   controls: nested(struct(controlFields)),
   labels,
 });
+
+export type Fairness = Values<typeof fairness>;
+/** A `maxHeldPerKey` of 0 means no limit. */
+export const fairness = struct({ fair: bool, maxHeldPerKey: u32 });
 
 export type RetryProgress = Values<typeof retryProgress>;
 /** How far the dead letters have been handled in order. */
@@ -160,6 +167,12 @@ const CODECS = {
   [GroupChangeType.VOIDS_WRITTEN]: struct({ groupId: u32, jobs: list(struct({ offset: u64, claim: u64 })) }),
   /** Makes a delayed row held again under its latest claim. LEASE_UNTIL follows. */
   [GroupChangeType.RESUME]: struct(ofRow),
+  /** `isFirst` is true if the change is part of the group's creation. */
+  [GroupChangeType.SET_FAIRNESS]: struct({ groupId: u32, fairness: nested(fairness), isFirst: bool }),
+  /** Creates rows for jobs that have had none. The jobs that `next` moves past become skipped. */
+  [GroupChangeType.OPEN_AT]: struct({ groupId: u32, jobs: list(struct({ offset: u64, key: u64 })) }),
+  /** Deletes pages of `OutcomePages`. */
+  [GroupChangeType.FORGET_OUTCOMES]: struct({ groupId: u32, pages: listOf(u64) }),
 };
 type Codecs = typeof CODECS;
 

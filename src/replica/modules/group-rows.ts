@@ -1,5 +1,6 @@
 // The replicated state of one group: `next`, the first offset that the group has not reached, and one row for
-// each open record below it. A record below `next` without a row is done, dead, canceled or lost.
+// each open record below it. A record below `next` without a row is either skipped, which means that it still
+// waits for its row, or it is done, dead, canceled or lost. Use `isFinished` to tell, never `next`.
 //
 // Invariant: a record leaves the group only by being counted as one of these four.
 import type { Reader, Writer } from '../../wire/bytes.ts';
@@ -13,13 +14,22 @@ import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../.
 import { NONE } from '../../wire/limits.ts';
 import { MOVE_TASKS_MAX, type MoveTask, moveTask } from '../../wire/move-tasks.ts';
 import { StateError } from '../control.ts';
-import { bool, groupConfig, groupSettings, nested, retryProgress } from './group-changes.ts';
+import {
+  bool,
+  type Fairness,
+  fairness,
+  groupConfig,
+  groupSettings,
+  nested,
+  retryProgress,
+} from './group-changes.ts';
 import { LetterLedger } from './group-letters.ts';
 import { OutcomeLedger } from './outcomes.ts';
 import { PackedRows } from './packed-rows.ts';
 import { ResultVoids } from './result-voids.ts';
+import { SkippedJobs } from './skipped-jobs.ts';
 
-/** The key hash of a record that has no key, and of every record in a group without order by key. */
+/** The key hash of a record that has no key, and of every record that is opened without `tracksKeys`. */
 export const NO_KEY = 0;
 
 /** Why a held row will be removed when its attempt ends. Until then, the row blocks its key. */
@@ -82,6 +92,14 @@ const laterCodec = struct({
 /** The fields that active version 4 adds to a group, apart from its rows. */
 const v4Codec = struct({ moveTasks: list(moveTask), resultsMs: u32, firstResultsMs: u32 });
 
+const fairnessCodec = struct({ fairness: nested(fairness), firstFairness: nested(fairness) });
+
+export const NO_FAIRNESS: Fairness = { fair: false, maxHeldPerKey: 0 };
+
+export function usesFairness({ fair, maxHeldPerKey }: Fairness): boolean {
+  return fair || maxHeldPerKey > 0;
+}
+
 export type Totals = Values<typeof totalsCodec> & { snoozed: number; canceled: number; discarded: number };
 
 interface Failure {
@@ -120,6 +138,10 @@ export class GroupRows {
   /** How long results are kept, now and when the group was created. 0 means that none are kept. */
   resultsMs = 0;
   firstResultsMs = 0;
+  /** The fairness settings, now and when the group was created. */
+  fairness = NO_FAIRNESS;
+  firstFairness = NO_FAIRNESS;
+  readonly skipped = new SkippedJobs();
   /** The offsets of the dying rows, in the order in which their dead letters are written. */
   readonly deaths: number[] = [];
   /** Offsets from `next` on that are counted as canceled, and get no row. */
@@ -132,6 +154,8 @@ export class GroupRows {
   moveTasks: MoveTask[] = [];
   /** Incremented when a trim or a purge removes rows. Not part of the replicated state. */
   sweeps = 0;
+  /** The offset below which a trim or a purge last removed unopened jobs. Not part of the replicated state. */
+  clearedBelow = 0;
   /** The rows that are read from the log itself, in offset order. */
   readonly #rows = new PackedRows();
   /** Rows that point at dead letters. They do not read the log, so trims do not affect them. */
@@ -150,6 +174,11 @@ export class GroupRows {
 
   get settings(): GroupSettings {
     return this.config.settings;
+  }
+
+  /** Whether new rows store the hash of their record's key. */
+  get tracksKeys(): boolean {
+    return this.settings.byKey || usesFairness(this.fairness);
   }
 
   get size(): number {
@@ -175,12 +204,44 @@ export class GroupRows {
 
   /** The lowest offset of the log that the group still needs. */
   get lowestOffset(): number {
-    return this.#rows.first?.offset ?? this.next;
+    return Math.min(this.#rows.first?.offset ?? this.next, this.skipped.firstFrom(0));
   }
 
   /** Counts the records that are not done, dead, canceled or lost, in a log that ends at `nextOffset`. */
   backlog(nextOffset: number): number {
-    return this.size + Math.max(0, nextOffset - this.next - this.canceledAhead.size);
+    return this.size + this.unopenedCount(nextOffset);
+  }
+
+  /** Counts the jobs that wait for their row, in a log that ends at `nextOffset`. */
+  unopenedCount(nextOffset: number): number {
+    return this.skipped.size + Math.max(0, nextOffset - this.next - this.canceledAhead.size);
+  }
+
+  /** Whether the job waits for its row, because the group has skipped it or has not reached it. */
+  isUnopened(offset: number): boolean {
+    return offset < this.next ? this.skipped.has(offset) : !this.canceledAhead.has(offset);
+  }
+
+  /** Whether the job is done, dead, canceled or lost, or precedes the group's start. */
+  isFinished(offset: number): boolean {
+    return !this.isUnopened(offset) && this.get(offset) === undefined;
+  }
+
+  /** Whether a dead letter of this job may be retried. After a restore, an unfinished job can have one. */
+  mayRevive(offset: number): boolean {
+    return offset < this.next && this.isFinished(offset);
+  }
+
+  /** Returns the lowest unopened offset that is at least `from`. The log may not have that offset yet. */
+  nextUnopened(from: number): number {
+    let offset = from < this.next ? Math.min(this.skipped.firstFrom(from), this.next) : from;
+    while (this.canceledAhead.has(offset)) offset++;
+    return offset;
+  }
+
+  /** Like `nextUnopened`, but includes the open jobs, except for retried dead letters. */
+  nextUnfinished(from: number): number {
+    return Math.min(this.nextUnopened(from), this.#rows.firstFrom(from)?.offset ?? Infinity);
   }
 
   get(offset: number): Row | undefined {
@@ -221,6 +282,24 @@ export class GroupRows {
   open(count: number, keys: readonly number[]): void {
     for (let i = 0; i < count; i++, this.next++) {
       if (!this.#passCanceled(this.next)) this.#add(newRow(this.next, keys[i] ?? NO_KEY, NONE));
+    }
+  }
+
+  openAt(offset: number, key: number): void {
+    if (offset >= this.next && this.isUnopened(offset)) {
+      if (offset > this.next) this.#skipTo(offset);
+      this.next = offset + 1;
+    } else if (!this.skipped.delete(offset)) {
+      throw this.#misfit(offset);
+    }
+    this.#add(newRow(offset, key, NONE));
+  }
+
+  #skipTo(end: number): void {
+    this.skipped.add(this.next, end);
+    this.outcomes!.retain(this.next, end);
+    for (let offset = this.next; offset < end && this.canceledAhead.size > 0; offset++) {
+      if (this.#passCanceled(offset)) this.skipped.delete(offset);
     }
   }
 
@@ -291,6 +370,7 @@ export class GroupRows {
   }
 
   cancel(offset: number): void {
+    if (this.skipped.has(offset)) this.openAt(offset, NO_KEY);
     if (offset < this.next) {
       this.#cancel(this.#living(offset));
       return;
@@ -304,7 +384,7 @@ export class GroupRows {
   purge(next: number): void {
     if (next < this.next) throw this.#misfit(next);
     for (const row of this.rows()) if (row.state !== RowState.DYING) this.#cancel(row);
-    this.totals.canceled += this.#moveTo(next, JobOutcome.CANCELED);
+    this.totals.canceled += this.#clearBelow(next, JobOutcome.CANCELED);
     this.sweeps++;
   }
 
@@ -326,7 +406,7 @@ export class GroupRows {
   }
 
   revive(offset: number, key: number, letterOffset: number): void {
-    if (offset >= this.next || this.get(offset) !== undefined) throw this.#misfit(offset);
+    if (!this.mayRevive(offset)) throw this.#misfit(offset);
     this.#add(newRow(offset, key, letterOffset));
     this.totals.retried++;
   }
@@ -345,7 +425,7 @@ export class GroupRows {
       else if (row.state !== RowState.DYING) this.#remove(row, JobOutcome.LOST);
     }
     if (this.size < sizeBefore) this.sweeps++;
-    this.totals.lost += sizeBefore - this.size + this.#moveTo(Math.max(this.next, logStart), JobOutcome.LOST);
+    this.totals.lost += sizeBefore - this.size + this.#clearBelow(logStart, JobOutcome.LOST);
   }
 
   // Snapshots
@@ -447,11 +527,39 @@ export class GroupRows {
     }
   }
 
+  /** Whether the group needs the snapshot section of `writeFairness`. */
+  get hasFairnessState(): boolean {
+    const hasSettings = usesFairness(this.fairness) || usesFairness(this.firstFairness);
+    return hasSettings || this.skipped.size > 0 || this.outcomes!.pages.size > 0;
+  }
+
+  writeFairness(w: Writer): void {
+    fairnessCodec.write(w, this);
+    this.skipped.write(w);
+    this.outcomes!.pages.write(w);
+  }
+
+  readFairness(r: Reader): void {
+    Object.assign(this, fairnessCodec.read(r));
+    this.skipped.read(r);
+    this.outcomes!.pages.read(r);
+  }
+
   #rowsWithLaterFields(): Row[] {
     return [...this.rows()].filter(({ dueAt, ending }) => dueAt !== 0 || ending !== Ending.NONE);
   }
 
-  /** Advances `next`. Returns how many of the skipped records were not already counted as canceled. */
+  /** Finishes the unopened jobs below `below`, and returns their number. */
+  #clearBelow(below: number, outcome: JobOutcome): number {
+    const skipped = this.skipped.deleteBelow(below, (start, end) =>
+      this.outcomes!.record(start, end, outcome),
+    );
+    const count = skipped + this.#moveTo(Math.max(this.next, below), outcome);
+    if (count > 0) this.clearedBelow = below;
+    return count;
+  }
+
+  /** Advances `next`. Returns how many of the passed records were not already counted as canceled. */
   #moveTo(next: number, outcome: JobOutcome): number {
     this.outcomes?.record(this.next, next, outcome);
     let passed = next - this.next;
@@ -523,7 +631,7 @@ export class GroupRows {
 
   #add(row: Row): void {
     row.error = this.#shared(row.error);
-    if (row.letterOffset === NONE) this.#rows.append(row);
+    if (row.letterOffset === NONE) this.#rows.add(row);
     else this.#retried.set(row.offset, row);
     this.counts[row.state]!++;
     this.longErrorsLength += lengthIfLong(row.error);

@@ -4,6 +4,7 @@
 //   u32 last group id  u64 last claim  u16 n  n groups, by id
 //   once upgraded, for each of them in turn: what active version 3 adds
 //   once upgraded to active version 4, and then to 5, for each of them in turn: what that version adds
+//   if any of them has fairness settings or has skipped jobs, for each of them in turn: that state
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
 import type { Reader, Writer } from '../../wire/bytes.ts';
@@ -19,13 +20,24 @@ import { ResultVoids } from './result-voids.ts';
 type OfOneGroup = Extract<GroupChange, { groupId: number }>;
 type OfRows = Exclude<
   OfOneGroup,
-  { type: (typeof GroupChangeType)['DELETE' | 'CLAIM' | 'SET_RESULTS' | 'VOIDS_WRITTEN'] }
+  {
+    type: (typeof GroupChangeType)[
+      | 'DELETE'
+      | 'CLAIM'
+      | 'SET_RESULTS'
+      | 'SET_FAIRNESS'
+      | 'OPEN_AT'
+      | 'VOIDS_WRITTEN'
+      | 'FORGET_OUTCOMES'];
+  }
 >;
 
 /** The first byte of an added snapshot section is the active version that introduced it. */
 const V3_SECTION = 3;
 const V4_SECTION = 4;
 const V5_SECTION = 5;
+/** An optional second section of active version 5. */
+const FAIRNESS_SECTION = 0x85;
 
 export class GroupTable implements ModuleState<GroupChange> {
   lastClaim = 0;
@@ -140,10 +152,17 @@ export class GroupTable implements ModuleState<GroupChange> {
       this.#byName.delete(group.name);
     } else if (change.type === GroupChangeType.CLAIM) {
       for (const offset of change.offsets) group.claim(offset, ++this.lastClaim, change.leaseMs);
+    } else if (change.type === GroupChangeType.OPEN_AT) {
+      for (const { offset, key } of change.jobs) group.openAt(offset, key);
     } else if (change.type === GroupChangeType.SET_RESULTS) {
       if (group.resultsMs > 0 && group.voids !== null) group.voids.trackedBelow = group.next;
       group.resultsMs = change.resultsMs;
       if (change.isFirst) group.firstResultsMs = change.resultsMs;
+    } else if (change.type === GroupChangeType.SET_FAIRNESS) {
+      group.fairness = change.fairness;
+      if (change.isFirst) group.firstFairness = change.fairness;
+    } else if (change.type === GroupChangeType.FORGET_OUTCOMES) {
+      for (const page of change.pages) group.outcomes!.pages.delete(page);
     } else if (change.type === GroupChangeType.VOIDS_WRITTEN) {
       group.voids!.markWritten(change.jobs);
     } else {
@@ -169,6 +188,9 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (!this.isV5) return;
     w.u8(V5_SECTION);
     for (const group of this.groups()) group.writeV5(w);
+    if (![...this.groups()].some((group) => group.hasFairnessState)) return;
+    w.u8(FAIRNESS_SECTION);
+    for (const group of this.groups()) group.writeFairness(w);
   }
 
   read(r: Reader): void {
@@ -181,6 +203,7 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (this.isV4) for (const group of this.groups()) group.readV4(r);
     this.isV5 = beginsSection(r, V5_SECTION);
     if (this.isV5) for (const group of this.groups()) group.readV5(r);
+    if (beginsSection(r, FAIRNESS_SECTION)) for (const group of this.groups()) group.readFairness(r);
   }
 
   #add(group: GroupRows): void {

@@ -1,9 +1,11 @@
-// Items that are added in offset order and found by offset. An item takes one array element, about a sixth of
+// Items that are sorted and found by offset. An item takes one array element, about a sixth of
 // what it takes in a Map whose entries are added and deleted all the time.
 import { assert } from '../../wire/assert.ts';
 
 /** A list is compacted when it has this many more deleted items than remaining ones. */
 const EXTRA_DELETED_MAX = 64;
+/** An insertion looks this far back for the position of a deleted item, before it moves all later items. */
+const REUSE_DISTANCE_MAX = 128;
 
 export class OffsetList<Item extends { readonly offset: number }> {
   size = 0;
@@ -26,22 +28,53 @@ export class OffsetList<Item extends { readonly offset: number }> {
     return this.get(offset) !== undefined;
   }
 
+  /** Returns the first item whose offset is at least `offset`. */
+  firstFrom(offset: number): Item | undefined {
+    let position = this.#seek(offset);
+    while (typeof this.#entries[position] === 'number') position++;
+    return this.#entries[position] as Item | undefined;
+  }
+
   /** Yields the items in offset order. Items may be added and deleted meanwhile. */
   *values(): IterableIterator<Item> {
     for (let position = this.#first; position < this.#entries.length; ) {
-      const entries = this.#entries;
-      const entry = entries[position++]!;
+      const entry = this.#entries[position++]!;
       if (typeof entry === 'number') continue;
       yield entry;
-      if (entries !== this.#entries) position = this.#seek(entry.offset + 1);
+      if (this.#entries[position - 1] !== entry) position = this.#seek(entry.offset + 1);
     }
   }
 
-  append(item: Item): void {
-    assert(item.offset > this.#lastOffset, 'items are added in offset order');
-    this.#lastOffset = item.offset;
-    this.#entries.push(item);
+  /** Adding is fastest in offset order. */
+  add(item: Item): void {
+    if (item.offset > this.#lastOffset) {
+      this.#lastOffset = item.offset;
+      this.#entries.push(item);
+    } else {
+      this.#insert(item);
+    }
     this.size++;
+  }
+
+  #insert(item: Item): void {
+    const entries = this.#entries;
+    const position = this.#seek(item.offset);
+    const next = entries[position];
+    if (typeof next === 'number') {
+      entries[position] = item;
+      return;
+    }
+    assert(next?.offset !== item.offset, 'an offset has only one item');
+    const lowest = Math.max(0, position - REUSE_DISTANCE_MAX);
+    let free = position - 1;
+    while (free >= lowest && typeof entries[free] !== 'number') free--;
+    if (free < lowest) {
+      entries.splice(position, 0, item);
+      return;
+    }
+    this.#first = Math.min(this.#first, free);
+    for (; free < position - 1; free++) entries[free] = entries[free + 1]!;
+    entries[free] = item;
   }
 
   delete(offset: number): void {

@@ -4,6 +4,8 @@
 // Invariant: a finished job that did not succeed is inside a range or below `knownFrom`.
 import type { Reader, Writer } from '../../wire/bytes.ts';
 import { JobOutcome, OUTCOME_RANGES_MAX } from '../../wire/job-outcomes.ts';
+import { OutcomePages } from './outcome-pages.ts';
+import { pageOf } from './skipped-jobs.ts';
 
 interface Range {
   readonly start: number;
@@ -15,7 +17,9 @@ interface Range {
 }
 
 export class OutcomeLedger {
-  /** The outcomes of lower offsets have been forgotten. */
+  /** The pages are stored in the snapshot section of fair groups, not by `write`. */
+  readonly pages = new OutcomePages();
+  /** The outcomes of lower offsets have been forgotten, unless they are in `pages`. */
   #knownFrom = 0;
   /** Sorted, and without overlaps. */
   #ranges: Range[] = [];
@@ -33,7 +37,7 @@ export class OutcomeLedger {
 
   /** The caller must know that the job is finished. */
   outcomeOf(offset: number): JobOutcome {
-    if (offset < this.#knownFrom) return JobOutcome.UNKNOWN;
+    if (offset < this.#knownFrom) return this.pages.outcomeOf(offset);
     return this.#rangeAt(offset)?.outcome ?? JobOutcome.DONE;
   }
 
@@ -45,8 +49,14 @@ export class OutcomeLedger {
 
   /** Records the outcome of the jobs from `start` to before `end`, replacing any earlier outcome. */
   record(start: number, end: number, outcome: JobOutcome, death = 0): void {
+    this.pages.record(start, Math.min(end, this.#knownFrom), outcome);
     this.#replace({ start, end, outcome, death });
     this.#enforceLimit();
+  }
+
+  /** Keeps the outcomes of the jobs from `start` to before `end` until their pages are deleted. */
+  retain(start: number, end: number): void {
+    for (let page = pageOf(start); page <= pageOf(end - 1); page++) this.pages.add(page, this.#knownFrom);
   }
 
   /** Marks as discarded the dead jobs whose dead letters are numbered from `first` to before `end`. */
@@ -100,7 +110,11 @@ export class OutcomeLedger {
   }
 
   #enforceLimit(): void {
-    while (this.#ranges.length > OUTCOME_RANGES_MAX) this.#knownFrom = this.#ranges.shift()!.end;
+    while (this.#ranges.length > OUTCOME_RANGES_MAX) {
+      const { start, end, outcome } = this.#ranges.shift()!;
+      this.pages.record(start, end, outcome);
+      this.#knownFrom = end;
+    }
   }
 
   #rangeAt(offset: number): Range | undefined {

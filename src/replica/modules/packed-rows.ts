@@ -31,8 +31,8 @@ export class PackedRows extends OffsetList<Row> {
   #usedSize = 0;
 
   /** Adds `fields` or a copy of it. The row must not point at a dead letter. */
-  override append(fields: Row): void {
-    super.append(this.size < PLAIN_ROWS_MAX ? fields : this.#pack(fields));
+  override add(fields: Row): void {
+    super.add(this.size < PLAIN_ROWS_MAX ? fields : this.#pack(fields));
   }
 
   #pack(fields: Row): Row {

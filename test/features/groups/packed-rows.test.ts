@@ -36,7 +36,7 @@ test('rows keep their order, identity and values while others are added and dele
     for (let left = round === 0 ? 10_000 : prng.next(5_000); left > 0; left--) {
       offset += 1 + prng.next(3);
       const fields = randomFields(prng, offset);
-      packed.append({ ...fields });
+      packed.add({ ...fields });
       model.set(offset, packed.get(offset));
       everAdded.push({ row: packed.get(offset), fields });
     }
