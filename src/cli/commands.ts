@@ -42,6 +42,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   security: {
     certs: async () => (await import('./certs.ts')).certsCommands,
     token: async () => (await import('./token.ts')).tokenCommands,
+    link: async () => (await import('./link.ts')).linkCommand,
     policy: async () => (await import('./policy.ts')).policyCommand,
   },
   'a data directory': {
