@@ -1,7 +1,8 @@
 // `sidelog consume --key`: prints the records of one key from a log that has a key index.
 import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from './command.ts';
-import { isStdoutGone, writeStdout } from './stdout.ts';
+import { scanPages } from './consume-scan.ts';
+import { isStdoutGone, whenStdoutGone, writeStdout } from './stdout.ts';
 
 const PAGE_RECORDS = 1_000;
 const NEWLINE = Buffer.from('\n');
@@ -12,22 +13,49 @@ export interface KeyPlan {
   /** Print only this many of the newest records. */
   readonly last: number | undefined;
   readonly count: number;
+  readonly follow: boolean;
   readonly format: (record: LogRecord) => Buffer | string;
 }
 
 /** Throws CliError if the other options do not suit a read by key. */
-export function checkKeyOptions(values: OptionValues, { from }: KeyPlan): void {
-  const other = ['since', 'until', 'position', 'follow'].find((name) => values[name] !== undefined);
+export function checkKeyOptions(values: OptionValues, { from, follow }: KeyPlan): void {
+  const other = ['since', 'until', 'position'].find((name) => values[name] !== undefined);
   if (other !== undefined) throw new CliError(`--key cannot be combined with --${other}`, Exit.usage);
+  if (follow && values['scan'] === true) {
+    throw new CliError('--scan cannot be combined with --follow, which needs a key index', Exit.usage);
+  }
+  if (follow && from === 'next') return;
   if (from === 'earliest' || (typeof from === 'object' && 'offset' in from)) return;
-  throw new CliError('with --key, --from takes an offset or earliest', Exit.usage);
+  throw new CliError('with --key, --from must be an offset or earliest, or next with --follow', Exit.usage);
+}
+
+/** Where a read continues. Without `from` the whole history is wanted, so a trimmed log causes an error. */
+interface Cursor {
+  from: number | 'earliest' | undefined;
+  logUid?: string;
 }
 
 export async function consumeKey(client: Client, plan: KeyPlan, values: OptionValues): Promise<ExitCode> {
-  const from = await startOf(client, plan, values);
+  const key = values['key'] as string;
+  const cursor: Cursor = { from: startOf(plan, values) };
+  if (plan.from === 'next') {
+    await follow(client.followKey(plan.log, key, { from: 'next' }), plan, plan.count);
+    return Exit.ok;
+  }
+  const pages =
+    values['scan'] === true
+      ? scanPages(client, plan.log, key, plan.from)
+      : pagesOf(client, plan, key, cursor);
+  const left = await printPages(pages, plan);
+  if (plan.follow) await follow(client.followKey(plan.log, key, cursor), plan, left);
+  return Exit.ok;
+}
+
+/** Returns how many more records --count allows. */
+async function printPages(pages: AsyncIterable<LogRecord[]>, plan: KeyPlan): Promise<number> {
   let newest: LogRecord[] = [];
   let left = plan.count;
-  for await (const page of pagesOf(client, plan, values['key'] as string, from)) {
+  for await (const page of pages) {
     if (plan.last !== undefined) {
       newest = [...newest, ...page].slice(Math.max(0, newest.length + page.length - plan.last));
       continue;
@@ -37,36 +65,46 @@ export async function consumeKey(client: Client, plan: KeyPlan, values: OptionVa
     if (left <= 0 || isStdoutGone()) break;
   }
   await print(newest.slice(0, plan.count), plan);
-  return Exit.ok;
+  return left - newest.length;
 }
 
-/** Without --from the whole history is wanted, so a trimmed log causes an error. */
-async function startOf(
-  client: Client,
-  { log, from }: KeyPlan,
-  values: OptionValues,
-): Promise<number | undefined> {
+async function follow(
+  follower: ReturnType<Client['followKey']>,
+  plan: KeyPlan,
+  count: number,
+): Promise<void> {
+  if (count <= 0 || isStdoutGone()) return follower.close();
+  whenStdoutGone(() => follower.close());
+  let left = count;
+  for await (const record of follower) {
+    await print([record], plan);
+    if (--left === 0) break;
+  }
+}
+
+function startOf({ from }: KeyPlan, values: OptionValues): Cursor['from'] {
   if (typeof from === 'object' && 'offset' in from) return from.offset;
-  const isGiven = values['from'] !== undefined || values['offset'] !== undefined;
-  return isGiven ? (await client.logs.describe(log)).logStart : undefined;
+  return values['from'] !== undefined || values['offset'] !== undefined ? 'earliest' : undefined;
 }
 
+/** Reads up to the end of the log, and advances the cursor. */
 async function* pagesOf(
   client: Client,
   { log, last }: KeyPlan,
   key: string,
-  start: number | undefined,
+  cursor: Cursor,
 ): AsyncGenerator<LogRecord[]> {
-  for (let from = start; ; ) {
-    const options = { from, last: last === 1, maxRecords: PAGE_RECORDS, linearizable: true };
-    const { records, nextOffset, committedEnd } = await client
+  for (;;) {
+    const options = { from: cursor.from, last: last === 1, maxRecords: PAGE_RECORDS, linearizable: true };
+    const { records, nextOffset, committedEnd, logUid } = await client
       .fetchKey(log, key, options)
       .catch((error: unknown) => {
-        throw from === undefined ? explainTrimmed(error, log) : error;
+        throw cursor.from === undefined ? explainTrimmed(error, log) : error;
       });
+    cursor.from = nextOffset;
+    cursor.logUid = logUid;
     yield records;
     if (nextOffset >= committedEnd) return;
-    from = nextOffset;
   }
 }
 

@@ -38,6 +38,7 @@ export const consumeCommand: Command = {
     since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
     last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (1 if N is left out)' },
     key: { type: 'string', hint: 'KEY', help: 'only the records of this key; the log needs a key index' },
+    scan: { type: 'boolean', help: 'with --key: read the whole log instead of using a key index' },
     position: { type: 'string', hint: 'NAME', help: 'continue from this named position, and store the progress' },
     exec: {
       type: 'string', hint: 'COMMAND',
@@ -75,6 +76,7 @@ none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk 
       checkKeyOptions(input.values, asked);
       return withClient(input.values, (client) => consumeKey(client, asked, input.values));
     }
+    if (input.values['scan'] === true) throw new CliError('--scan needs --key', Exit.usage);
     return withClient(input.values, async (client) => {
       const plan = await withBounds(client, asked, input.values);
       if (plan.position !== undefined && plan.exec === undefined) await warnOfPipe(input.values, plan.log);

@@ -1,8 +1,10 @@
 // Writes the responses for paths under /v1/: the headers that every response carries, and error responses.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { errorEvent, eventHeaders, isEventSource, RETRY_FIELD } from './event-source.ts';
 import type { Headers, HttpError } from './http-error.ts';
 
 export const API_PATH = '/v1/';
+export const LINK_PATH = '/v1/link/';
 export const STREAM_PATH = '/v1/stream/';
 /**
  * The path of the server's logging level in releases that predate /v1/admin/. `$level` is not a valid log
@@ -21,7 +23,9 @@ const INERT = "sandbox; default-src 'none'; frame-ancestors 'none'";
 /** Writes the status line and headers. Modifies `headers`. */
 export function beginAnswer(response: ServerResponse, status: number, headers: Headers): void {
   headers['X-Content-Type-Options'] = 'nosniff';
-  headers['Cache-Control'] ??= 'no-store';
+  // A rule that the port has set for all its responses takes precedence.
+  if (response.hasHeader('cache-control')) delete headers['Cache-Control'];
+  else headers['Cache-Control'] ??= 'no-store';
   const isShared = response.hasHeader('access-control-allow-origin');
   headers['Cross-Origin-Resource-Policy'] = isShared ? 'cross-origin' : 'same-origin';
   if (headers['Content-Type'] !== undefined) headers['Content-Security-Policy'] = INERT;
@@ -51,8 +55,15 @@ export function answerJson(
   answer(response, status, headers, `${JSON.stringify(value)}\n`);
 }
 
-/** Sends an error response: one line of text for streams and pages, JSON for the rest of /v1/. */
+/**
+ * Sends an error response: one line of text for streams and pages, JSON for the rest of /v1/. An EventSource gets
+ * a temporary error as an event, so that it reconnects.
+ */
 export function refuse(request: IncomingMessage, response: ServerResponse, error: HttpError): void {
+  if (error.status === 503 && isEventSource(request)) {
+    refuseWith(request, response, 200, eventHeaders(), RETRY_FIELD + errorEvent(error));
+    return;
+  }
   const { url = '' } = request;
   const isJson = url.startsWith(API_PATH) && !url.startsWith(STREAM_PATH);
   const body = `${isJson ? JSON.stringify(error) : error.message}\n`;

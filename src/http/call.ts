@@ -32,6 +32,8 @@ export interface ApiPorts {
    * Calls `end` if the client loses its token, certificate or a permission before the response is complete.
    */
   whenWithdrawn?(request: IncomingMessage, response: ServerResponse, end: () => void): void;
+  /** Removes the details that this port's clients must not see from an error. */
+  redact?(error: HttpError): HttpError;
   /** Unix milliseconds. */
   nowMs(): number;
   /** Returns a number in [0, 1). */
@@ -199,6 +201,13 @@ export class Call implements Receiver {
   write(parts: readonly Buffer[], isLast = false): Promise<void> {
     this.ports.allow(this.request.socket, sizeOfParts(parts) / ANSWER_BYTES_PER_MS);
     return writeParts(this.response, parts, isLast);
+  }
+
+  /** Writes part of a response, and charges it to the outgoing budget until the connection has accepted it. */
+  async writeRecords(bytes: Buffer): Promise<void> {
+    const { outgoing } = this.#shared;
+    outgoing.add(bytes.length);
+    await this.write([bytes]).finally(() => outgoing.release(bytes.length));
   }
 
   /** Sends a 200 response whose records come from `encode`. */

@@ -23,6 +23,23 @@ export const KEY_READ_QUERY = {
   last: oneOf("With `key`: true returns only the key's newest record.", ['true', 'false']),
 };
 
+/** These follow the older parameters, because some generated clients pass parameters by position. */
+export const KEY_MODE_QUERY = {
+  scan: oneOf(
+    'With `key`: true searches about 1 MiB of the log, and needs no key index. Continue from nextOffset until upToDate.',
+    ['true', 'false'],
+  ),
+  live: oneOf('With `key`: sse follows the key as server-sent events, with one message for each record.', [
+    'sse',
+  ]),
+  lastEventId: text(
+    'With `live`: continue after the event that had this id. The header Last-Event-ID takes precedence.',
+    /^([0-9a-f]{16}_[0-9]{16})?$/,
+    'the id of an event',
+    (id) => id,
+  ),
+};
+
 export const CONDITION_QUERY = {
   unchangedSince: text(
     'Append only if no key of the records has a record at this offset or later. For different offsets, or for ' +

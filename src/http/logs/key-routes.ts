@@ -2,47 +2,52 @@
 import { isUtf8 } from 'node:buffer';
 import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import * as wire from '../../wire/keys.ts';
-import { BATCH_HEADER_SIZE, NONE, U16_MAX } from '../../wire/limits.ts';
-import { APPEND_IF, FETCH_KEY } from '../../wire/operations/keys.ts';
-import { From, PRODUCE_DUPLICATE } from '../../wire/ops.ts';
+import type * as wire from '../../wire/keys.ts';
+import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
+import { APPEND_IF } from '../../wire/operations/keys.ts';
+import { PRODUCE_DUPLICATE } from '../../wire/ops.ts';
 import { RecordReader } from '../../wire/record.ts';
 import { isNoted } from '../../wire/stream.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
-import { ScannedRecord } from '../chunk.ts';
 import type { Values } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
 import { formatUid } from '../streams/stream-offset.ts';
-import { rangeError } from '../streams/stream-read.ts';
-import type { APPEND_QUERY, READ_QUERY } from './record-routes.ts';
+import { sendKeyEvents } from './key-events.ts';
+import {
+  checkKeyQuery,
+  KeyReader,
+  type KeyTarget,
+  type ReadQuery,
+  sizeOfPage,
+  stateFor,
+  visitPage,
+} from './key-reader.ts';
+import type { APPEND_QUERY } from './record-routes.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 
-type ReadQuery = Values<typeof READ_QUERY>;
 type AppendQuery = Values<typeof APPEND_QUERY>;
 
-/** The read is linearizable, because an HTTP client cannot tell the node which appends it has seen. */
-export async function readByKey(call: Call, query: ReadQuery): Promise<void> {
-  const key = keyOf(query);
-  const state = await call.logs.state({ log: call.log, logUid: query.logUid });
-  const from = query.from === undefined ? NONE : (query.from.value ?? state.logStart);
-  const flags = wire.FETCH_KEY_LINEARIZABLE | (query.last === 'true' ? wire.FETCH_KEY_LAST : 0);
-  const maxRecords = Math.min(query.limit ?? 0, U16_MAX);
-  const request = { log: call.log, logUid: state.logUid, key, flags, from, maxRecords, maxBytes: 0 };
-  const page = await call.logs.invoke(FETCH_KEY, request).catch((error: unknown) => {
-    throw rangeError(error, from, 'from=earliest');
-  });
-  call.requireRoomToSend(page.records.reduce((size, { record }) => size + record.length, 0));
+export function readByKey(call: Call, query: ReadQuery): Promise<void> {
+  return readKey(call, { key: keyOf(query), hidesStreams: false }, query);
+}
+
+/** Responds with one page of a key's records, or follows the key with `live=sse`. */
+export async function readKey(call: Call, target: KeyTarget, query: ReadQuery): Promise<void> {
+  checkKeyQuery(query);
+  if (query.live !== undefined) return sendKeyEvents(call, target, query);
+  const { wait: waitMs = 0 } = query;
+  if (waitMs > 0) call.willWait(waitMs);
+  const state = await stateFor(call, query);
+  const page = await new KeyReader(call, state, target, query).read(waitMs);
+  if (waitMs > 0) call.identifyAgain();
+  call.requireRoomToSend(sizeOfPage(page));
   const body = new Writer();
-  const scanned = new ScannedRecord();
   writeAscii(body, '{"records":[');
-  for (const [i, { offset, appendTime, record }] of page.records.entries()) {
-    scanned.reset(record, 0, record.length).next();
-    scanned.offset = offset;
-    scanned.appendTime = appendTime;
-    if (i > 0) writeAscii(body, ',');
-    writeJsonRecord(body, scanned);
-  }
+  visitPage(page, (record, index) => {
+    if (index > 0) writeAscii(body, ',');
+    writeJsonRecord(body, record);
+  });
   const { nextOffset, logStart, committedEnd } = page;
   const upToDate = nextOffset === committedEnd;
   const closed = upToDate && state.closed;
@@ -51,17 +56,14 @@ export async function readByKey(call: Call, query: ReadQuery): Promise<void> {
   call.answerRecords({ 'Content-Type': JSON_TYPE }, body.view());
 }
 
-/** Also checks that the other parameters suit a read by key. Throws HttpError 400. */
-function keyOf({ key, keyBase64, from, wait = 0 }: ReadQuery): Buffer {
+/** Throws HttpError 400. */
+function keyOf({ key, keyBase64, last }: ReadQuery): Buffer {
   if (key !== undefined && keyBase64 !== undefined)
     throw new HttpError(400, 'give key or keyBase64, not both');
   const given = key ?? keyBase64;
-  if (given === undefined) throw new HttpError(400, 'last needs a key: add ?key=KEY');
-  if (wait > 0) throw new HttpError(400, 'a read by key cannot wait for records: leave out wait');
-  if (from !== undefined && from.from !== From.OFFSET && from.from !== From.EARLIEST) {
-    throw new HttpError(400, 'a read by key starts at an offset or at earliest');
-  }
-  return given;
+  if (given !== undefined) return given;
+  if (last === 'true') throw new HttpError(400, 'last needs a key: add ?key=KEY');
+  throw new HttpError(400, 'live=sse needs a key: add key=KEY, or follow the whole log at /v1/stream/LOG');
 }
 
 export async function appendIfUnchanged(call: Call, query: AppendQuery, batch: Buffer): Promise<void> {

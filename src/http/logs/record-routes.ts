@@ -29,7 +29,7 @@ import { formatUid } from '../streams/stream-offset.ts';
 import { rangeError } from '../streams/stream-read.ts';
 import { refusalOf } from '../streams/stream-write.ts';
 import { appendOnce, keyHeaders, storeUntraced } from './idempotency.ts';
-import { CONDITION_QUERY, KEY_READ_QUERY } from './key-fields.ts';
+import { CONDITION_QUERY, KEY_MODE_QUERY, KEY_READ_QUERY } from './key-fields.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 import { secondsField, TIME_PATTERN } from '../time-fields.ts';
 
@@ -59,6 +59,7 @@ export const READ_QUERY = {
   ),
   ...KEY_READ_QUERY,
   logUid: LOG_UID,
+  ...KEY_MODE_QUERY,
 };
 
 export const APPEND_QUERY = {
@@ -94,7 +95,9 @@ function startOf(from: string): ReadStart | undefined {
 
 async function read(call: Call): Promise<void> {
   const query = queryOf(call, READ_QUERY);
-  if (query.key !== undefined || query.keyBase64 !== undefined || query.last === 'true') {
+  if (query.scan === 'true') return (await import('./key-scan.ts')).scanForKey(call, query);
+  const isLive = query.live !== undefined || query.lastEventId !== undefined;
+  if (query.key !== undefined || query.keyBase64 !== undefined || query.last === 'true' || isLive) {
     return (await import('./key-routes.ts')).readByKey(call, query);
   }
   const { from = { from: From.EARLIEST }, limit = LIMIT_DEFAULT, wait: waitMs = 0, logUid } = query;

@@ -13,7 +13,7 @@ interface Message {
 }
 
 interface Parameters {
-  parameters?: { schema: Schema }[];
+  parameters?: { name: string; schema: Schema }[];
 }
 
 interface Operation extends Parameters {
@@ -28,6 +28,8 @@ interface Document {
   components: { schemas: Properties; responses: Record<string, Message> };
 }
 
+/** A generated method expects JSON, so it cannot use the parameters of server-sent events. */
+const EVENT_PARAMETERS = ['live', 'lastEventId'];
 const DESCRIPTION = 'The JSON API, simplified for code generators. /v1/openapi.json has the exact schemas.';
 
 export function codegenDocument(): object {
@@ -52,6 +54,7 @@ export function codegenDocument(): object {
 function convertOperation(plain: PlainSchemas, operation: Operation, schemas: Properties): void {
   const { operationId, parameters = [], requestBody = {}, responses } = operation;
   for (const parameter of parameters) parameter.schema = plain.convert(parameter.schema);
+  operation.parameters &&= parameters.filter(({ name }) => !EVENT_PARAMETERS.includes(name));
   const successes = Object.entries(responses)
     .filter(([status, response]) => status.startsWith('2') && schemaOf(response) !== undefined)
     .map(([, response]) => response);

@@ -23,6 +23,12 @@ import { POSITION_CONDITIONS } from '../logs/position-routes.ts';
 import { APPEND_QUERY, JSON_LINES_TYPES, READ_QUERY } from '../logs/record-routes.ts';
 import { KEY_PARAMETER } from '../logs/idempotency.ts';
 
+const RECORDS_READ = {
+  description:
+    'Records, or none if the wait is over. With live=sse, each message event has one Record as JSON.',
+  content: { ...json(ref('Records')), 'text/event-stream': { schema: { type: 'string' } } },
+};
+
 const LOGS = {
   get: {
     operationId: 'listLogs',
@@ -77,7 +83,7 @@ const RECORDS = {
     operationId: 'readRecords',
     summary: 'Read records',
     parameters: inQuery(READ_QUERY),
-    responses: responses({ 200: ok('Records, or none if the wait is over.', 'Records') }, OF_READS),
+    responses: responses({ 200: RECORDS_READ }, [...OF_READS, 409]),
   },
   post: {
     operationId: 'appendRecords',

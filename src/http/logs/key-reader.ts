@@ -1,0 +1,111 @@
+// Reads pages of one key for an HTTP request.
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE, type FetchKeyResponse } from '../../wire/keys.ts';
+import { NONE, U16_MAX } from '../../wire/limits.ts';
+import { FETCH_KEY } from '../../wire/operations/keys.ts';
+import { From } from '../../wire/ops.ts';
+import type { LogState } from '../../wire/session/logs.ts';
+import { isStreamRecord } from '../../wire/stream-records.ts';
+import type { Call } from '../call.ts';
+import { ScannedRecord } from '../chunk.ts';
+import type { Values } from '../fields.ts';
+import { HttpError } from '../http-error.ts';
+import { rangeError } from '../streams/stream-read.ts';
+import type { READ_QUERY } from './record-routes.ts';
+
+export type ReadQuery = Values<typeof READ_QUERY>;
+
+export interface KeyTarget {
+  readonly key: Buffer;
+  /** Whether to omit the records of a stream, which include its state and may have been deleted. */
+  readonly hidesStreams: boolean;
+}
+
+export class KeyReader {
+  readonly state: LogState;
+  readonly #call: Call;
+  readonly #target: KeyTarget;
+  readonly #maxRecords: number;
+  #from: number;
+  #flags: number;
+  #isAtEarliest: boolean;
+
+  /** The first read is linearizable, because an HTTP client cannot tell the node which appends it has seen. */
+  constructor(call: Call, state: LogState, target: KeyTarget, { from, last, limit = 0 }: ReadQuery) {
+    this.state = state;
+    this.#call = call;
+    this.#target = target;
+    this.#maxRecords = Math.min(limit, U16_MAX);
+    this.#isAtEarliest = from?.from === From.EARLIEST;
+    this.#from =
+      from === undefined ? NONE : (from.value ?? (this.#isAtEarliest ? state.logStart : state.nextOffset));
+    this.#flags = FETCH_KEY_LINEARIZABLE | (last === 'true' ? FETCH_KEY_LAST : 0);
+  }
+
+  /** Reads from the current offset, which only `advance` moves. */
+  async read(waitMs: number): Promise<FetchKeyResponse> {
+    const page = await this.#fetch(waitMs);
+    if (!this.#target.hidesStreams) return page;
+    return { ...page, records: page.records.filter(({ record }) => !isStreamRecord(record)) };
+  }
+
+  advance(nextOffset: number): void {
+    this.#from = nextOffset;
+    this.#flags = 0;
+    this.#isAtEarliest = false;
+  }
+
+  async #fetch(waitMs: number): Promise<FetchKeyResponse> {
+    const { log, logUid } = this.state;
+    const limits = { maxRecords: this.#maxRecords, maxBytes: 0, maxWaitMs: Math.ceil(waitMs) || undefined };
+    const request = { log, logUid, key: this.#target.key, flags: this.#flags, from: this.#from, ...limits };
+    try {
+      return await this.#call.logs.invoke(FETCH_KEY, request);
+    } catch (error) {
+      const logStart = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) ? error.detail.range!.logStart : 0;
+      if (!this.#isAtEarliest || logStart <= this.#from) throw rangeError(error, this.#from, 'from=earliest');
+      // The log was trimmed after its start was looked up.
+      this.#from = logStart;
+      return this.#fetch(waitMs);
+    }
+  }
+}
+
+/** Checks that the parameters suit a read by key. Throws HttpError 400. */
+export function checkKeyQuery({ from, wait = 0, last, live, lastEventId, limit }: ReadQuery): void {
+  if (from?.from === From.TIME || from?.from === From.POSITION) {
+    throw new HttpError(400, 'a read by key must start at an offset, at earliest or at next');
+  }
+  if (live === undefined && lastEventId !== undefined) throw new HttpError(400, 'lastEventId needs live=sse');
+  if (live !== undefined && (wait > 0 || limit !== undefined)) {
+    throw new HttpError(400, 'live=sse cannot be combined with wait or limit');
+  }
+  if (last === 'true' && wait > 0) {
+    throw new HttpError(
+      400,
+      'last cannot be combined with wait: read the last record, then wait from nextOffset',
+    );
+  }
+}
+
+/** `from=next` needs the leader's end, because a follower may lack records that were already acknowledged. */
+export function stateFor({ logs, log }: Call, { from, logUid }: ReadQuery): Promise<LogState> {
+  return from?.from === From.NEXT ? logs.confirmedState({ log, logUid }) : logs.state({ log, logUid });
+}
+
+export function sizeOfPage({ records }: FetchKeyResponse): number {
+  return records.reduce((size, { record }) => size + record.length, 0);
+}
+
+export function visitPage(
+  { records }: FetchKeyResponse,
+  visit: (record: ScannedRecord, index: number) => void,
+): void {
+  const scanned = new ScannedRecord();
+  for (const [index, { offset, appendTime, record }] of records.entries()) {
+    scanned.reset(record, 0, record.length).next();
+    scanned.offset = offset;
+    scanned.appendTime = appendTime;
+    visit(scanned, index);
+  }
+}
