@@ -19,6 +19,7 @@ export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar
   const sidecar = await start(settings, logger);
   return {
     address: sidecar.ready.address,
+    linkAddress: sidecar.ready.linkAddress,
     async stop() {
       if (!(await sidecar.stop())) throw new Error('the disk did not answer in time: what was acked is safe, and the directory stays locked until this process ends');
       if (sidecar.bucket?.isComplete === false) throw new Error('the bucket lacks acknowledged records, or the node could not take it back: the log says which');

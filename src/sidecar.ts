@@ -18,6 +18,7 @@ import { attachForwards } from './wiring/forwarding.ts';
 import { ProbePort } from './http/probe-port.ts';
 import { checkAddresses } from './start/addresses.ts';
 import type { BucketParts, SidecarBucket, Tenure } from './wiring/bucket.ts';
+import type { Links } from './wiring/links.ts';
 import type { Pushes } from './wiring/push/pushes.ts';
 import type { OnStandby } from './wiring/standby/sidecar.ts';
 import { within } from './wiring/within.ts';
@@ -86,12 +87,15 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
     logger.log('error', 'data directory lost', { dataDir: settings.dataDir, reason, effect });
   });
   const probes = tenure?.state.probes ?? new ProbePort();
+  let links: Links | null = null;
   try {
     await openProbes(probes, settings);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes }, bucket, seat);
+    links = await openLinks(settings, logger, tenure);
+    return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes, links }, bucket, seat);
   } catch (error) {
     await bucket.opened?.abandon();
     probes.close();
+    links?.close();
     await watch.close();
     await lock.release();
     throw error;
@@ -126,6 +130,12 @@ async function prepareBucket(settings: Settings, logger: Logger, tenure: Tenure 
   return start;
 }
 
+interface OptionalParts {
+  readonly forwards: readonly Forward[];
+  readonly pushes: Pushes | null;
+  readonly links: Links | null;
+}
+
 async function bringUp(
   settings: Settings,
   logger: Logger,
@@ -134,13 +144,13 @@ async function bringUp(
   probes: ProbePort,
   lock: Lock,
   watch: LockWatch,
-  { forwards: configuredForwards, pushes }: { forwards: readonly Forward[]; pushes: Pushes | null },
+  { forwards: configuredForwards, pushes, links }: OptionalParts,
   bucketStart: BucketStart,
   seat: PoolSeat | undefined,
 ): Promise<RunningSidecar> {
   let running: RunningSidecar | null = null;
   const room = shareDescriptors(settings, logger);
-  const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.listener.connectionCount ?? 0));
+  const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.socketCount ?? 0));
   const disk = new OwnedDisk(nodeDisk, watch);
   await bucketStart.open({ settings, logger, trust, access, probes, lock, disk, forwards: configuredForwards });
   const bucket = bucketStart.opened;
@@ -175,7 +185,7 @@ async function bringUp(
   if (seat !== undefined) service.addHandlers(seat.handlers);
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({
-    settings: { ...settings, listen }, logger, trust, access, probes, peers, gossip, lock, watch,
+    settings: { ...settings, listen }, logger, trust, access, probes, links, peers, gossip, lock, watch,
     disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards, pushes, bucket, seat,
     forwardCertificates: new ForwardCertificates(configuredForwards),
   });
@@ -188,7 +198,7 @@ async function bringUp(
 
 async function finishStartup(running: RunningSidecar, logsCreated: Promise<unknown>): Promise<RunningSidecar> {
   await within(FORWARDS_BEGIN_MS, logsCreated);
-  running.startingReason = null;
+  running.completeStartup();
   return running;
 }
 
@@ -211,6 +221,19 @@ async function openProbes(probes: ProbePort, { metricsListen }: Settings): Promi
   } catch (error) {
     throw new StartError(`--metrics-listen ${formatAddress(metricsListen)}: ${(error as Error).message}`, { cause: error });
   }
+}
+
+/** Null without `--link-listen`. */
+async function openLinks(settings: Settings, logger: Logger, tenure?: Tenure): Promise<Links | null> {
+  if (settings.linkListen === null) {
+    const reason = '--link-secret-file has no effect without --link-listen';
+    if (settings.linkSecretFile !== null) logger.log('warn', 'check this setting', { reason });
+    return null;
+  }
+  const { Links } = await import('./wiring/links.ts');
+  if (tenure === undefined) return Links.open(settings, logger, null);
+  tenure.state.links ??= await Links.open(settings, logger, tenure.state.stopSignal);
+  return tenure.state.links;
 }
 
 /** Waits until the node belongs to a cluster, if it was told to join one and is in none yet. */

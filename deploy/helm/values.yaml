@@ -52,6 +52,11 @@ external:
 metrics:
   enabled: false
 
+# Port 8401 and a service for signed links (docs/reference/links.md). Route /v1/link/ of your ingress to that service.
+links:
+  # Your secret whose key `secrets` has lines like "SECRET LOG". sidelog reloads it without a restart.
+  existingSecret: ""
+
 # Logs that are delivered elsewhere, with the keys of docs/reference/forwards.md. `secret` names a secret of yours,
 # and a file's path that is not absolute is a key of it. The rest lies in a ConfigMap, so keep passwords out of `url`.
 #   otel: { url: "https://otlp.example", secret: otlp, headersFile: headers }

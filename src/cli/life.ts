@@ -24,7 +24,7 @@ export function watchForEnd(sidecar: Sidecar, settings: Settings, end: (reason: 
     // A client may come and go between two looks.
     const before = requests;
     requests = sidecar.node.counters.requests.reduce((sum, count) => sum + count, 0);
-    return sidecar.clientCount > 0 || requests !== before;
+    return sidecar.clientCount > 0 || sidecar.hasLinkReaders === true || requests !== before;
   };
   watchExitSettings(settings, isInUse, end);
 }

@@ -16,6 +16,8 @@ export interface ServeOptions {
 export interface EmbeddedSidecar {
   /** For `connect`. */
   readonly address: string;
+  /** The address that serves signed links. Present only with the setting `linkListen`. */
+  readonly linkAddress?: string;
   /** Finishes what was begun, and closes the logs. Rejects if the disk does not answer in time. */
   stop(): Promise<void>;
 }

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { ErrorCode } from '../wire/errors.ts';
 import { refusalOf, welcomeOrigin } from './access.ts';
 import type { AccessRules } from './access.ts';
-import { API_PATH, refuse, STREAM_PATH } from './answer.ts';
+import { API_PATH, LINK_PATH, refuse, STREAM_PATH } from './answer.ts';
 import type { Api } from './api.ts';
 import { HttpError, notNow, unauthorized } from './http-error.ts';
 import type { Live } from './live.ts';
@@ -20,6 +20,7 @@ export const KEYRING_PATH = `${STREAM_PATH}$keyring/`;
 
 const UNTRUSTED = { status: 403, message: 'this needs loopback or TLS' } as const;
 const PAGE_RIGHT = 'a known identity and, with a policy, a permission on *; or --http-open';
+const WRONG_PORT = 'links are served only on the port of --link-listen';
 const ALONE = 'this node runs alone: it takes no other nodes without --cluster-secret-file or --cluster-ca';
 
 export interface PageRefusal {
@@ -123,7 +124,7 @@ export function createProbeHandler(ports: ProbePorts): RequestListener {
 }
 
 /** A target that is a whole URL, as proxies may send it, is cut down to its path first (RFC 9112 §3.2.2). */
-function pathOf(request: IncomingMessage): string {
+export function pathOf(request: IncomingMessage): string {
   const whole = request.url!.startsWith('/') ? null : /^https?:\/\/([^/?]*)\/?(.*)$/i.exec(request.url!);
   if (whole !== null) {
     request.headers.host = whole[1]!;
@@ -187,6 +188,8 @@ async function handleEvents(
 }
 
 function handleApi(ports: HttpPorts, request: IncomingMessage, response: ServerResponse, path: string): void {
+  // Refused before the API can write the path to the debug log.
+  if (path.startsWith(LINK_PATH)) return refuse(request, response, new HttpError(404, WRONG_PORT));
   const isAdmin = path.startsWith(ADMIN_PATH);
   const keyring = isAdmin ? ADMIN_KEYRING_PATH : KEYRING_PATH;
   if (path.startsWith(keyring)) return changeKeyring(ports, request, response, path.slice(keyring.length));
@@ -237,7 +240,7 @@ const overtaking = new WeakSet<Socket>();
  * One request of a connection at a time. Pages are large, and a client could send a thousand requests at once and
  * read no answer. Scrapers and probes do not pipeline; a client that does gets an error, and its connection ends.
  */
-function isItsTurn(request: IncomingMessage, response: ServerResponse): boolean {
+export function isItsTurn(request: IncomingMessage, response: ServerResponse): boolean {
   // node:http gives an answer its socket once the one before it was taken.
   if (response.socket !== null && !overtaking.has(request.socket)) return true;
   if (overtaking.has(request.socket)) return false;

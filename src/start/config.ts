@@ -71,6 +71,8 @@ export interface Settings {
   httpOpen: boolean;
   metricsListen: Address | null;
   httpOrigin: string[];
+  linkListen: Address | null;
+  linkSecretFile: string | null;
   /**
    * The forwards, with `--forward-option` merged in. They may hold secrets. forwards/build.ts validates them.
    */
@@ -91,6 +93,7 @@ export interface Settings {
   maxFrame: number;
   maxInflight: number;
   maxConnections: number;
+  maxLinkConnections: number;
   maxWaitingReads: number;
   clientRate: number | null;
   clientConnections: number | null;
@@ -156,6 +159,8 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'httpOpen', kind: 'flag', fallback: false, help: 'serve /metrics, /status and the dashboard without authentication or TLS' },
   { key: 'metricsListen', kind: 'address', fallback: null, hint: 'HOST:PORT', help: 'a second, unauthenticated port with only /livez, /readyz and /metrics' },
   { key: 'httpOrigin', kind: 'list', fallback: [], hint: 'ORIGIN', help: 'CORS origin that may use the HTTP API, such as https://app.example or * (repeatable)' },
+  { key: 'linkListen', kind: 'address', fallback: null, hint: 'HOST:PORT', help: 'a plaintext port that serves only signed links, for browsers' },
+  { key: 'linkSecretFile', kind: 'path', fallback: null, hint: 'FILE', help: 'secrets that sign links, one per line, each followed by the logs it covers' },
   {
     key: 'forward', kind: 'list', fallback: [], hint: 'NAME=URL',
     help: 'deliver log NAME to https://HOST/PATH or sidelog://HOST:PORT/LOG (repeatable)',
@@ -185,6 +190,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'maxFrame', kind: 'size', fallback: '4MiB', min: 64 * 1024 + 8192, max: 64 * MIB, help: 'maximum size of a frame; at least --max-batch + 8 KiB' },
   { key: 'maxInflight', kind: 'count', fallback: 1024, min: 1, max: 65_535, help: 'maximum pending requests per connection' },
   { key: 'maxConnections', kind: 'count', fallback: 10_000, min: 1, max: 1_000_000, help: 'maximum open connections' },
+  { key: 'maxLinkConnections', kind: 'count', fallback: 10_000, min: 1, max: 1_000_000, help: 'maximum open connections to --link-listen' },
   {
     key: 'maxWaitingReads', kind: 'count', fallback: 40_000, min: 512,
     help: 'maximum subscriptions and waiting fetches, over all connections',
@@ -490,8 +496,20 @@ function range({ min = 0, max }: Setting, shown: (value: number) => string): str
   return min === 0 ? '' : ` (at least ${shown(min)})`;
 }
 
+function checkLinks({ linkListen, linkSecretFile, bucketPool }: Settings): void {
+  if (linkListen === null) return;
+  if (linkSecretFile === null) {
+    const example = 'echo "$(openssl rand -hex 32) LOG" > links.txt';
+    throw new SettingError(`--link-listen needs --link-secret-file; create the file with: ${example}`);
+  }
+  if (bucketPool !== null) {
+    throw new SettingError('--link-listen needs a key index, and a pool has none: use --bucket with one instance, or a volume');
+  }
+}
+
 /** Checks the constraints between settings. Each error message names the flag that fixes the problem. */
 function checkTogether(settings: Settings): void {
+  checkLinks(settings);
   const invalidName = invalidServiceName(settings.privateNetwork);
   if (invalidName !== null) {
     const expected = 'give the names that clients connect to, without a port, such as --private-network sidelog';

@@ -10,6 +10,8 @@ import { descriptorLimit, openDescriptors } from './start-checks.ts';
 export interface DescriptorShares {
   /** Clients that may be connected at once. */
   readonly connections: number;
+  /** Maximum connections to the link port, in addition to `connections`. */
+  readonly linkConnections: number;
   /** Maximum sockets in addition to `connections`, for probes, metrics scrapes and rejected clients. */
   readonly spareSockets: number;
   /** Logs that may be open at once. */
@@ -54,21 +56,32 @@ const OPEN_LOGS_MIN = 2;
 const FEW_CONNECTIONS_SHARE = 0.75;
 
 /** Computes the shares for this process. Logs a warning if they are too small for the settings. */
-export function shareDescriptors({ maxConnections, maxLogs }: Settings, logger: Logger): DescriptorShares {
+export function shareDescriptors(settings: Settings, logger: Logger): DescriptorShares {
+  const { maxConnections, maxLogs } = settings;
+  const linksMax = settings.linkListen === null ? 0 : settings.maxLinkConnections;
   const openFilesLimit = descriptorLimit();
   const open = openDescriptors();
   if (openFilesLimit === null || open === null) {
     return {
       connections: maxConnections,
+      linkConnections: linksMax,
       spareSockets: Infinity,
       openLogs: Infinity,
       filesMax: () => Infinity,
     };
   }
-  const shares = divideDescriptors(openFilesLimit, open, maxConnections);
+  const shares = divideDescriptors(openFilesLimit, open, maxConnections, linksMax);
   const { connections, openLogs } = shares;
   if (connections < maxConnections) {
     logger.log('warn', 'fewer connections than --max-connections', { connections, openFilesLimit });
+  }
+  if (shares.linkConnections < linksMax) {
+    logger.log('warn', 'fewer link connections than --max-link-connections', {
+      connections: shares.linkConnections,
+      openFilesLimit,
+      effect: 'writes continue, but further connections to the link port are closed',
+      remedy: 'raise the open-file limit (ulimit -n), or lower --max-link-connections',
+    });
   }
   if (openLogs < maxLogs) {
     logger.log('warn', 'fewer logs open at once than --max-logs', { openLogs, openFilesLimit });
@@ -80,7 +93,13 @@ export function shareDescriptors({ maxConnections, maxLogs }: Settings, logger: 
  * Computes the shares for a process that has a limit of `limit` descriptors, of which `open` are already in
  * use.
  */
-export function divideDescriptors(limit: number, open: number, connectionsMax: number): DescriptorShares {
+export function divideDescriptors(
+  limit: number,
+  open: number,
+  clientsMax: number,
+  linksMax = 0,
+): DescriptorShares {
+  const connectionsMax = clientsMax + linksMax;
   const usable = limit - open - Math.min(UNCOUNTED_MAX, Math.floor(limit / 10));
   let connections = Math.min(connectionsMax, Math.max(Math.floor(limit / 4), limit - KEPT_FROM_CONNECTIONS));
   let openLogs = Math.floor((limit - connections - BESIDE_LOGS) / PER_LOG);
@@ -91,8 +110,14 @@ export function divideDescriptors(limit: number, open: number, connectionsMax: n
     files = FEW_FILES_BESIDE_LOGS + openLogs * FEW_PER_LOG;
     connections = Math.max(1, Math.min(connections, Math.floor((usable - files) * FEW_CONNECTIONS_SHARE)));
   }
+  // If descriptors are scarce, each port can have half of them, plus what the other port does not need.
+  const linkConnections = Math.min(
+    linksMax,
+    Math.max(1, Math.floor(connections / 2), connections - clientsMax),
+  );
   return {
-    connections,
+    connections: Math.max(1, connections - linkConnections),
+    linkConnections,
     spareSockets: Math.max(1, usable - files - connections),
     openLogs,
     filesMax: (sockets) => Math.max(files, usable - sockets),

@@ -25,6 +25,7 @@ import { nodeStatus } from '../http/status.ts';
 import type { SidecarFacts, Status } from '../http/status.ts';
 import { createHttpServer } from '../http/server.ts';
 import type { SidecarBucket } from './bucket.ts';
+import type { Links } from './links.ts';
 import type { Pushes } from './push/pushes.ts';
 import { within } from './within.ts';
 import type { PoolStatus } from '../features/pool/status.ts';
@@ -85,6 +86,8 @@ export interface ReadyInfo {
   readonly event: 'ready';
   readonly address: string;
   readonly unixSocket: string | null;
+  /** Present only with `--link-listen`. */
+  readonly linkAddress?: string;
   readonly node: string;
   readonly version: string;
   readonly dataDir: string;
@@ -116,6 +119,8 @@ export interface Sidecar {
   readonly peers: Peers | null;
   /** The number of connected clients plus push requests in flight. Excludes health checks and scrapes. */
   readonly clientCount: number;
+  /** Whether a response to a signed link is open. */
+  readonly hasLinkReaders?: boolean;
   /**
    * Drains and closes everything within the shutdown grace period, which starts after the node has left the
    * cluster, if it leaves. Resolves when the process may exit. Resolves with false if the disk did not
@@ -143,6 +148,7 @@ interface Parts {
   readonly trust: PeerTrust;
   readonly access: Access;
   readonly probes: ProbePort;
+  readonly links: Links | null;
   readonly peers: Peers | null;
   readonly gossip: Gossiping | null;
   readonly lock: Lock;
@@ -170,6 +176,7 @@ export class RunningSidecar implements Sidecar {
   readonly #http: HttpServer;
   readonly #httpDeadlines: HttpDeadlines;
   readonly #streams: Api;
+  readonly #apiPorts: ApiPorts;
   readonly #startedMs = monotonicMs();
   readonly #expiry = new ExpiryWatch();
   /** Inbound and outbound connections to other nodes. */
@@ -202,6 +209,7 @@ export class RunningSidecar implements Sidecar {
       maxBatch: settings.maxBatch,
       memoryBudget: parts.node.context.memoryBudget,
     };
+    this.#apiPorts = streamPorts;
     this.#streams = new Api(streamPorts);
     const metrics = async (): Promise<string> =>
       (await import('../http/node-metrics.ts')).renderMetrics(this.#facts());
@@ -303,12 +311,23 @@ export class RunningSidecar implements Sidecar {
     });
   }
 
+  /** Links are served last, because an EventSource would not retry a 404 from a node that is still starting. */
+  completeStartup(): void {
+    this.startingReason = null;
+    this.#parts.links?.serve(this.#apiPorts, this.#parts.room.linkConnections);
+  }
+
+  get socketCount(): number {
+    return this.listener.connectionCount + (this.#parts.links?.connectionCount ?? 0);
+  }
+
   get ready(): ReadyInfo {
-    const { settings, disk, identity, threadPool } = this.#parts;
+    const { settings, disk, identity, threadPool, links } = this.#parts;
     return {
       event: 'ready',
       address: this.#address,
       unixSocket: settings.unixSocket,
+      ...(links && { linkAddress: links.address }),
       node: settings.nodeName,
       version: __SIDELOG_VERSION__,
       dataDir: disk.root,
@@ -345,6 +364,10 @@ export class RunningSidecar implements Sidecar {
 
   get clientCount(): number {
     return this.listener.sessionCount + this.#streams.size + (this.pushes?.openRequests ?? 0);
+  }
+
+  get hasLinkReaders(): boolean {
+    return this.#parts.links?.hasReaders === true;
   }
 
   /** Handles a request from another node. */
@@ -401,9 +424,14 @@ export class RunningSidecar implements Sidecar {
     // Wait for the pushes before disconnecting clients, because their HTTP handlers may still use this node.
     await pushed;
     this.pushes?.close();
-    const drained = Promise.all([this.listener.drain('the node is shutting down'), this.#streams.drain()]);
+    const drained = Promise.all([
+      this.listener.drain('the node is shutting down'),
+      this.#streams.drain(),
+      this.#parts.links?.drain(),
+    ]);
     await within(settings.shutdownGrace * DRAIN_SHARE - (monotonicMs() - startedMs), drained);
     this.listener.close();
+    this.#parts.links?.close();
     this.forwards.stop();
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
@@ -427,13 +455,14 @@ export class RunningSidecar implements Sidecar {
       trust: { tls },
       access,
       logger,
+      links,
     } = this.#parts;
-    if (tls === null && !access.hasFiles) {
+    if (tls === null && links === null && !access.hasFiles) {
       logger.log('info', 'nothing to reload', {
         reason: 'only certificates, tokens and policy are read again; other settings need a restart',
       });
     }
-    await Promise.all([tls?.reload(), access.reload()]);
+    await Promise.all([tls?.reload(), access.reload(), links?.reload()]);
   }
 
   /**

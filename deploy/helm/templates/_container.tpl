@@ -29,11 +29,17 @@
     {{- if .Values.metrics.enabled }}
     - --metrics-listen=[::]:9400
     {{- end }}
+    {{- if (.Values.links).existingSecret }}
+    - --link-listen=[::]:8401
+    {{- end }}
   env:
     - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
     # Not flags, so that the commands of `kubectl exec` have them too.
     - { name: SIDELOG_DATA_DIR, value: /data/sidelog }
     - { name: SIDELOG_TLS_DIR, value: /etc/sidelog/tls }
+    {{- if (.Values.links).existingSecret }}
+    - { name: SIDELOG_LINK_SECRET_FILE, value: /etc/sidelog/links/secrets }
+    {{- end }}
     {{- with .Values.env }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -47,6 +53,9 @@
   ports:
     - { name: sidelog, containerPort: 8400 }
     - { name: sidelog-gossip, containerPort: 8400, protocol: UDP }
+    {{- if (.Values.links).existingSecret }}
+    - { name: sidelog-links, containerPort: 8401 }
+    {{- end }}
     {{- if .Values.metrics.enabled }}
     - { name: sidelog-metrics, containerPort: 9400 }
     {{- end }}
@@ -74,6 +83,9 @@
     - { name: sidelog-config, mountPath: /etc/sidelog/config, readOnly: true }
     - { name: sidelog-cluster, mountPath: /etc/sidelog/cluster, readOnly: true }
     - { name: sidelog-tls, mountPath: /etc/sidelog/tls, readOnly: true }
+    {{- if (.Values.links).existingSecret }}
+    - { name: sidelog-links, mountPath: /etc/sidelog/links, readOnly: true }
+    {{- end }}
     {{- range $forward, $given := .Values.forwards }}
     {{- if $given.secret }}
     - name: {{ include "sidelog.forwardVolume" $forward }}

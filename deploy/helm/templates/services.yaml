@@ -20,6 +20,21 @@ spec:
     {{- include "sidelog.selector" . | nindent 4 }}
   ports:
     - { name: sidelog, port: 8400 }
+{{- if (.Values.links).existingSecret }}
+{{- if (.Values.bucket).pool }}
+{{- fail "links.existingSecret: links need a key index, and a pool has none" }}
+{{- end }}
+---
+# For an ingress. This service cannot reach the main port.
+apiVersion: v1
+kind: Service
+{{ include "sidelog.metadata" (list . "-links") }}
+spec:
+  selector:
+    {{- include "sidelog.selector" . | nindent 4 }}
+  ports:
+    - { name: http, port: 8401 }
+{{- end }}
 {{- if .Values.external.enabled }}
 {{- /* The pods of a Deployment have no stable names, so they share one service. */}}
 {{- range $n := until (empty (include "sidelog.bucket" .) | ternary (int .Values.replicas) 1) }}

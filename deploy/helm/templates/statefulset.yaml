@@ -99,6 +99,10 @@ spec:
           secret: { secretName: {{ .Values.clusterSecret.existingSecret | default (print $name "-cluster") | quote }}, defaultMode: 0440 }
         - name: sidelog-tls
           secret: { secretName: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}, defaultMode: 0440 }
+        {{- with (.Values.links).existingSecret }}
+        - name: sidelog-links
+          secret: { secretName: {{ quote . }}, defaultMode: 0440 }
+        {{- end }}
         {{- range $forward, $given := .Values.forwards }}
         {{- if $given.secret }}
         - name: {{ include "sidelog.forwardVolume" $forward }}

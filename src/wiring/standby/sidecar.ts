@@ -80,6 +80,10 @@ class StandbySidecar implements Sidecar {
     return this.isStandby ? 0 : this.#current!.clientCount;
   }
 
+  get hasLinkReaders(): boolean {
+    return this.#state.links?.hasReaders === true;
+  }
+
   /** Reloads certificates, tokens and policy. A standby skips this, because it detects changes by itself. */
   async reload(): Promise<void> {
     if (!this.isStandby) await this.#current!.reload();

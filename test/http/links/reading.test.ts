@@ -1,0 +1,87 @@
+// What a link can and cannot read, on a real server.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { signLink } from '../../../src/client/sign-link.ts';
+import { RESERVED_KEY_PREFIX } from '../../../src/wire/stream-records.ts';
+import { endAll } from '../../support/sidecar.ts';
+import { send } from '../support.ts';
+import { createLog, Events, SECRET, serveLinks, valuesOf } from './support.ts';
+
+const test = suite('http/links/reading');
+let server = null;
+let chat = null;
+let origin = null;
+
+test.before(async () => {
+  server = await serveLinks(['--log-level', 'debug']);
+  origin = `http://${server.ready.linkAddress}`;
+  chat = await createLog(server);
+  await chat.append('7', 'mine');
+  await chat.append('8', 'theirs');
+});
+test.after(endAll);
+
+function assertInert(headers) {
+  assert.is(headers['cache-control'], 'no-store');
+  assert.is(headers['x-content-type-options'], 'nosniff');
+  assert.is(headers['access-control-allow-origin'], '*');
+  assert.match(headers['content-security-policy'], /^sandbox; default-src 'none'/);
+}
+
+test('a link reads its key from any origin, with inert and uncached responses', async () => {
+  const read = await send(chat.link('7'), 'GET', undefined, { origin: 'https://app.example' });
+  assert.equal(valuesOf(read), ['mine']);
+  assertInert(Object.fromEntries(read.headers));
+  const events = await new Events(`${chat.link('7')}?live=sse`, { host: 'app.example' }).caughtUp();
+  assert.equal(events.values, ['mine']);
+  assertInert(events.headers);
+  assert.is((await send(chat.link('7'), 'OPTIONS')).headers.get('access-control-allow-headers'), '*');
+  assert.equal(valuesOf(await send(chat.link('k'.repeat(2048)))), []);
+});
+
+test('a link cannot name another key or write, and its port serves nothing else', async () => {
+  for (const query of ['key=8', 'keyBase64=OA', 'scan=true', 'from=position:reader']) {
+    assert.is((await send(`${chat.link('7')}?${query}`)).status, 400, query);
+  }
+  assert.is((await send(chat.link(RESERVED_KEY_PREFIX))).status, 400);
+  for (const method of ['POST', 'PUT', 'PATCH', 'DELETE']) {
+    assert.is((await send(chat.link('7'), method, { value: 'x' })).status, 405);
+  }
+  for (const path of ['/', '/status', '/metrics', '/v1/logs/chat/records', '/v1/stream/chat']) {
+    assert.is((await send(origin + path)).status, 404, path);
+  }
+});
+
+test('all invalid links get the same response, whether or not their log exists', async () => {
+  const secret = 'w'.repeat(32);
+  const responses = new Set();
+  for (const url of [
+    chat.link('7').replace('/Nw/', '/OA/'),
+    chat.link('7').replace('/records/', '/stream/'),
+    chat.link('7', { secret }),
+    chat.link('7', { secret, expiresAt: new Date(1000) }),
+    origin + signLink('chat-missing', '7', { secret }),
+    origin + signLink('default', '7', { secret: SECRET }),
+    `${origin}/v1/link/%ff`,
+  ]) {
+    const { status, json, headers } = await send(url);
+    assert.equal([status, json.code], [403, 'LINK_INVALID']);
+    responses.add(JSON.stringify([json, [...headers].filter(([name]) => name !== 'date')]));
+  }
+  assert.is(responses.size, 1);
+  assert.is((await send(chat.link('7', { expiresAt: new Date(1000) }))).json.code, 'LINK_EXPIRED');
+});
+
+test('the debug log has no link, even one that was sent to the main port', async () => {
+  const link = chat.link('7');
+  await send(link);
+  const misdirected = await send(link.replace(origin, `http://${server.address}`));
+  assert.is(misdirected.status, 404);
+  assert.match(misdirected.text, '--link-listen');
+  assert.is(await server.end(), 0);
+  assert.match(server.output.stderr, 'logs/chat');
+  assert.not.match(server.output.stderr, /link\/|first-secret/);
+  assert.not.match(server.output.stderr, link.slice(-43));
+});
+
+test.run();
