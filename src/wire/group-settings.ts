@@ -40,7 +40,7 @@ export const flag: Field<boolean> = {
 };
 
 /** Encodes an optional field as a `u8` flag, followed by the value if the flag is 1. */
-function optional<T>(value: Field<T>): Field<T | undefined> {
+export function optional<T>(value: Field<T>): Field<T | undefined> {
   return {
     write(w, given) {
       flag.write(w, given !== undefined);

@@ -23,11 +23,10 @@ export const WORKERS_SHOWN_MAX = 50;
 /** The default and maximum page size of LIST_JOBS. */
 export const JOBS_LISTED_DEFAULT = 100;
 export const JOBS_LISTED_MAX = 1_000;
-/**
- * The per-group limit on dead letters handled out of order, and on jobs canceled before the group has read
- * them.
- */
+/** The per-group limit on jobs that are canceled before the group has read them. */
 export const OUT_OF_TURN_MAX = 10_000;
+/** The per-group limit on dead letters handled out of order. A snapshot stores them in a list with a u16 count. */
+export const LETTERS_OUT_OF_TURN_MAX = 65_000;
 
 // INSPECT_GROUPS
 

@@ -1,6 +1,6 @@
 // The protocol's numbers by name: operations (docs/protocol.md §6), frame flags, planes, and the small
 // codes inside requests.
-import { FEATURE_BUDGET, FEATURE_CRON, FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOBS, FEATURE_KEYS, FEATURE_ORIGIN, FEATURE_OUTCOMES, FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from './features.ts';
+import { FEATURE_BUDGET, FEATURE_CRON, FEATURE_GROUPS, FEATURE_IDEMPOTENCY, FEATURE_JOB_SEARCH, FEATURE_JOBS, FEATURE_KEYS, FEATURE_ORIGIN, FEATURE_OUTCOMES, FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from './features.ts';
 
 /** What a server does with an op on the client plane. */
 export const OpKind = {
@@ -123,6 +123,9 @@ const OPS = {
   GET_GROUP_CONFIG: { code: 0x59, kind: UNKNOWN, feature: FEATURE_JOBS, route: 'leader-state', effect: 'none' },
   /** Private: the message move tasks of an SQS queue (move-tasks.ts). */
   MOVE_TASKS: { code: 0x5a, kind: UNKNOWN, feature: FEATURE_JOBS, route: 'leader-state', effect: 'change' },
+  FIND_JOBS: { code: 0x5b, kind: REQUEST, feature: FEATURE_JOB_SEARCH, route: 'leader-state', effect: 'none' },
+  SUMMARIZE_JOBS: { code: 0x5c, kind: REQUEST, feature: FEATURE_JOB_SEARCH, route: 'leader-state', effect: 'none' },
+  CHANGE_JOBS: { code: 0x5d, kind: REQUEST, feature: FEATURE_JOB_SEARCH, route: 'leader-state', effect: 'change' },
   /** Private ones of this node's HTTP side (stream.ts); on a connection they are unknown. */
   APPEND_STREAM: { code: 0x70, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   DESCRIBE_STREAM: { code: 0x71, kind: UNKNOWN, feature: 0, route: 'in-sync', effect: 'none' },

@@ -144,7 +144,7 @@ const CONSTANTS = [
   ['Bytes that one `fetch`', 'client/fetch.ts', 'UNPACKED_SIZE_MAX'],
   ['Labels of a group', 'wire/group-settings.ts', 'LABELS_SIZE_MAX'],
   ['Rate of a group', 'wire/group-setting-table.ts', 'RATE_LIMIT_MAX'],
-  ['Dead letters of a group that are', 'wire/jobs.ts', 'OUT_OF_TURN_MAX'],
+  ['Dead letters of a group that are', 'wire/jobs.ts', 'LETTERS_OUT_OF_TURN_MAX'],
   ['Ranges of unsuccessful jobs', 'wire/job-outcomes.ts', 'OUTCOME_RANGES_MAX'],
   ['Result of a job', 'wire/job-outcomes.ts', 'RESULT_SIZE_MAX'],
   ['Jobs on one page', 'wire/jobs.ts', 'JOBS_LISTED_MAX'],

@@ -1,5 +1,6 @@
 // Formats groups and jobs for display in a terminal.
 import type {
+  FoundJob,
   GroupDescription,
   GroupSummary,
   JobDescription,
@@ -47,9 +48,11 @@ const OPEN_COLUMNS: Columns<OpenRecord | JobDescription> = {
 
 const ERROR_COLUMN: Columns<{ readonly error: string }> = { 'LAST ERROR': ({ error }) => inOneLine(error) };
 
-export const JOB_COLUMNS: Columns<JobDescription> = {
+export const JOB_COLUMNS: Columns<JobDescription & Partial<FoundJob>> = {
   ...OPEN_COLUMNS,
   WORKER: ({ worker }) => worker ?? '-',
+  KEY: ({ key, keyBase64 }) => inOneLine(keyBase64 === undefined ? (key ?? '-') : `base64:${keyBase64}`),
+  TASK: ({ task }) => inOneLine(task ?? '-'),
   ...ERROR_COLUMN,
 };
 

@@ -1,22 +1,17 @@
-// `sidelog job …`: list the jobs of a group, and show, run, cancel, retry or discard individual jobs.
-import type { Client, JobDescription, JobQuery } from '../../client/client.ts';
+// `sidelog job …`: find the jobs of a group, and show, run, cancel, retry or discard them.
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import { DELAY_MS_MAX } from '../../wire/groups.ts';
-import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/jobs.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
-import { choiceOption, numberOption } from '../connection.ts';
-import { printResult, printRows, wantsJson } from '../output.ts';
+import { printResult, wantsJson } from '../output.ts';
 import { writeStderr, writeStdout } from '../stdout.ts';
-import { COMMON_OPTIONS, durationWithin, OF_ONE_GROUP, withGroup } from './arguments.ts';
-import { describeJob, JOB_COLUMNS, number } from './describe.ts';
+import { COMMON_OPTIONS, durationWithin, withGroup, YES_OPTION } from './arguments.ts';
+import { describeJob } from './describe.ts';
 import { jobJson } from './job-json.ts';
+import { changeMatching } from './search/change.ts';
+import { FILTER_OPTIONS } from './search/filter.ts';
+import { listCommands } from './search/list.ts';
 
-type State = JobQuery['state'];
-
-const STATES: readonly State[] = ['held', 'delayed', 'waiting', 'dying', 'dead'];
-/** Upper bound of --limit, because the rows are held in memory until they are printed. */
-const LIMIT_MAX = 100_000;
 const REFUSALS_OF_ONE_JOB = new Set<unknown>([ErrorCode.WRONG_STATE, ErrorCode.OFFSET_OUT_OF_RANGE]);
 
 const CHANGES = [
@@ -31,25 +26,13 @@ const CHANGES = [
     verb: 'retry',
     method: 'retryJob',
     done: 'gets new attempts',
-    summary: 'retry individual dead jobs',
+    summary: 'retry dead jobs',
   },
-  { verb: 'discard', method: 'discardJob', done: 'is discarded', summary: 'discard individual dead jobs' },
+  { verb: 'discard', method: 'discardJob', done: 'is discarded', summary: 'discard dead jobs' },
 ] as const;
 
 export const jobCommands: readonly Command[] = [
-  {
-    name: 'job list',
-    ...OF_ONE_GROUP,
-    summary: 'list the unfinished and dead jobs of a group, with their errors',
-    options: {
-      state: { type: 'string', hint: 'STATE', choices: STATES, help: `only one of: ${STATES.join(', ')}` },
-      limit: { type: 'string', hint: 'N', help: `of each state (default ${JOBS_LISTED_DEFAULT})` },
-      ...COMMON_OPTIONS,
-    },
-    details: `held means running. Records that the group has not reached yet are in its backlog, and not listed.
-  sidelog job list jobs mail --state dead`,
-    run: list,
-  },
+  ...listCommands,
   {
     name: 'job show',
     operands: 'LOG GROUP OFFSET',
@@ -69,48 +52,18 @@ export const jobCommands: readonly Command[] = [
     (change): Command => ({
       name: `job ${change.verb}`,
       mayRaiseVersion: true,
-      operands: 'LOG GROUP OFFSET…',
-      arity: [3, Number.POSITIVE_INFINITY],
-      summary: change.summary,
-      options: COMMON_OPTIONS,
-      details:
-        "If a job's state does not allow the change, the command names it on stderr, changes the others, and exits with 1.",
-      run: (input) => changeEach(input, change),
+      operands: 'LOG GROUP [OFFSET…]',
+      arity: [2, Number.POSITIVE_INFINITY],
+      summary: `${change.summary}, by offset or by filter`,
+      options: { ...FILTER_OPTIONS, ...YES_OPTION, ...COMMON_OPTIONS },
+      details: `With a filter, the command counts the matching jobs, asks for confirmation, and changes only those jobs.
+With offsets, it names on stderr each job whose state does not allow the change, changes the others, and exits with 1.
+  sidelog job ${change.verb} jobs mail --key acme --task invoice`,
+      run: (input) =>
+        input.operands.length > 2 ? changeEach(input, change) : changeMatching(input, change.verb),
     }),
   ),
 ];
-
-function list(input: CommandInput): Promise<ExitCode> {
-  const { values } = input;
-  const only = values['state'] === undefined ? null : choiceOption(values, 'state', STATES, 'dead');
-  const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? JOBS_LISTED_DEFAULT;
-  return withGroup(input, async (client, log, group) => {
-    const states = only === null ? STATES : [only];
-    const lists = await Promise.all(states.map((state) => jobsIn(client, log, group, state, limit + 1)));
-    const rows = lists.flatMap((jobs) => jobs.slice(0, limit));
-    printRows(values, rows, JOB_COLUMNS, `Group ${group} has no ${only ?? 'open or dead'} jobs.`);
-    const cut = states.filter((_, i) => lists[i]!.length > limit).join(' and ');
-    if (cut !== '')
-      writeStderr(`sidelog: more than ${number(limit)} jobs are ${cut}; raise --limit to see them\n`);
-  });
-}
-
-async function jobsIn(
-  client: Client,
-  log: string,
-  group: string,
-  state: State,
-  count: number,
-): Promise<JobDescription[]> {
-  const jobs: JobDescription[] = [];
-  for (let from: number | null = 0; from !== null && jobs.length < count; ) {
-    const limit = Math.min(count - jobs.length, JOBS_LISTED_MAX);
-    const page = await client.groups.listJobs(log, group, { state, from, limit });
-    jobs.push(...page.jobs);
-    from = page.next;
-  }
-  return jobs;
-}
 
 async function show(input: CommandInput): Promise<ExitCode> {
   const [offset] = offsetsOf(input);
@@ -130,6 +83,8 @@ async function changeEach(
   { verb, method, done }: (typeof CHANGES)[number],
 ): Promise<ExitCode> {
   const offsets = offsetsOf(input);
+  const option = Object.keys(FILTER_OPTIONS).find((name) => input.values[name] !== undefined);
+  if (option !== undefined) throw new CliError(`give either offsets or --${option}, not both`, Exit.usage);
   let code: ExitCode = Exit.ok;
   await withGroup(input, async (client, log, group) => {
     for (const offset of offsets) {

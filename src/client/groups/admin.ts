@@ -11,6 +11,7 @@ import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
 import { checkName, checkOptions, readStart } from '../options.ts';
 import { GROUP, GROUP_CHANGES, parseJobQuery, RETRY_DEAD, WAIT_FOR_JOB } from './options.ts';
+import { changeJobs, findJobs, type GroupNames, summarizeJobs } from './search.ts';
 import { jobStatus } from './status.ts';
 import type * as types from './types.ts';
 import { JobWaits } from './waits.ts';
@@ -121,6 +122,39 @@ export class GroupAdmin {
     return described.jobPageOf(await invoke(this.#context, ops.LIST_JOBS, request));
   }
 
+  /**
+   * Returns one page of the jobs that match a filter: dead jobs first, then unfinished jobs by offset. A page may
+   * be short or empty; only `next: null` ends the list. The log needs no key index.
+   */
+  async findJobs(log: string, group: string, search?: types.JobSearch): Promise<types.FoundJobs> {
+    return findJobs(this.#context, this.#names(log, group), search);
+  }
+
+  /** Counts all jobs that match a filter, by the cause of their failure, and selects them for a bulk action. */
+  async summarizeJobs(log: string, group: string, filter: types.JobFilter): Promise<types.JobSummary> {
+    return summarizeJobs(this.#context, this.#names(log, group), filter);
+  }
+
+  /** Retries the dead jobs that a search found. A repeated call retries no job twice. */
+  async retryJobs(log: string, group: string, found: types.JobSelection): Promise<types.ChangeJobsResult> {
+    return changeJobs(this.#context, this.#names(log, group), jobs.JobAction.RETRY, found);
+  }
+
+  /** Discards the dead jobs that a search found. */
+  async discardJobs(log: string, group: string, found: types.JobSelection): Promise<types.ChangeJobsResult> {
+    return changeJobs(this.#context, this.#names(log, group), jobs.JobAction.DISCARD, found);
+  }
+
+  /** Cancels the unfinished jobs that a search found. */
+  async cancelJobs(log: string, group: string, found: types.JobSelection): Promise<types.ChangeJobsResult> {
+    return changeJobs(this.#context, this.#names(log, group), jobs.JobAction.CANCEL, found);
+  }
+
+  /** Ends the delay of the retrying jobs that a search found. */
+  async runJobs(log: string, group: string, found: types.JobSelection): Promise<types.ChangeJobsResult> {
+    return changeJobs(this.#context, this.#names(log, group), jobs.JobAction.RUN, found);
+  }
+
   /** Returns the state of the job at an offset and, once it has ended, its outcome and result. */
   async describeJob<Result = unknown>(
     log: string,
@@ -204,10 +238,4 @@ export class GroupAdmin {
       logUid: this.#context.pins.get(log),
     };
   }
-}
-
-interface GroupNames {
-  readonly log: string;
-  readonly group: string;
-  readonly logUid: Buffer | undefined;
 }

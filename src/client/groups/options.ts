@@ -1,8 +1,9 @@
 // Validates the arguments of the group methods. Their meanings and defaults are documented in types.ts.
-import { ACTIONS, LISTED_STATES, shortError } from '../../wire/described-groups.ts';
+import { ACTIONS, shortError } from '../../wire/described-groups.ts';
 import { mapGroupSettings, type Setting } from '../../wire/group-setting-table.ts';
 import * as limits from '../../wire/group-settings.ts';
 import * as wire from '../../wire/groups.ts';
+import { STATE_WORDS } from '../../wire/job-search/described.ts';
 import { JOBS_LISTED_MAX } from '../../wire/jobs.ts';
 import { NONE, TIMEOUT_MS_MAX, U32_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
@@ -22,7 +23,7 @@ import type { Check, Checks } from '../options.ts';
 import { encodeResult } from './results.ts';
 import type * as types from './types.ts';
 
-type ListedState = (typeof LISTED_STATES)[keyof typeof LISTED_STATES];
+type ListedState = (typeof STATE_WORDS)[keyof typeof STATE_WORDS];
 
 const workerName = text(wire.WORKER_NAME_SIZE_MAX);
 const leaseMs = whole(wire.LEASE_MS_MIN, wire.LEASE_MS_MAX);
@@ -71,7 +72,7 @@ export const GROUP: Checks<types.GroupOptions> = {
 export const RETRY_DEAD: Checks<types.DeadLetterOptions> = { limit: whole(1, U32_MAX) };
 
 const JOB_QUERY: Checks<types.JobQuery> = {
-  state: oneOf(...Object.keys(LISTED_STATES)),
+  state: oneOf(...Object.keys(STATE_WORDS)),
   from: whole(),
   limit: whole(1, JOBS_LISTED_MAX),
 };
@@ -80,7 +81,7 @@ const JOB_QUERY: Checks<types.JobQuery> = {
 export function parseJobQuery(given: types.JobQuery): { state: ListedState; from: number; limit: number } {
   const { state, from = 0, limit = 0 } = checkOptions('query', given, JOB_QUERY);
   JOB_QUERY.state('state', state);
-  return { state: LISTED_STATES[state], from, limit };
+  return { state: STATE_WORDS[state], from, limit };
 }
 
 export const WAIT_FOR_JOB: Checks<types.WaitForJobOptions> = { maxWaitMs: whole(), signal };

@@ -4,6 +4,8 @@ import type { StatusFacts } from '../../wire/described-status.ts';
 import type { GroupSettingChanges } from '../../wire/group-setting-table.ts';
 import type { LogRecord } from '../types.ts';
 
+export type * from './search-types.ts';
+
 export type {
   GroupDescription,
   GroupSummary,
@@ -93,7 +95,8 @@ export interface WaitForJobOptions {
 }
 
 export interface JobQuery {
-  state: 'waiting' | 'held' | 'delayed' | 'dying' | 'dead';
+  /** `running` means `held`, and `retrying` means `delayed`. */
+  state: 'waiting' | 'held' | 'running' | 'delayed' | 'retrying' | 'dying' | 'dead';
   /** The `next` of an earlier page. */
   from?: number | undefined;
   /** The page size. Default 100; at most 1,000. */

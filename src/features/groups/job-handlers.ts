@@ -7,6 +7,7 @@ import { jobStatus } from './job-status.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import { hasRedrivePolicy, withRedrive } from './redrive.ts';
 import type { AddHandler, GroupRequest, RequestOf } from './requests.ts';
+import { addSearchHandlers } from './search/handlers.ts';
 
 export function addJobHandlers(add: AddHandler): void {
   add(ops.LIST_JOBS, listJobs);
@@ -16,6 +17,7 @@ export function addJobHandlers(add: AddHandler): void {
   add(ops.PURGE_GROUP, purgeGroup);
   add(ops.RETRY_DEAD, retryDead);
   add(ops.DISCARD_DEAD, discardDead);
+  addSearchHandlers(add);
 }
 
 function listJobs(request: RequestOf<typeof ops.LIST_JOBS>): void {

@@ -13,13 +13,15 @@ import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
 import { locateLetter } from './letter-search.ts';
 import type { OwnLetter } from './letters.ts';
+import { ReadQueue } from './read-queue.ts';
 import { hasRedrivePolicy, withRedrive } from './redrive.ts';
 import { Results } from './results.ts';
+import type { Progress } from './search/progress.ts';
 import { StatusWaits } from './status-wait.ts';
 import { wrongState } from './waiting-letters.ts';
 
 /** The maximum size of the jobs in one response. It fits the smallest frame that a client may request. */
-const PAGE_SIZE_MAX = 60 * 1024;
+export const PAGE_SIZE_MAX = 60 * 1024;
 
 const BLANK = {
   attempts: 0,
@@ -39,10 +41,21 @@ const ONLY: Readonly<Record<JobAction, string>> = {
   [JobAction.DISCARD]: 'only a dead job can be discarded',
 };
 
+const CANCEL_LIMIT =
+  `${OUT_OF_TURN_MAX} jobs are canceled that the group has not reached, which is the limit: ` +
+  'let the workers catch up, or purge the group';
+
+interface StateFilter {
+  hasState(state: JobState): boolean;
+  /** True to omit the jobs that have no row, which cannot have failed. */
+  readonly needsFailure: boolean;
+}
+
 /** Methods reject with ProtocolError. After a read-only method, the caller must confirm leadership. */
 export class Jobs {
   readonly waits = new StatusWaits();
   readonly results: Results;
+  readonly searches: ReadQueue;
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
 
@@ -50,10 +63,11 @@ export class Jobs {
     this.#leader = leader;
     this.#dispatcher = dispatcher;
     this.results = new Results(leader, dispatcher);
+    this.searches = new ReadQueue(leader, dispatcher.group, 'the group has too many searches: try again');
   }
 
   async list(state: JobState, from: number, limit: number): Promise<ListJobsResponse> {
-    const { group, schedule, waitingLetters } = this.#dispatcher;
+    const { waitingLetters } = this.#dispatcher;
     const jobs: JobInfo[] = [];
     const page = new Writer();
     const take = (job: JobInfo): boolean => {
@@ -66,11 +80,34 @@ export class Jobs {
       const next = await waitingLetters.list(from, (letter) => take(deadJob(letter)));
       return { jobs, next };
     }
+    const filter = { hasState: (other: JobState) => other === state, needsFailure: false };
+    const offsets = this.unfinishedOffsets({ from, end: Infinity }, limit + 1, filter);
+    return { jobs, next: offsets.find((offset) => !take(this.byState(offset))) ?? NONE };
+  }
+
+  /** Returns, in order, the lowest `count` offsets in a range whose jobs are in one of the filter's states. */
+  unfinishedOffsets(
+    { from, end }: { from: number; end: number },
+    count: number,
+    filter: StateFilter,
+  ): number[] {
+    const { group, schedule } = this.#dispatcher;
     const { nowMs } = this.#leader;
-    const isWanted = (row: Row): boolean =>
-      row.offset >= from && schedule.statusOf(row, nowMs).state === state;
-    const rows = [...group.rows()].filter(isWanted).sort((a, b) => a.offset - b.offset);
-    return { jobs, next: rows.find((row) => !take(this.#openJob(row)))?.offset ?? NONE };
+    const offsets: number[] = [];
+    schedule.noticeTrims();
+    if (!filter.needsFailure) {
+      const first = filter.hasState(JobState.WAITING) ? from : Math.max(from, group.next);
+      const below = filter.hasState(JobState.NOT_REACHED) ? end : Math.min(end, group.next);
+      for (let at = group.nextUnopened(first); at < below && offsets.length < count; ) {
+        offsets.push(at);
+        at = group.nextUnopened(at + 1);
+      }
+    }
+    for (const row of group.rows()) {
+      const isInRange = row.offset >= from && row.offset < end;
+      if (isInRange && filter.hasState(schedule.statusOf(row, nowMs).state)) offsets.push(row.offset);
+    }
+    return offsets.sort((a, b) => a - b).slice(0, count);
   }
 
   async describe(offset: number, hint: number): Promise<JobInfo> {
@@ -80,7 +117,7 @@ export class Jobs {
   async status(offset: number, hint: number): Promise<{ job: JobInfo; outcome: JobOutcome }> {
     await this.#checkExists(offset);
     const letter = this.#mayHaveLetter(offset) ? await this.#findLetter(offset, hint) : null;
-    const job = letter === null ? this.#byState(offset) : deadJob(letter);
+    const job = letter === null ? this.byState(offset) : deadJob(letter);
     return {
       job,
       outcome: job.state === JobState.FINISHED ? this.#outcomeOf(offset) : outcomeOfState(job.state),
@@ -89,9 +126,7 @@ export class Jobs {
 
   /** Whether the job exists and has no outcome yet. */
   isUnfinished(offset: number): boolean {
-    const { group } = this.#dispatcher;
-    if (offset < group.next) return group.get(offset) !== undefined;
-    return offset < this.#leader.replica.overlay.nextOffset && !group.canceledAhead.has(offset);
+    return offset < this.#leader.replica.overlay.nextOffset && !this.#dispatcher.group.isFinished(offset);
   }
 
   /** The job must be finished. */
@@ -135,16 +170,34 @@ export class Jobs {
       await (modules.hasStaged ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
       return;
     }
-    const { state: before } = this.#byState(offset);
+    const { state: before } = this.byState(offset);
     const mayHaveLetter = before === JobState.FINISHED || before === JobState.DYING;
     if (isOfLetter && mayHaveLetter && (await this.#changeDead(action, offset, hint))) return;
     await this.#refuse(action, offset, hint);
   }
 
+  /** Runs or cancels the jobs at the given offsets. Resolves once the changes are committed. */
+  changeSelected(action: JobAction, progress: Progress): Promise<void> {
+    const { replica, service } = this.#leader;
+    for (let offset = progress.current; offset !== null; offset = progress.current) {
+      const isAffected =
+        action === JobAction.RUN
+          ? this.byState(offset).state === JobState.DELAYED
+          : this.isUnfinished(offset) && this.#dispatcher.group.get(offset)?.ending !== Ending.CANCELED;
+      if (isAffected && !this.#makeRoomToCancel(offset)) progress.blocked = CANCEL_LIMIT;
+      else if (isAffected && this.#changeOpen(action, offset)) progress.changed++;
+      else progress.skipped++;
+    }
+    const deadlineMs = service.deadline();
+    return progress.changed > 0
+      ? replica.modules.committed(deadlineMs)
+      : replica.modules.confirmed(deadlineMs);
+  }
+
   /** Rejects if `change` would reject, without changing anything. */
   async checkChange(action: JobAction, offset: number, hint: number): Promise<void> {
     await this.#checkExists(offset);
-    const { state } = this.#byState(offset);
+    const { state } = this.byState(offset);
     const isClosed = state === JobState.FINISHED || state === JobState.DYING;
     const handling = action === JobAction.RETRY ? 'retry' : 'discard';
     const isPossible = concernsDeadLetter(action)
@@ -154,7 +207,7 @@ export class Jobs {
   }
 
   async #refuse(action: JobAction, offset: number, hint: number): Promise<void> {
-    const { state } = concernsDeadLetter(action) ? this.#byState(offset) : await this.describe(offset, hint);
+    const { state } = concernsDeadLetter(action) ? this.byState(offset) : await this.describe(offset, hint);
     const words = JOB_STATE_NAMES[state].replace('held', 'running').replace('-', ' ');
     await this.#leader.refuseByState(wrongState(`job ${offset} is ${words}: ${ONLY[action]}`));
   }
@@ -184,20 +237,23 @@ export class Jobs {
   /** Runs or cancels an open job. Returns false if the job's state does not allow the action. */
   #changeOpen(action: JobAction, offset: number): boolean {
     const { group, schedule } = this.#dispatcher;
-    const { state } = this.#byState(offset);
+    const { state } = this.byState(offset);
     if (state === JobState.FINISHED || state === JobState.DYING) return false;
     if (action === JobAction.RUN) {
       const row = group.get(offset);
       if (row !== undefined) schedule.wake(row);
       return state !== JobState.HELD;
     }
-    if (group.canceledAhead.size >= OUT_OF_TURN_MAX) schedule.skipCanceled();
-    if (state === JobState.NOT_REACHED && group.canceledAhead.size >= OUT_OF_TURN_MAX) {
-      const limit = `${OUT_OF_TURN_MAX} jobs are canceled that the group has not reached, which is the limit`;
-      throw wrongState(`${limit}: let the workers catch up, or purge the group`);
-    }
+    if (!this.#makeRoomToCancel(offset)) throw wrongState(CANCEL_LIMIT);
     schedule.cancel(offset);
     return true;
+  }
+
+  /** Returns false if the job is ahead of the group, and too many such jobs are already canceled. */
+  #makeRoomToCancel(offset: number): boolean {
+    const { group, schedule } = this.#dispatcher;
+    if (group.canceledAhead.size >= OUT_OF_TURN_MAX) schedule.skipCanceled();
+    return offset < group.next || group.canceledAhead.size < OUT_OF_TURN_MAX;
   }
 
   async #checkExists(offset: number): Promise<void> {
@@ -210,13 +266,14 @@ export class Jobs {
   }
 
   /** Describes a job without reading the dead-letter log, so a dead job is reported as finished. */
-  #byState(offset: number): JobInfo {
+  byState(offset: number): JobInfo {
     const { group, schedule } = this.#dispatcher;
     schedule.noticeTrims();
     const row = group.get(offset);
     if (row !== undefined) return this.#openJob(row);
-    const isAhead = offset >= group.next && !group.canceledAhead.has(offset);
-    return { ...BLANK, offset, state: isAhead ? JobState.NOT_REACHED : JobState.FINISHED };
+    if (group.isFinished(offset)) return { ...BLANK, offset, state: JobState.FINISHED };
+    // Below `next`, this is a skipped job. Clients cannot tell it from a waiting job that has a row.
+    return { ...BLANK, offset, state: offset < group.next ? JobState.WAITING : JobState.NOT_REACHED };
   }
 
   #openJob(row: Row): JobInfo {
@@ -232,10 +289,10 @@ export class Jobs {
   }
 }
 
-function concernsDeadLetter(action: JobAction): boolean {
+export function concernsDeadLetter(action: JobAction): boolean {
   return action === JobAction.RETRY || action === JobAction.DISCARD;
 }
 
-function deadJob({ offset, attempts, diedAt, letterOffset, reason, error }: OwnLetter): JobInfo {
+export function deadJob({ offset, attempts, diedAt, letterOffset, reason, error }: OwnLetter): JobInfo {
   return { ...BLANK, offset, state: JobState.DEAD, attempts, time: diedAt, letterOffset, reason, error };
 }

@@ -19,6 +19,7 @@ import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
 import type { OwnLetter } from './letters.ts';
 import { appendCopies } from './move.ts';
+import type { Progress } from './search/progress.ts';
 import { wrongState } from './waiting-letters.ts';
 
 /** A request starts no further move after this time, so that it responds before its deadline. */
@@ -125,6 +126,28 @@ class Redrive {
     if (result !== 'in-flight') return result === 'moved';
     const problem = `job ${offset} is in flight in the queue ${this.#deadQueue.log}`;
     throw wrongState(`${problem}: retry it when its visibility timeout has ended`);
+  }
+
+  /** Moves the messages at the given offsets of the dead-letter queue that has this uid. */
+  async moveSelected(logUid: string, progress: Progress): Promise<void> {
+    const untilMs = this.#leader.nowMs + MOVE_MS_MAX;
+    try {
+      while (progress.current !== null && this.#leader.nowMs < untilMs) {
+        const letter = await this.#letterAt(logUid, progress.current);
+        progress[letter !== null && (await this.#move(letter)) === 'moved' ? 'changed' : 'skipped']++;
+      }
+      await this.recount();
+    } catch (error) {
+      progress.stopAt(error);
+    }
+  }
+
+  async #letterAt(logUid: string, offset: number): Promise<OwnLetter | null> {
+    let letter: OwnLetter | null = null;
+    await this.#dispatcher.waitingLetters.view(logUid, async (letters) => {
+      letter = letters.waitingAt(await letters.read(offset), offset);
+    });
+    return letter;
   }
 
   async *#waitingLetters(): AsyncGenerator<OwnLetter> {

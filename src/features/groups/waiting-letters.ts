@@ -6,11 +6,11 @@ import type { RetryProgress } from '../../replica/modules/group-changes.ts';
 import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
-import type { Chunk } from '../../replica/records/chunk.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { type Chunk, unreadableChunk } from '../../replica/records/chunk.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import type { RetryDeadResponse } from '../../wire/groups.ts';
 import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
-import { OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
+import { LETTERS_OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import type { DeadLetters } from './dead-letters.ts';
@@ -19,9 +19,11 @@ import type { OwnLetter } from './letters.ts';
 import { readLetter } from './letters.ts';
 import { keyHashOf } from './records.ts';
 import type { JobQueue } from './job-queue.ts';
+import { ReadQueue } from './read-queue.ts';
+import type { Progress } from './search/progress.ts';
 
-/** A request stops reading after this time, so that it responds before its deadline. */
-const SCAN_MS_MAX = 10_000;
+/** A bulk action lets other requests run after this many changes. */
+const SLICE_LENGTH = 100;
 
 export type Handling = 'retry' | 'discard';
 
@@ -37,6 +39,18 @@ interface Scan {
   offset: number;
   /** Dead letters below this number were handled before the dead-letter log got its current log_uid. */
   seenBelow: number;
+}
+
+/** Random access to the waiting dead letters, which are between the offsets `start` and `end` of their log. */
+export interface LetterView {
+  readonly log: string;
+  readonly logUid: string;
+  readonly start: number;
+  readonly end: number;
+  /** Returns a chunk that contains the offset. */
+  read(offset: number): Promise<Chunk>;
+  /** Returns null unless the record is a waiting dead letter of this group. */
+  waitingAt(chunk: Chunk, offset: number): OwnLetter | null;
 }
 
 interface Tally {
@@ -58,7 +72,7 @@ export class WaitingLetters {
   readonly #group: GroupRows;
   readonly #letters: DeadLetters;
   readonly #revived: () => void;
-  #lastRequest: Promise<unknown> = Promise.resolve();
+  readonly #queue: ReadQueue;
 
   constructor(leader: Leader, schedule: JobQueue, letters: DeadLetters, revived: () => void) {
     this.#leader = leader;
@@ -66,6 +80,7 @@ export class WaitingLetters {
     this.#group = schedule.group;
     this.#letters = letters;
     this.#revived = revived;
+    this.#queue = new ReadQueue(leader, this.#group, 'the dead-letter log is slow: try again');
   }
 
   /**
@@ -73,7 +88,7 @@ export class WaitingLetters {
    * returns false. Returns the offset to continue from, or NONE.
    */
   list(from: number, take: (letter: OwnLetter) => boolean): Promise<number> {
-    return this.#inTurn(async (untilMs) => {
+    return this.#queue.run(async (untilMs) => {
       const scan = this.#mayHaveAny ? await this.#beginScan(untilMs) : null;
       if (scan === null) return NONE;
       scan.offset = Math.max(scan.offset, from);
@@ -86,7 +101,7 @@ export class WaitingLetters {
    * Finds the waiting dead letter of a record. `hint` is its likely offset in the dead-letter log, or NONE.
    */
   find(offset: number, hint: number): Promise<OwnLetter | null> {
-    return this.#inTurn((untilMs) => this.#find(offset, hint, untilMs));
+    return this.#queue.run((untilMs) => this.#find(offset, hint, untilMs));
   }
 
   /**
@@ -108,21 +123,97 @@ export class WaitingLetters {
   /** Retries or discards the dead letter of one record. Returns false if none is waiting. */
   handleOne(handling: Handling, offset: number, hint: number): Promise<boolean> {
     return this.#handleInTurn(handling, async (untilMs) => {
-      const { id: groupId, letters } = this.#group;
-      if (letters.outOfTurn.size >= OUT_OF_TURN_MAX) await this.#skipHandled(untilMs);
+      if (this.#isLedgerFull) await this.#skipHandled(untilMs);
       const letter = await this.#find(offset, hint, untilMs);
       if (letter === null) return false;
       if (!this.#letters.mayStage) throw this.#leader.refusal;
       const obstacle = this.#obstacleOf(handling, letter);
       if (obstacle !== '') return this.#leader.refuseByState(wrongState(obstacle));
-      const rows = handling === 'retry' ? [this.#rowOf(letter)] : [];
-      this.#schedule.noticeTrims();
-      this.#schedule.revive({ type: GroupChangeType.HANDLE_LETTER, groupId, number: letter.number, rows });
-      this.#letters.cache.clear();
-      this.#revived();
+      this.#stageOne(handling, letter);
       await this.#leader.replica.modules.committed(this.#leader.service.deadline());
       return true;
     });
+  }
+
+  /**
+   * Runs `work` on the waiting dead letters. If `logUid` is set, rejects with WRONG_STATE unless the dead-letter
+   * log still has that uid. If it is null, does nothing when that log does not exist.
+   */
+  view(logUid: string | null, work: (letters: LetterView) => Promise<void>): Promise<void> {
+    return this.#queue.run(async (untilMs) => {
+      const scan = await this.#beginScan(untilMs);
+      if (scan !== null || logUid !== null) await work(this.#viewOf(scan, logUid));
+    });
+  }
+
+  /** Retries or discards the dead letters at the given offsets of the dead-letter log that has this uid. */
+  handleSelected(handling: Handling, logUid: string, progress: Progress): Promise<void> {
+    return this.#handleInTurn(handling, async (untilMs) => {
+      const { replica, service } = this.#leader;
+      if (this.#isLedgerFull) await this.#skipHandled(untilMs);
+      const view = this.#viewOf(await this.#beginScan(untilMs), logUid);
+      await this.#handleEach(handling, view, progress, untilMs).catch(progress.stopAt);
+      if (progress.changed === 0) return replica.modules.confirmed(service.deadline());
+      await this.#skipHandled(untilMs).catch(progress.stopAt);
+      if (!this.#leader.leads) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST);
+      return replica.modules.committed(service.deadline());
+    });
+  }
+
+  async #handleEach(
+    handling: Handling,
+    view: LetterView,
+    progress: Progress,
+    untilMs: number,
+  ): Promise<void> {
+    let chunk: Chunk | null = null;
+    for (let offset = progress.current; offset !== null; offset = progress.current) {
+      if (chunk === null || offset >= chunk.end) {
+        if (chunk !== null && this.#leader.nowMs >= untilMs) return;
+        chunk = await view.read(offset);
+      }
+      if (!this.#letters.mayStage) throw this.#leader.refusal;
+      const letter = view.waitingAt(chunk, offset);
+      if (letter === null || (handling === 'retry' && !this.#canRetry(letter))) {
+        progress.skipped++;
+        continue;
+      }
+      progress.blocked = this.#obstacleOf(handling, letter);
+      if (progress.blocked !== '') return;
+      this.#stageOne(handling, letter);
+      if (++progress.changed % SLICE_LENGTH === 0) await this.#leader.context.yieldTurn();
+    }
+  }
+
+  #viewOf(scan: Scan | null, logUid: string | null): LetterView {
+    if (scan === null || (logUid !== null && logUid !== scan.logUid)) {
+      throw wrongState(
+        'the dead-letter log was deleted, replaced or restored after the search: search again',
+      );
+    }
+    const { ref, offset: start, end } = scan;
+    const read = async (offset: number): Promise<Chunk> => {
+      if (offset < start || offset >= end) return unreadableChunk(offset, offset + 1, 'it is not waiting');
+      return this.#letters.read(ref, offset).catch((error: unknown) => {
+        const logStart = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) ? error.detail.range?.logStart : 0;
+        if (logStart === undefined || logStart <= offset) throw error;
+        return unreadableChunk(offset, logStart, 'it was trimmed');
+      });
+    };
+    const waitingAt = (chunk: Chunk, offset: number): OwnLetter | null => {
+      const letter = ref.log === this.#group.settings.deadLog ? readLetter(this.#group, chunk, offset) : null;
+      return letter !== null && this.#kindOf(letter, scan) === 'waiting' ? letter : null;
+    };
+    return { log: ref.log, logUid: scan.logUid, start, end, read, waitingAt };
+  }
+
+  #stageOne(handling: Handling, letter: OwnLetter): void {
+    const groupId = this.#group.id;
+    const rows = handling === 'retry' ? [this.#rowOf(letter)] : [];
+    this.#schedule.noticeTrims();
+    this.#schedule.revive({ type: GroupChangeType.HANDLE_LETTER, groupId, number: letter.number, rows });
+    this.#letters.cache.clear();
+    this.#revived();
   }
 
   /** Resolves or rejects as `handleOne` would, without changing anything. */
@@ -138,7 +229,7 @@ export class WaitingLetters {
    * those that follow them and were handled singly. Waits for the commit.
    */
   forgetBelow(logUid: Buffer, offset: number): Promise<void> {
-    return this.#inTurn(async (untilMs) => {
+    return this.#queue.run(async (untilMs) => {
       const scan = await this.#beginScan(untilMs);
       if (scan === null || !scan.ref.logUid!.equals(logUid)) return;
       const from = Math.max(scan.offset, offset);
@@ -162,60 +253,41 @@ export class WaitingLetters {
     return this.#handleInOrder({ handling: 'retry', wanted: 0, handled: 0, skipped: 0 }, untilMs);
   }
 
+  get #isLedgerFull(): boolean {
+    return this.#group.letters.outOfTurn.size >= LETTERS_OUT_OF_TURN_MAX;
+  }
+
   get #mayHaveAny(): boolean {
     return this.#group.letters.waiting > 0 || this.#group.deaths.length > 0;
   }
 
   #obstacleOf(handling: Handling, { offset, record }: OwnLetter): string {
     const group = this.#group;
-    if (group.letters.outOfTurn.size >= OUT_OF_TURN_MAX) {
-      const limit = `${OUT_OF_TURN_MAX} dead letters were handled out of turn, which is the limit`;
+    if (this.#isLedgerFull) {
+      const limit = `${LETTERS_OUT_OF_TURN_MAX} dead letters were handled out of turn, which is the limit`;
       return `${limit}: retry or discard the oldest first`;
     }
     if (handling === 'discard') return '';
     if (record === null) return `the dead letter of job ${offset} lacks its record: it can only be discarded`;
-    if (!this.#isClosed(offset)) return `job ${offset} is open again: its dead letter can only be discarded`;
+    if (!group.mayRevive(offset)) return `job ${offset} is open again: its dead letter can only be discarded`;
     if (this.#leader.roomFor(group) > 0) return '';
     return 'the group has as many open records as it may: try again when the workers have caught up';
   }
 
-  /**
-   * Whether the group is finished with a record. After a recovery, a dead letter can exist for a record that
-   * the group has not finished.
-   */
-  #isClosed(offset: number): boolean {
-    return offset < this.#group.next && this.#group.get(offset) === undefined;
+  /** After a recovery, a dead letter can exist for a record that the group has not finished. */
+  #canRetry({ offset, record }: OwnLetter): boolean {
+    return record !== null && this.#group.mayRevive(offset);
   }
 
   #rowOf({ offset, record, letterOffset }: OwnLetter): RevivedRow {
-    return { offset, key: this.#group.settings.byKey ? keyHashOf(record!) : NO_KEY, letterOffset };
+    return { offset, key: this.#group.tracksKeys ? keyHashOf(record!) : NO_KEY, letterOffset };
   }
 
   #handleInTurn<T>(handling: Handling, work: (untilMs: number) => Promise<T>): Promise<T> {
     const { hold } = this.#letters;
-    return this.#inTurn((untilMs) =>
+    return this.#queue.run((untilMs) =>
       handling === 'retry' ? hold.during(() => work(untilMs)) : work(untilMs),
     );
-  }
-
-  #inTurn<T>(work: (untilMs: number) => Promise<T>): Promise<T> {
-    const leader = this.#leader;
-    const untilMs = leader.nowMs + SCAN_MS_MAX;
-    leader.replica.pin();
-    const result = this.#lastRequest
-      .then(() => {
-        if (leader.nowMs < untilMs) return work(untilMs);
-        throw new ProtocolError(ErrorCode.OVERLOADED, { message: 'the dead-letter log is slow: try again' });
-      })
-      .catch((error: unknown) => {
-        // Losing leadership cancels requests to the dead-letter log. Report that cause, not the cancellation.
-        if (!(error instanceof ProtocolError)) throw error;
-        if (!leader.leads) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST);
-        throw leader.has(this.#group) ? error : new ProtocolError(ErrorCode.GROUP_NOT_FOUND);
-      })
-      .finally(() => leader.replica.unpin());
-    this.#lastRequest = result.catch(() => {});
-    return result;
   }
 
   /** Null if the dead-letter log does not exist. */
@@ -328,7 +400,7 @@ export class WaitingLetters {
         number = letter.number + 1;
       }
       if (kind === 'out-of-turn') continue;
-      const canComeBack = letter.record !== null && this.#isClosed(letter.offset);
+      const canComeBack = this.#canRetry(letter);
       const isTaken = kind === 'waiting' && !taken.has(letter.offset) && (canComeBack || !isRetry);
       if (isTaken) taken.set(letter.offset, letter);
       else tally.skipped++;

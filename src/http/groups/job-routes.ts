@@ -1,6 +1,7 @@
 // /v1/logs/NAME/groups/GROUP/jobs: list a group's jobs by state, look at one, and run, cancel, retry or discard it.
-import { JOB_ACTIONS, jobPageOf, LISTED_STATES } from '../../wire/described-groups.ts';
+import { JOB_ACTIONS, jobPageOf } from '../../wire/described-groups.ts';
 import { requestStatus, statusJson } from '../../wire/described-status.ts';
+import { STATE_WORDS } from '../../wire/job-search/described.ts';
 import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
@@ -16,7 +17,7 @@ import { groupOf, refuseOptionsInBody } from './group-routes.ts';
 export const JOB_OFFSET = whole('The offset of the record in its log.');
 
 export const JOBS_QUERY = {
-  state: oneOf('Which jobs. Required.', Object.keys(LISTED_STATES) as (keyof typeof LISTED_STATES)[]),
+  state: oneOf('Which jobs. Required.', Object.keys(STATE_WORDS) as (keyof typeof STATE_WORDS)[]),
   from: whole('The `next` of an earlier answer.'),
   limit: whole(`Jobs at most; ${JOBS_LISTED_DEFAULT} by default.`, 1, JOBS_LISTED_MAX),
   logUid: LOG_UID,
@@ -53,7 +54,7 @@ async function list(call: Call): Promise<void> {
   const { state, from = 0, limit = 0, logUid } = queryOf(call, JOBS_QUERY);
   if (state === undefined)
     throw new HttpError(400, `state is missing; expected ${JOBS_QUERY.state.expected}`);
-  const query = { log: call.log, logUid, group: groupOf(call), state: LISTED_STATES[state], from, limit };
+  const query = { log: call.log, logUid, group: groupOf(call), state: STATE_WORDS[state], from, limit };
   const page = await call.logs.invoke(LIST_JOBS, query);
   answerJson(call.response, 200, jobPageOf(page));
 }

@@ -21,6 +21,7 @@ import {
   STRING,
   schemasOf,
 } from '../openapi/schemas.ts';
+import { SELECTION_FIELDS } from './search-routes.ts';
 import { CHANGE_FIELDS, GROUP_FIELDS, GROUP_SETTINGS } from './settings.ts';
 import { EXTENSION_FIELDS, SETTLEMENT_FIELDS } from './token-routes.ts';
 import { GROUP_STATISTICS } from '../../wire/statistics.ts';
@@ -88,6 +89,30 @@ const JOB = {
   reason: orNull(words('Why the job is dead.')),
 };
 
+const SEARCH_PAGE = {
+  scanned: count('The number of jobs and dead letters that the server examined for this page.'),
+  selection: orNull(words("Identifies exactly this page's jobs for a bulk action; null if it has none.")),
+  next: orNull(words('The `cursor` of the next page; null on the last page. Any page may be empty.')),
+};
+
+const FOUND_JOB = answerOf(
+  {
+    ...JOB,
+    key: orNull(words("The record's key, if it has one that is UTF-8.")),
+    task: orNull(words("The record's `task` header.")),
+    appendTime: orNull(count('Unix milliseconds; null if the record is unreadable.')),
+  },
+  {
+    keyBase64: words('The key, if it is not UTF-8.'),
+    keyTruncated: flag('True if the key is longer than the 1,024 bytes that are shown.'),
+  },
+);
+
+const CAUSE = answerOf({
+  cause: words('An error without its stack frames, and with # in place of numbers and ids.'),
+  count: count('The number of jobs on this page with that cause.'),
+});
+
 const JOB_STATUS = answerOf(
   {
     ...JOB,
@@ -143,6 +168,20 @@ export const SCHEMAS = {
   Jobs: answerOf({
     jobs: listOf(ref('Job')),
     next: orNull(count('`from` of the next page; null on the last one. A page before it may be empty.')),
+  }),
+  FoundJobs: answerOf({ jobs: listOf(FOUND_JOB), ...SEARCH_PAGE }),
+  JobSummary: answerOf({
+    count: count('The number of jobs on this page.'),
+    causes: listOf(CAUSE),
+    ...SEARCH_PAGE,
+  }),
+  JobSelection: requestOf(schemasOf(SELECTION_FIELDS), ['selection']),
+  ChangedJobs: answerOf({
+    changed: count('The number of jobs that this request changed.'),
+    skipped: count('The number of jobs whose state does not allow the action.'),
+    left: count('The number of jobs that this request did not reach.'),
+    rest: orNull(words('The selection of the jobs that are left. Send it in another request.')),
+    blocked: orNull(words('The limit that stops the jobs that are left; null if `rest` can be sent now.')),
   }),
   Purged: answerOf({ canceled: count('Jobs that were canceled.') }),
   Discarded: answerOf({

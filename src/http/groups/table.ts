@@ -9,6 +9,7 @@ import { CLAIM, CLAIM_QUERY } from './claim-routes.ts';
 import { DEAD_QUERY, DISCARD_DEAD, GROUP, GROUPS, PURGE, RETRY_DEAD } from './group-routes.ts';
 import { JOB, JOB_OFFSET, JOB_QUERY, JOBS, JOBS_QUERY, jobChange, STATUS_QUERY } from './job-routes.ts';
 import { SCHEMAS } from './schemas.ts';
+import { JOB_SEARCH, JOB_SUMMARY, SEARCH_QUERY, SUMMARY_QUERY, selectionChange } from './search-routes.ts';
 import { EXTEND, EXTEND_QUERY, SETTLE } from './token-routes.ts';
 
 const { bodyOf, inQuery, ok, responses } = part;
@@ -100,6 +101,22 @@ function post(methods: Methods, success: object, operation: object): RouteEntry 
   return { methods, document: { parameters: NAMES, post: { ...operation, responses: answers } } };
 }
 
+function search(methods: Methods, success: object, operation: object): RouteEntry {
+  const answers = responses({ 200: success }, [...part.OF_READS, 409, 504]);
+  return { methods, document: { parameters: NAMES, get: { ...operation, responses: answers } } };
+}
+
+function changeOfSelection(action: keyof typeof JOB_ACTIONS, summary: string): Record<string, RouteEntry> {
+  const route = post(selectionChange(action), ok('The changes are committed.', 'ChangedJobs'), {
+    operationId: `${action}Jobs`,
+    summary,
+    description: '409 WRONG_STATE if the selection is from another group, or from before a restore.',
+    parameters: inQuery(LOG_QUERY),
+    requestBody: bodyOf('JobSelection', true),
+  });
+  return { [`${GROUP_PATH}/${action}-jobs`]: route };
+}
+
 const OUTCOMES = ok('The outcome, or one for each item of a list.', 'Outcomes');
 
 export const GROUP_ROUTES: RouteTable = {
@@ -142,6 +159,20 @@ export const GROUP_ROUTES: RouteTable = {
       parameters: inQuery(LOG_QUERY),
     }),
     [`${GROUP_PATH}/jobs`]: { methods: JOBS, document: JOBS_DOCUMENT },
+    [`${GROUP_PATH}/job-search`]: search(JOB_SEARCH, ok('One page.', 'FoundJobs'), {
+      operationId: 'findJobs',
+      summary: 'Find jobs by key, task or error. Dead jobs come first, then unfinished jobs by offset',
+      parameters: inQuery(SEARCH_QUERY),
+    }),
+    [`${GROUP_PATH}/job-summary`]: search(JOB_SUMMARY, ok('The counts of one page.', 'JobSummary'), {
+      operationId: 'summarizeJobs',
+      summary: 'Count the jobs that match a filter, by the cause of their failure',
+      parameters: inQuery(SUMMARY_QUERY),
+    }),
+    ...changeOfSelection('run', 'Run the selected retrying jobs now'),
+    ...changeOfSelection('cancel', 'Cancel the selected unfinished jobs. Safe to repeat'),
+    ...changeOfSelection('retry', 'Retry the selected dead jobs. Safe to repeat'),
+    ...changeOfSelection('discard', 'Discard the selected dead jobs. Safe to repeat'),
     [JOB_PATH]: { methods: JOB, document: JOB_DOCUMENT },
     ...changeOfJob('run', 'Run a delayed job now'),
     ...changeOfJob('cancel', 'Cancel a job'),

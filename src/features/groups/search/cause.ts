@@ -1,0 +1,21 @@
+// Reduces an error to its cause, so that failures that differ only in an id or a stack trace count together.
+import type { JobInfo } from '../../../wire/jobs.ts';
+import { shortened } from '../../../wire/shortened.ts';
+
+const CAUSE_SIZE_MAX = 200;
+
+/** JavaScript, Python and Java all indent the frames of a stack trace. */
+const TRACE_LINE = /^(\s|Traceback \(most recent call last\))/;
+
+/** A status or exit code, a UUID, a hexadecimal id, or a number that is not part of a name such as S3. */
+const VARIABLE_PART =
+  /(\b(?:HTTP|status|code|exit|exited with|answered)[ :=]{1,2}\d{1,3}\b)|(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(?=[a-f]*\d)[\da-f]{6,}\b|\d[a-z\d]*)/gi;
+
+/** Returns '' for a job that has not failed. */
+export function causeOf({ error, reason }: Pick<JobInfo, 'error' | 'reason'>): string {
+  const text = error.trim() || reason;
+  const lines = text.split('\n').filter((line) => !TRACE_LINE.test(line));
+  const message = (lines.join(' ').trim() || text).replace(/\s+/g, ' ');
+  const pattern = message.replace(VARIABLE_PART, (_, code: string | undefined) => code ?? '#');
+  return shortened(pattern, CAUSE_SIZE_MAX);
+}
