@@ -43,6 +43,7 @@ export const MEMORY_USES = [
   'http',
   'bucket',
   'pushes',
+  'lanes',
 ] as const;
 export type MemoryUse = (typeof MEMORY_USES)[number];
 

@@ -57,6 +57,10 @@ async function stage({ fields }: Request, { dispatcher }: LedGroup, log: LogGrou
   if (resultsMs !== group.resultsMs) {
     leader.stage({ type: GroupChangeType.SET_RESULTS, groupId: group.id, resultsMs, isFirst: false });
   }
+  const { fair = group.fairness.fair, maxHeldPerKey = group.fairness.maxHeldPerKey } = fields.changes;
+  if (fair !== group.fairness.fair || maxHeldPerKey !== group.fairness.maxHeldPerKey) {
+    schedule.setFairness({ fair, maxHeldPerKey });
+  }
   log.dispatchSoon();
   await leader.replica.modules.committed(leader.service.deadline());
   return {};

@@ -1,7 +1,7 @@
 // Handles CREATE_GROUP and DEFINE_GROUP on the log's leader.
 import { RoomFor } from '../../replica/context.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
+import { type Fairness, GroupChangeType } from '../../replica/modules/group-changes.ts';
+import { type GroupRows, usesFairness } from '../../replica/modules/group-rows.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
 import { offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -53,7 +53,7 @@ async function create(creation: Creation): Promise<Response> {
   checkRoom(replica);
   const early = obstacleOf(creation);
   if (early !== null) return answerByState(creation, early);
-  const { resultsMs = 0 } = asked.changes;
+  const { resultsMs = 0, fair = false, maxHeldPerKey = 0 } = asked.changes;
   await prepareDeadLog(request, replica, config);
   if (resultsMs > 0)
     await prepareResultsLog(request, replica, { resultsMs, deadLog: config.settings.deadLog });
@@ -70,8 +70,12 @@ async function create(creation: Creation): Promise<Response> {
       ? { type: GroupChangeType.DEFINE, ...group, config }
       : { type: GroupChangeType.CREATE, ...group, settings: config.settings };
   stageChange(service, replica, change);
+  const groupId = replica.modules.view(GROUPS).get(asked.group)!.id;
+  const fairness = { fair, maxHeldPerKey };
+  if (usesFairness(fairness)) {
+    stageChange(service, replica, { type: GroupChangeType.SET_FAIRNESS, groupId, fairness, isFirst: true });
+  }
   if (resultsMs > 0) {
-    const groupId = replica.modules.view(GROUPS).get(asked.group)!.id;
     stageChange(service, replica, { type: GroupChangeType.SET_RESULTS, groupId, resultsMs, isFirst: true });
   }
   // Start the group's dispatcher now, so that the leader monitors the group even if no request uses it.
@@ -106,8 +110,8 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
   const existing = table.get(group);
   if (existing !== undefined) {
     const isSame =
-      isAskedFor(creation, existing.firstConfig, existing.firstResultsMs) ||
-      isAskedFor(creation, existing.config, existing.resultsMs);
+      isAskedFor(creation, existing.firstConfig, existing.firstResultsMs, existing.firstFairness) ||
+      isAskedFor(creation, existing.config, existing.resultsMs, existing.fairness);
     return isSame ? 'same' : otherSettings(creation, existing);
   }
   if (table.size >= GROUPS_MAX) {
@@ -131,11 +135,14 @@ function isAskedFor(
   { asked, config }: Creation,
   { settings, controls }: GroupConfig,
   resultsMs: number,
+  { fair, maxHeldPerKey }: Fairness,
 ): boolean {
   const keys = Object.keys(settings) as (keyof GroupSettings)[];
   const named = CONTROL_NAMES.filter((key) => key !== 'paused' && asked.changes[key] !== undefined);
   return (
     (asked.changes.resultsMs ?? resultsMs) === resultsMs &&
+    (asked.changes.fair ?? fair) === fair &&
+    (asked.changes.maxHeldPerKey ?? maxHeldPerKey) === maxHeldPerKey &&
     keys.every((key) => settings[key] === config.settings[key]) &&
     named.every((key) => controls[key] === config.controls[key])
   );

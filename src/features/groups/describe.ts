@@ -41,8 +41,9 @@ export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void
 async function describe(request: Request, replica: LogReplica, groups: LedGroup[]): Promise<Response> {
   await Promise.all(groups.map(({ stats }) => stats.refresh()));
   const isSingle = request.fields.group !== '';
+  const lanes = isSingle && request.mayRead(replica) ? await groups[0]!.stats.largestLanes.list() : [];
   const infos = groups.map(({ stats }) =>
-    isSingle ? stats.details(request.mayRead(replica)) : stats.info(),
+    isSingle ? stats.details(request.mayRead(replica), lanes) : stats.info(),
   );
   await replica.modules.confirmed(request.service.deadline());
   return { logUid: replica.uid, groups: forClient(request, infos) };

@@ -2,6 +2,7 @@
 // records, leaves the decisions to the JobQueue, and responds to a claim once its entry is committed.
 //
 // Invariant: every picked row either gets a running lease or is released.
+import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
 import { ProtocolError } from '../../wire/errors.ts';
@@ -11,21 +12,22 @@ import {
   CLAIM_RECORDS_MAX,
   CLAIMED_ALONE,
   CLAIMED_INTERRUPTED,
-  CLAIMED_OVERHEAD_SIZE,
   CLAIMED_RETRIED,
   makeToken,
   RowState,
 } from '../../wire/groups.ts';
 import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
+import { ReadAheadPause } from '../../wire/lanes.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { mayCrashWorker } from './isolation.ts';
+import { LanePicker } from './lanes/lane-picker.ts';
+import { OutcomeExpiry } from './lanes/outcome-expiry.ts';
 import { type Leader, roomUnder } from './leader.ts';
 import { READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
-import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { bytesOf } from '../../replica/records/chunk.ts';
 import { READ_AGAIN_MS, ReadFailures } from './read-failures.ts';
-import { keyHashOf } from './records.ts';
+import { claimedSizeOf, keyHashOf, type Picked, type RecordLookup } from './records.ts';
 import { JobQueue } from './job-queue.ts';
 import { Throttle } from './throttle.ts';
 import { UnseenClaims } from './unseen-claims.ts';
@@ -64,11 +66,6 @@ export interface Claimant {
   askAgain(): void;
 }
 
-interface Picked {
-  readonly row: Row;
-  readonly record: StoredRecord;
-}
-
 export class Dispatcher {
   readonly group: GroupRows;
   readonly schedule: JobQueue;
@@ -83,6 +80,9 @@ export class Dispatcher {
   readonly #overdue = new Set<Claimant>();
   readonly #throttle = new Throttle();
   readonly #unseen: UnseenClaims;
+  readonly #outcomeExpiry: OutcomeExpiry;
+  /** Null while the group has no lanes. */
+  #picker: LanePicker | null = null;
   #reading: { readonly sinceMs: number; readonly isLetter: boolean } | null = null;
   #scanAtMs = 0;
   #readLettersAtMs = 0;
@@ -98,6 +98,8 @@ export class Dispatcher {
     this.roster = new Roster(leader.nowMs);
     this.readFailures = new ReadFailures(leader, group.name);
     this.#unseen = new UnseenClaims(leader, this.schedule);
+    this.#outcomeExpiry = new OutcomeExpiry(group);
+    this.#updatePicker();
     this.catchUp();
   }
 
@@ -111,13 +113,52 @@ export class Dispatcher {
    * and it has its own deadline.
    */
   get isIdle(): boolean {
-    const isServed = this.#claims.size === 0 || this.group.next >= this.#leader.replica.committedEnd;
+    const isServed = this.#claims.size === 0 || this.group.lowestOffset >= this.#leader.replica.committedEnd;
     return this.group.size === 0 && !this.#needsTicks && this.#reading === null && isServed;
   }
 
-  /** True while the rate limit is counting attempts, or dead letters are still protected from deletion. */
+  /** True while the rate limit is counting attempts, dead letters are protected from deletion, or lanes fill. */
   get #needsTicks(): boolean {
+    const picker = this.#picker;
+    const readsAhead = picker?.isEager === true && picker.readAhead.isBehind;
+    if (readsAhead && this.readAheadPause === ReadAheadPause.NONE) return true;
     return this.#throttle.isCounting || this.letters.hold.isPlaced;
+  }
+
+  get readAheadPause(): ReadAheadPause {
+    const readAhead = this.#picker?.readAhead;
+    return readAhead?.isBehind === true ? readAhead.pause : ReadAheadPause.NONE;
+  }
+
+  /** Brings the lanes up to date with the group and the log, as far as one slice of reading ahead can. */
+  refreshLanes(): void {
+    this.schedule.noticeTrims();
+    this.schedule.updateLanes();
+    this.#updatePicker();
+    this.#picker?.prepare();
+  }
+
+  #updatePicker(): void {
+    const { schedule, readFailures } = this;
+    const { lanes } = schedule.slots;
+    if (lanes === (this.#picker?.lanes ?? null)) return;
+    this.#picker?.readAhead.end();
+    this.#picker = null;
+    if (lanes === null) return;
+    this.#picker = new LanePicker(this.#leader, lanes, {
+      schedule,
+      readFailures,
+      dispatch: () => this.dispatch(),
+      recordOf: (row) => this.#recordOf(row),
+      read: (offset, load, failed) => this.#read(offset, false, load, failed),
+    });
+  }
+
+  /** The leader must be able to stage changes. */
+  forgetOldOutcomes(): void {
+    const pages = this.#outcomeExpiry.takeExpired(this.#leader.nowMs);
+    if (pages.length === 0) return;
+    this.#leader.stage({ type: GroupChangeType.FORGET_OUTCOMES, groupId: this.group.id, pages });
   }
 
   get waitingClaims(): number {
@@ -177,6 +218,7 @@ export class Dispatcher {
   /** Called when the group is deleted or this node loses leadership. */
   end(): void {
     this.letters.end();
+    this.#picker?.readAhead.end();
     this.#unseen.passOn();
     const claims = [...this.#claims];
     this.#claims.clear();
@@ -209,9 +251,10 @@ export class Dispatcher {
     if (mayStage) {
       this.catchUp();
       this.#unseen.release();
+      this.refreshLanes();
       if (this.#claims.size > 0) this.#serveClaims();
       this.letters.write();
-      if (this.#reading !== null) return;
+      if (this.#reading !== null || this.#picker?.isSearching === true) return;
     }
     for (const claim of this.#overdue) {
       if (!claim.mayTake) continue;
@@ -238,13 +281,12 @@ export class Dispatcher {
       if (room === 0) return;
       const available = Math.min(
         room,
-        slots.ready.size + slots.repeated.size + replica.overlay.nextOffset - group.next,
+        slots.ready.size + slots.repeated.size + group.unopenedCount(replica.overlay.nextOffset),
       );
       const share = Math.max(1, Math.ceil(available / claimsLeft--));
       const worker = claim.worker.id;
       if (!claim.mayTake || !slots.holdings.admits(worker)) continue;
-      const picked =
-        this.#pickSuspect(worker) ?? this.#pickReady(claim, Math.min(claim.maxRecords, room), share);
+      const picked = this.#pickSuspect(worker) ?? this.#pick(claim, Math.min(claim.maxRecords, room), share);
       if (picked.length > 0) {
         room -= picked.length;
         this.remove(claim);
@@ -267,6 +309,24 @@ export class Dispatcher {
       row = this.schedule.nextSuspect(worker);
     }
     return null;
+  }
+
+  #pick(claim: Claimant, maxRecords: number, share: number): Picked[] {
+    if (this.#picker === null) {
+      const picked = this.#pickReady(claim, maxRecords, share);
+      if (!this.#mustSkip) return picked;
+      this.schedule.startLanes();
+      this.#updatePicker();
+      if (picked.length > 0) return picked;
+    }
+    return this.#picker!.pick(claim, maxRecords, share);
+  }
+
+  /** True if jobs that wait for their keys have used up the waiting rows, so later jobs need lanes to start. */
+  get #mustSkip(): boolean {
+    if (!this.group.settings.byKey || !this.#leader.table.isV5) return false;
+    const limit = this.#leader.tightestLimit(this.group);
+    return !limit.isOfInFlight && roomUnder(limit) === 0;
   }
 
   /**
@@ -296,7 +356,7 @@ export class Dispatcher {
       const record = this.#recordOf(row);
       if (record === 'later') break;
       if (record === 'never') continue;
-      bytes += sizeOf(record);
+      bytes += claimedSizeOf(record);
       if (bytes > maxBytes && picked.length > 0) break;
       if (follower === undefined) shareLeft--;
       schedule.pick(row, worker.id);
@@ -305,10 +365,7 @@ export class Dispatcher {
     return picked;
   }
 
-  /**
-   * Returns a row's record, 'later' if a read is pending, or 'never' if the row was abandoned or postponed.
-   */
-  #recordOf(row: Row): StoredRecord | 'later' | 'never' {
+  #recordOf(row: Row): RecordLookup {
     const record = this.letters.peek(row);
     if (record !== null) this.readFailures.succeeded(row.offset);
     if (record?.fault === '') return record;
@@ -362,7 +419,7 @@ export class Dispatcher {
       if (key === NO_KEY || !(newKeys.has(key) || schedule.slots.isKeyOpen(key))) free++;
       if (key !== NO_KEY) newKeys.add(key);
       keys.push(key);
-      bytes += sizeOf(record);
+      bytes += claimedSizeOf(record);
     }
     if (keys.length > 0) schedule.open(keys);
     return keys.length > 0;
@@ -419,7 +476,7 @@ export class Dispatcher {
     const isAtLimit = (claim.isReceive && rows.length === 0 && this.#isAtInFlightLimit) || undefined;
     const resultSizeMax = group.resultsMs > 0 ? RESULT_SIZE_MAX : undefined;
     const answer = { leaseMs, maxAttempts, backlog, records, timeoutMs, resultSizeMax, isAtLimit };
-    claim.taken(picked.reduce((bytes, { record }) => bytes + sizeOf(record), 0));
+    claim.taken(picked.reduce((bytes, { record }) => bytes + claimedSizeOf(record), 0));
     const { modules } = replica;
     (rows.length > 0 ? modules.committed(service.deadline()) : modules.confirmed(service.deadline())).then(
       () => this.#delivered(tokens, claim.deliver(answer)),
@@ -441,10 +498,6 @@ export class Dispatcher {
     // Other claims on the same connection may have been waiting for this one.
     if (!isTaken || this.#claims.size > 0) this.#dispatchSoon();
   }
-}
-
-function sizeOf({ start, end }: StoredRecord): number {
-  return CLAIMED_OVERHEAD_SIZE + end - start;
 }
 
 function claimedRecord({ row, record }: Picked, token: Buffer, isolation: boolean): ClaimedRecord {

@@ -7,6 +7,11 @@ export interface HeapItem {
   place: number;
 }
 
+export type PriorityQueue<Item extends HeapItem> = Pick<
+  Heap<Item>,
+  'size' | 'first' | 'find' | 'add' | 'remove'
+>;
+
 export class Heap<Item extends HeapItem> {
   readonly #items: Item[] = [];
 

@@ -30,6 +30,11 @@ export class Holdings {
   #isOverdue = false;
   #drained = NONE;
 
+  /** True if a record has waited for an idle worker for DRAIN_AFTER_MS. */
+  get isOverdue(): boolean {
+    return this.#isOverdue;
+  }
+
   workers(): IterableIterator<number> {
     return this.#held.keys();
   }

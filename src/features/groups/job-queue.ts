@@ -5,17 +5,21 @@
 //
 // Invariant: a granted lease is shortened only when the worker's connection ends, the worker requests it,
 // or its stored end time has come.
-import type { GroupChange } from '../../replica/modules/group-changes.ts';
+import type { Fairness, GroupChange } from '../../replica/modules/group-changes.ts';
 import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import { NO_KEY, Ending } from '../../replica/modules/group-rows.ts';
+import { NO_KEY, Ending, usesFairness } from '../../replica/modules/group-rows.ts';
 import type { GroupTable } from '../../replica/modules/groups.ts';
+import { pageOf } from '../../replica/modules/skipped-jobs.ts';
 import type { GroupConfig } from '../../wire/group-settings.ts';
 import type { TokenParts } from '../../wire/groups.ts';
 import { ATTEMPTS_MAX, LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups.ts';
+import { OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import { backoffMs, keptError } from './failures.ts';
 import { mayCrashWorker, needsIsolation } from './isolation.ts';
+import type { Lane } from './lanes/lane.ts';
+import { Lanes, offsetOf, SKIPPED_PAGES_MAX } from './lanes/lanes.ts';
 import type { Slot } from './slots.ts';
 import { Slots } from './slots.ts';
 import { isNamedWorker, UNKNOWN_WORKER } from './workers.ts';
@@ -50,7 +54,7 @@ export interface RowStatus {
   /** A delayed row whose delay has ended is reported as waiting. */
   readonly state: RowState;
   readonly leftMs: number;
-  /** The number of rows with the same key that wait for this row. */
+  /** The number of jobs with the same key that wait for this row. */
   readonly blocks: number;
   /** The worker that holds the row, or NONE. */
   readonly worker: number;
@@ -91,10 +95,31 @@ export class JobQueue {
     this.#stage = stage;
     this.#sweeps = group.sweeps;
     for (const row of group.rows()) this.#adopt(row, nowMs);
+    this.updateLanes();
+  }
+
+  /** Creates, replaces or removes the lanes, as the group's settings and skipped jobs require. */
+  updateLanes(): void {
+    const { group, slots } = this;
+    const { lanes } = slots;
+    // A by-key group keeps the lanes of `startLanes` until no job waits, so that it does not switch back and forth.
+    const isOverflowing =
+      lanes !== null && group.settings.byKey && lanes.waitingJobs + group.counts[RowState.WAITING]! > 0;
+    if (usesFairness(group.fairness) || group.skipped.size > 0 || isOverflowing) {
+      if (lanes?.fairness !== group.fairness) this.startLanes();
+    } else if (lanes !== null) {
+      slots.setLanes(null);
+    }
+  }
+
+  /** Lets the group skip jobs. This needs active version 5. */
+  startLanes(): void {
+    this.slots.setLanes(new Lanes(this.group));
   }
 
   /** Forgets the rows that a trim has removed. Call this first in each event-loop turn. */
   noticeTrims(): void {
+    this.slots.lanes?.noticeTrims();
     if (this.#sweeps === this.group.sweeps) return;
     this.#sweeps = this.group.sweeps;
     for (const slot of this.slots.all()) {
@@ -154,7 +179,7 @@ export class JobQueue {
     const { next, canceledAhead } = this.group;
     let count = 0;
     while (canceledAhead.has(next + count)) count++;
-    if (count > 0) this.open(new Array<number>(count).fill(NO_KEY));
+    if (count > 0) this.#stage({ type: GroupChangeType.OPEN, groupId: this.group.id, count, keys: [] });
   }
 
   /** Creates rows that point at dead letters. */
@@ -196,9 +221,26 @@ export class JobQueue {
   /** Reserves a row that one of the `next` methods has returned. `claim` must follow immediately. */
   pick(row: Row, worker: number): void {
     const slot = this.slots.get(row.offset)!;
-    const { repeated } = this.slots;
-    this.#picksPastRepeated = repeated.size === 0 || slot.heap === repeated ? 0 : this.#picksPastRepeated + 1;
+    this.#countPick(slot.heap === this.slots.repeated);
     this.slots.hold(slot, worker, slot.heap === this.slots.isolated);
+    this.slots.lanes?.endTurn(row.key);
+  }
+
+  /** Reserves the first unopened job of a lane. `openPicked` must follow before `claim`. */
+  pickUnopened(lane: Lane): void {
+    this.#countPick(false);
+    this.slots.lanes!.take(lane);
+  }
+
+  /** Creates the rows for the jobs of `pickUnopened`. Sorts `jobs`, so that none of them is skipped first. */
+  openPicked(jobs: { offset: number; key: number }[], worker: number): void {
+    jobs.sort((a, b) => a.offset - b.offset);
+    this.#stage({ type: GroupChangeType.OPEN_AT, groupId: this.group.id, jobs });
+    for (const { offset } of jobs) this.slots.addPicked(this.group.get(offset)!, worker);
+  }
+
+  #countPick(isRepeated: boolean): void {
+    this.#picksPastRepeated = this.slots.repeated.size === 0 || isRepeated ? 0 : this.#picksPastRepeated + 1;
   }
 
   /**
@@ -229,6 +271,14 @@ export class JobQueue {
   /** Marks a row as dying because its record is permanently unreadable. */
   abandon(row: Row, error: string): void {
     this.#die(this.slots.get(row.offset)!, false, error);
+  }
+
+  /** Like `abandon`, for the first unopened job of a lane. */
+  abandonUnopened(lane: Lane, error: string): void {
+    const offset = offsetOf(lane);
+    this.pickUnopened(lane);
+    this.openPicked([{ offset, key: lane.key }], UNKNOWN_WORKER);
+    this.abandon(this.group.get(offset)!, error);
   }
 
   // Settlements
@@ -335,6 +385,7 @@ export class JobQueue {
     this.failExhausted(nowMs, nowMs);
     while ((delays.first?.rank ?? Infinity) <= nowMs) this.#endDelay(delays.first!, nowMs);
     slots.holdings.tick(slots.isolated.size > 0, nowMs);
+    if (slots.holdings.isOverdue) slots.lanes?.reserveForIsolated();
   }
 
   /**
@@ -366,6 +417,12 @@ export class JobQueue {
     for (const slot of this.slots.all()) if (slot.isDue && mayCrashWorker(slot.row)) this.slots.makeDue(slot);
   }
 
+  /** This needs active version 5. */
+  setFairness(fairness: Fairness): void {
+    this.#stage({ type: GroupChangeType.SET_FAIRNESS, groupId: this.group.id, fairness, isFirst: false });
+    this.updateLanes();
+  }
+
   /** Ends the delay of a row, if it has one. */
   wake({ offset, state }: Row): void {
     if (state !== RowState.DELAYED) return;
@@ -375,9 +432,20 @@ export class JobQueue {
 
   /** Cancels a job. The record must either have no row yet or have a row that is not dying. */
   cancel(offset: number): void {
+    if (this.group.isUnopened(offset)) this.slots.lanes?.cancel(offset);
+    if (this.#skipsToCancel(offset)) {
+      this.#stage({ type: GroupChangeType.OPEN_AT, groupId: this.group.id, jobs: [{ offset, key: NO_KEY }] });
+    }
     this.#stage({ type: GroupChangeType.CANCEL, groupId: this.group.id, offset });
     const slot = this.slots.get(offset);
     if (slot !== undefined && this.group.get(offset) === undefined) this.slots.drop(slot);
+  }
+
+  /** Whether the group skips ahead to a job that is being canceled, so that `canceledAhead` stays under its limit. */
+  #skipsToCancel(offset: number): boolean {
+    const { next, canceledAhead, skipped } = this.group;
+    if (!this.#table.isV5 || offset < next || canceledAhead.size < OUT_OF_TURN_MAX - 1) return false;
+    return skipped.pageCount + pageOf(offset - next) < SKIPPED_PAGES_MAX;
   }
 
   purge(next: number): void {
@@ -387,14 +455,14 @@ export class JobQueue {
 
   statusOf(row: Row, nowMs: number): RowStatus {
     const slot = this.slots.get(row.offset)!;
-    const { worker, heap, key } = slot;
+    const { worker, heap } = slot;
     const isDelayed = heap === this.slots.delays;
     const isAtRest = row.state === RowState.WAITING || row.state === RowState.DELAYED;
     const isTimed = worker !== NONE && heap !== null && row.claim > this.#inheritedClaim;
     return {
       state: isAtRest ? (isDelayed ? RowState.DELAYED : RowState.WAITING) : row.state,
       leftMs: isDelayed || heap === this.slots.leases ? Math.max(0, Math.ceil(slot.rank - nowMs)) : 0,
-      blocks: key?.slots[0] === slot ? key.slots.length - 1 : 0,
+      blocks: this.slots.blockedBy(slot),
       worker,
       heldMs: isTimed ? nowMs - slot.heldSinceMs : null,
     };
@@ -406,6 +474,7 @@ export class JobQueue {
     const { claim, offset } = token;
     if (claim < 1 || claim > this.#table.lastClaim || offset >= this.group.next) return Outcome.UNKNOWN_TOKEN;
     const slot = this.slots.get(offset);
+    if (slot === undefined && this.group.isUnopened(offset)) return Outcome.UNKNOWN_TOKEN;
     if (slot === undefined || slot.row.claim === 0) return Outcome.ALREADY_SETTLED;
     if (claim !== slot.row.claim) return claim < slot.row.claim ? Outcome.TAKEN_OVER : Outcome.UNKNOWN_TOKEN;
     return slot.row.state === RowState.DYING ? Outcome.ALREADY_SETTLED : slot;
@@ -443,6 +512,7 @@ export class JobQueue {
   #mayResume(slot: Slot, nowMs: number): boolean {
     const { state, attempts } = slot.row;
     if (!this.slots.hasQueueRules || !this.#table.isV5 || state !== RowState.DELAYED) return false;
+    if (!this.slots.isUnderKeyLimit(slot)) return false;
     return attempts > 0 && !this.#isTimedOut(slot, nowMs) && this.slots.isNextInReceive(slot);
   }
 

@@ -22,6 +22,7 @@ import {
   RowState,
 } from '../../wire/groups.ts';
 import { Op } from '../../wire/ops.ts';
+import type { LaneMemory } from './lanes/lane-memory.ts';
 
 /** The free disk space required before changes are staged. */
 const ENTRY_SIZE = 4_096;
@@ -81,12 +82,14 @@ export class Leader {
   /** The leader's view of the groups, including staged and uncommitted changes. */
   readonly table: GroupTable;
   readonly records: LogRecords;
+  readonly laneMemory: LaneMemory;
   readonly term: number;
   /** Claims up to this number were made by earlier leaders. */
   readonly inheritedClaim: number;
   isStopped = false;
 
-  constructor(service: NodeService, replica: LogReplica) {
+  constructor(service: NodeService, replica: LogReplica, laneMemory: LaneMemory) {
+    this.laneMemory = laneMemory;
     this.service = service;
     this.context = service.parts.context;
     this.replica = replica;
@@ -160,7 +163,8 @@ export class Leader {
     return roomUnder(this.tightestLimit(group, picked));
   }
 
-  tightestLimit({ size, counts }: GroupRows, picked = 0): RowLimit {
+  tightestLimit(group: GroupRows, picked = 0): RowLimit {
+    const { size, counts } = group;
     const { isV4, rowCount, waitingCount } = this.table;
     const open = {
       isOfInFlight: false,
@@ -169,13 +173,18 @@ export class Leader {
       inGroup: isV4 ? counts[RowState.WAITING]! - picked : size,
       inLog: isV4 ? waitingCount - picked : rowCount,
     };
-    const inFlight = {
+    const inFlight = this.inFlightLimit(group);
+    return isV4 && roomUnder(inFlight) <= roomUnder(open) ? inFlight : open;
+  }
+
+  /** The only limit for a group with lanes, which creates no waiting rows. */
+  inFlightLimit({ size }: GroupRows): RowLimit {
+    return {
       isOfInFlight: true,
       groupMax: IN_FLIGHT_PER_GROUP_MAX,
       logMax: IN_FLIGHT_PER_LOG_MAX,
       inGroup: size,
-      inLog: rowCount,
+      inLog: this.table.rowCount,
     };
-    return isV4 && roomUnder(inFlight) <= roomUnder(open) ? inFlight : open;
   }
 }

@@ -106,6 +106,7 @@ export class LogGroups implements LeaderTask {
         void stats.refresh();
         dispatcher.forgetSilentWorkers();
         if (this.leader.leads) dispatcher.letters.hold.tick();
+        if (dispatcher.group.outcomes?.pages.size && this.leader.mayStage) dispatcher.forgetOldOutcomes();
       }
       this.#warnOfLosses();
       // Switch even an idle SQS queue to the active version's rules, because they decide who may read it.

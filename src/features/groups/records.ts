@@ -1,12 +1,33 @@
 // Helpers for stored records: hashing the key, and rebuilding a record with different headers.
-import { NO_KEY } from '../../replica/modules/group-rows.ts';
+import { NO_KEY, type Row } from '../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { Writer } from '../../wire/bytes.ts';
 import { crc32 } from '../../wire/checksum.ts';
+import { CLAIMED_OVERHEAD_SIZE } from '../../wire/groups.ts';
 import type { RecordBytes } from '../../wire/record.ts';
 import { encodeRecord, RecordReader, recordSize } from '../../wire/record.ts';
 
+/** A job that has been picked for a claim. */
+export interface Picked {
+  readonly row: Row;
+  readonly record: StoredRecord;
+}
+
+/** A job's record, 'later' if a read is pending, or 'never' if the job was abandoned or postponed. */
+export type RecordLookup = StoredRecord | 'later' | 'never';
+
 const reader = new RecordReader();
+
+/** Returns the size of a record in the response to a claim. */
+export function claimedSizeOf({ start, end }: StoredRecord): number {
+  return CLAIMED_OVERHEAD_SIZE + end - start;
+}
+
+/** Returns a view of the key, or null if the record has none. */
+export function keyOf({ body, start, end }: StoredRecord): Buffer | null {
+  if (!reader.reset(body, start, end).next() || reader.keyStart < 0) return null;
+  return body.subarray(reader.keyStart, reader.keyEnd);
+}
 
 /** Returns a 52-bit hash of the key. A collision only makes the two keys wait for each other. */
 export function keyHashOf({ body, start, end }: StoredRecord): number {

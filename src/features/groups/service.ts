@@ -14,6 +14,7 @@ import type { GroupDetails } from '../../wire/jobs.ts';
 import { WORKER_GONE } from '../../wire/operations/groups.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
 import { groupHandlers } from './handlers.ts';
+import { LaneMemory } from './lanes/lane-memory.ts';
 import { Leader } from './leader.ts';
 import { LogGroups } from './log-groups.ts';
 import { UNKNOWN_WORKER } from './workers.ts';
@@ -46,6 +47,7 @@ export class GroupService implements LeaderService<LogGroups> {
    */
   readonly #closed = new WeakMap<LogSlot, { groups: GroupDetails[]; atMs: number }>();
   #waitsEndMs = Infinity;
+  #laneMemory: LaneMemory | null = null;
 
   constructor(service: NodeService, node: Node) {
     this.service = service;
@@ -70,7 +72,8 @@ export class GroupService implements LeaderService<LogGroups> {
     const { ages, clock } = this.#node.context;
     ages.noteWork(slot.uid, clock.passedMsMax());
     const before = this.#statsOfClosed(slot);
-    return new LogGroups(new Leader(this.service, replica), before, (groups) => {
+    this.#laneMemory ??= new LaneMemory(this.#node.context.memoryBudget);
+    return new LogGroups(new Leader(this.service, replica, this.#laneMemory), before, (groups) => {
       if (replica.group.core.isAlone) this.#closed.set(slot, { groups, atMs: clock.monotonicMs() });
       else this.#closed.delete(slot);
     });

@@ -7,9 +7,10 @@ import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
 import { OffsetList } from '../../replica/modules/offset-list.ts';
 import { NONE } from '../../wire/limits.ts';
-import type { HeapItem } from './heap.ts';
+import type { HeapItem, PriorityQueue } from './heap.ts';
 import { Heap } from './heap.ts';
 import { Holdings, mayCrashWorker, needsIsolation } from './isolation.ts';
+import type { Lanes } from './lanes/lanes.ts';
 
 /** In an SQS queue, a message that has been received this often lets other messages go first. */
 const REPEATED_FROM_ATTEMPT = 3;
@@ -19,7 +20,7 @@ export class Slot implements HeapItem {
   /** The end time in `leases`, `exhausted` and `delays`, the last claim in `repeated`, otherwise the offset. */
   rank = 0;
   place = 0;
-  heap: Heap<Slot> | null = null;
+  heap: PriorityQueue<Slot> | null = null;
   /** Null if the row has no key, or has been the only row with its key so far. */
   key: KeyQueue | null = null;
   /** True if the slot is waiting only for its key and for a worker. */
@@ -53,16 +54,18 @@ export class Slots {
   readonly exhausted = new Heap<Slot>();
   readonly delays = new Heap<Slot>();
   /** Claimable slots that may share a claim with others. */
-  readonly ready = new Heap<Slot>();
+  ready: PriorityQueue<Slot> = new Heap();
   /** Claimable slots of an SQS queue that have had several attempts, least recently claimed first. */
-  readonly repeated = new Heap<Slot>();
+  repeated: PriorityQueue<Slot> = new Heap();
   /** Claimable slots that each need their own claim, because they may crash their worker. */
-  readonly suspects = new Heap<Slot>();
+  suspects: PriorityQueue<Slot> = new Heap();
   /** Claimable slots that may go only to a worker that holds nothing else. */
-  readonly isolated = new Heap<Slot>();
+  isolated: PriorityQueue<Slot> = new Heap();
   readonly holdings = new Holdings();
   /** See `GroupTable.hasQueueRules`. */
   hasQueueRules = false;
+  /** Null while the group opens its jobs in log order. */
+  lanes: Lanes | null = null;
   readonly #group: GroupRows;
   readonly #byOffset = new OffsetList<Slot>();
   /** The slots of retried dead letters, which are not added in offset order. */
@@ -83,6 +86,44 @@ export class Slots {
     yield* this.#byOffset.values();
   }
 
+  /** Moves the slots to new, empty lanes, or back to plain queues. */
+  setLanes(lanes: Lanes | null): void {
+    this.lanes = lanes;
+    this.ready = lanes?.ready ?? new Heap();
+    this.repeated = lanes?.repeated ?? new Heap();
+    this.suspects = lanes?.suspects ?? new Heap();
+    this.isolated = lanes?.isolated ?? new Heap();
+    for (const slot of this.all()) {
+      lanes?.count(slot.row.key, 1, slot.worker === NONE ? 0 : 1);
+      if (!slot.isDue) continue;
+      slot.heap = null;
+      this.#offer(slot);
+    }
+  }
+
+  /** The number of keys that `jobsByKey` yields. */
+  get keyCount(): number {
+    return (this.lanes ?? this.#keys).size;
+  }
+
+  /** Yields the hash of each key, with the number of its jobs that have a row or are in a lane. */
+  *jobsByKey(): IterableIterator<[number, number]> {
+    if (this.lanes !== null) for (const { key, size } of this.lanes.all()) yield [key, size];
+    else for (const [key, queue] of this.#keys) yield [key, queue instanceof Slot ? 1 : queue.slots.length];
+  }
+
+  /** Counts the known jobs that wait for this slot because of the order by key. */
+  blockedBy(slot: Slot): number {
+    const { key: queue, row } = slot;
+    if ((queue?.slots[0] ?? this.#keys.get(row.key)) !== slot) return 0;
+    return (this.lanes?.get(row.key)?.size ?? queue?.slots.length ?? 1) - 1;
+  }
+
+  /** Whether the concurrency limit of the slot's key lets another job start. */
+  isUnderKeyLimit({ row }: Slot): boolean {
+    return this.lanes?.admits(row.key) ?? true;
+  }
+
   isKeyOpen(key: number): boolean {
     return this.#keys.has(key);
   }
@@ -90,7 +131,7 @@ export class Slots {
   /** Returns the next slot with the same key, if it is waiting only for that key. */
   follower(slot: Slot): Slot | undefined {
     const next = slot.key?.slots[slot.key.slots.indexOf(slot) + 1];
-    return next?.isDue === true ? next : undefined;
+    return next?.isDue === true && this.isUnderKeyLimit(next) ? next : undefined;
   }
 
   /** Whether all slots ahead of this one in its key are held, and none was claimed after it. */
@@ -110,10 +151,20 @@ export class Slots {
 
   /** The new slot is in no queue. */
   add(row: Row): Slot {
+    this.lanes?.count(row.key, 1, 0);
+    return this.#add(row);
+  }
+
+  /** Adds and holds the row of a job that `Lanes.take` has already counted. */
+  addPicked(row: Row, worker: number): void {
+    this.#hold(this.#add(row), worker, false);
+  }
+
+  #add(row: Row): Slot {
     const slot = new Slot(row);
     if (row.letterOffset === NONE) this.#byOffset.add(slot);
     else this.#retried.set(row.offset, slot);
-    if (row.key === NO_KEY) return slot;
+    if (row.key === NO_KEY || !this.#group.settings.byKey) return slot;
     const known = this.#keys.get(row.key);
     if (known === undefined) {
       this.#keys.set(row.key, slot);
@@ -133,7 +184,8 @@ export class Slots {
     const { key: queue, row } = slot;
     (row.letterOffset === NONE ? this.#byOffset : this.#retried).delete(row.offset);
     this.leaveHeap(slot);
-    this.unhold(slot);
+    this.lanes?.count(row.key, -1, slot.worker === NONE ? 0 : -1);
+    this.#unhold(slot);
     if (queue === null) {
       this.#keys.delete(row.key);
       return;
@@ -168,6 +220,11 @@ export class Slots {
 
   /** Assigns the slot to a worker without starting its lease. */
   hold(slot: Slot, worker: number, isIsolated: boolean): void {
+    this.lanes?.count(slot.row.key, 0, 1);
+    this.#hold(slot, worker, isIsolated);
+  }
+
+  #hold(slot: Slot, worker: number, isIsolated: boolean): void {
     this.leaveHeap(slot);
     slot.isDue = false;
     slot.worker = worker;
@@ -180,6 +237,11 @@ export class Slots {
   }
 
   unhold(slot: Slot): void {
+    if (slot.worker !== NONE) this.lanes?.count(slot.row.key, 0, -1);
+    this.#unhold(slot);
+  }
+
+  #unhold(slot: Slot): void {
     if (slot.worker === NONE) return;
     this.holdings.remove(slot.worker, slot.isIsolated);
     slot.worker = NONE;
@@ -213,7 +275,7 @@ export class Slots {
     this.#move(slot, heap, heap === this.repeated ? row.claim : row.offset);
   }
 
-  #queueFor(row: Row): Heap<Slot> {
+  #queueFor(row: Row): PriorityQueue<Slot> {
     const { attempts } = row;
     const { config } = this.#group;
     if (!mayCrashWorker(row) || !config.controls.isolation) {
@@ -222,7 +284,7 @@ export class Slots {
     return needsIsolation(config, attempts + 1) ? this.isolated : this.suspects;
   }
 
-  #move(slot: Slot, heap: Heap<Slot>, rank: number): void {
+  #move(slot: Slot, heap: PriorityQueue<Slot>, rank: number): void {
     this.leaveHeap(slot);
     slot.rank = rank;
     slot.heap = heap;

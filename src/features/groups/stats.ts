@@ -8,8 +8,10 @@ import type { OpenRecordInfo } from '../../wire/groups.ts';
 import { Blocked, GROUP_BY_KEY, OPEN_SHOWN_MAX, QUEUE_GROUP, RowState } from '../../wire/groups.ts';
 import type { GroupDetails, WorkerInfo } from '../../wire/jobs.ts';
 import { WORKERS_SHOWN_MAX } from '../../wire/jobs.ts';
+import type { LaneInfo } from '../../wire/lanes.ts';
 import { NONE, U32_MAX } from '../../wire/limits.ts';
 import type { Dispatcher } from './dispatcher.ts';
+import { LargestLanes } from './lanes/largest-lanes.ts';
 import { type Leader, roomUnder } from './leader.ts';
 
 /** The delay before a failed read is retried. It is long because every read that finds damage is logged. */
@@ -42,14 +44,14 @@ class RecordAge {
   }
 
   /**
-   * Looks up the record of `row` or, if undefined, the first record without a row. Returns null if the caller
-   * need not wait.
+   * Looks up the record of `given` or of the first unopened job, whichever is older. Returns null if the
+   * caller need not wait.
    */
-  lookUp(row: Row | undefined): Promise<void> | null {
+  lookUp(given: Row | undefined): Promise<void> | null {
     const { group, letters } = this.#dispatcher;
     const { records, replica } = this.#leader;
-    let unreached = group.next;
-    while (group.canceledAhead.has(unreached)) unreached++;
+    const unreached = group.nextUnopened(0);
+    const row = given !== undefined && given.offset < unreached ? given : undefined;
     const offset = row?.offset ?? (unreached < replica.overlay.nextOffset ? unreached : NONE);
     if (offset === NONE) this.#known = { offset, appendTime: 0 };
     if (offset === this.#known.offset) return null;
@@ -76,6 +78,7 @@ class RecordAge {
 }
 
 export class GroupStats {
+  readonly largestLanes: LargestLanes;
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
   /** The oldest record in the backlog, and the oldest record that has had no attempt. */
@@ -85,6 +88,7 @@ export class GroupStats {
   constructor(leader: Leader, dispatcher: Dispatcher) {
     this.#leader = leader;
     this.#dispatcher = dispatcher;
+    this.largestLanes = new LargestLanes(leader, dispatcher);
     this.#oldest = new RecordAge(leader, dispatcher);
     this.#oldestUntried = new RecordAge(leader, dispatcher);
   }
@@ -95,6 +99,7 @@ export class GroupStats {
   refresh(): Promise<unknown> | null {
     if (!this.#leader.leads) return null;
     const { group } = this.#dispatcher;
+    this.#dispatcher.refreshLanes();
     const reads = [
       this.#oldest.lookUp(group.rows().next().value),
       this.#oldestUntried.lookUp(this.#untried()),
@@ -124,6 +129,9 @@ export class GroupStats {
       ...settings,
       ...controls,
       resultsMs: group.resultsMs,
+      ...group.fairness,
+      laneCount: group.tracksKeys ? schedule.slots.keyCount : 0,
+      readAheadPause: this.#dispatcher.readAheadPause,
       lowestOffset: group.lowestOffset,
       nextOffset: group.next,
       backlog,
@@ -149,12 +157,13 @@ export class GroupStats {
   }
 
   /**
-   * Adds the fields that are shown only for a single group. Error texts are optional because they may quote
-   * records.
+   * Adds the fields that are shown only for a single group. Error texts and keys are optional because they
+   * quote records.
    */
-  details(withErrors: boolean): GroupDetails {
+  details(withErrors: boolean, largest: LaneInfo[]): GroupDetails {
     const { labels } = this.#dispatcher.group.config;
-    return { ...this.info(), open: this.#open(withErrors), workers: this.#workers(), labels };
+    const lanes = withErrors ? largest : [];
+    return { ...this.info(), open: this.#open(withErrors), workers: this.#workers(), labels, lanes };
   }
 
   /** A dead-letter queue normally has no worker, because a worker would consume the evidence. */
@@ -170,7 +179,7 @@ export class GroupStats {
     const { name, overlay } = this.#leader.replica;
     if (group.name !== QUEUE_GROUP || !overlay.stream.rules.dropRead || this.#isDeadLetterQueue) return '';
     const row = group.get(group.lowestOffset);
-    const kept = group.next - group.lowestOffset - group.size;
+    const kept = group.next - group.lowestOffset - group.size - group.skipped.size;
     if (row === undefined || kept < STUCK.keptMin) return '';
     if (row.attempts < STUCK.attemptsMin && this.#oldest.ms < STUCK.ageMsMin) return '';
     const problem = `the message at offset ${row.offset}, with a receive count of ${row.attempts}, keeps ${kept} deleted messages on disk`;
@@ -222,8 +231,10 @@ export class GroupStats {
     if (readFailures.reason !== '' && group.backlog(nextOffset) > 0) {
       return [Blocked.UNREADABLE, `records cannot be read: ${readFailures.reason}`];
     }
-    const limit = leader.tightestLimit(group);
-    if (group.next >= nextOffset || roomUnder(limit) > 0) return [Blocked.NO, this.#stuckMessage()];
+    const maySkip = schedule.slots.lanes !== null || (group.settings.byKey && leader.table.isV5);
+    const limit = maySkip ? leader.inFlightLimit(group) : leader.tightestLimit(group);
+    if (group.unopenedCount(nextOffset) === 0 || roomUnder(limit) > 0)
+      return [Blocked.NO, this.#stuckMessage()];
     const kind = leader.table.isV4 && !limit.isOfInFlight ? 'waiting' : 'open';
     if (limit.inGroup < limit.groupMax) {
       const full = `the groups of this log have ${limit.logMax} ${kind} records, which is the limit`;

@@ -53,6 +53,12 @@ export class LogRecords {
     return this.#peekChunk(offset, readSize)?.at(offset) ?? null;
   }
 
+  /** Like `peek`, but returns the record's whole chunk. */
+  peekChunk(offset: number, readSize: number): Chunk | null {
+    const { logStart } = this.#replica;
+    return offset < logStart ? unreadableChunk(offset, logStart, TRIMMED) : this.#peekChunk(offset, readSize);
+  }
+
   /** Reads a record. Rejects with ProtocolError if a retry may succeed. */
   async load(offset: number, readSize: number): Promise<StoredRecord> {
     return (await this.loadChunk(offset, readSize)).at(offset);

@@ -161,9 +161,14 @@ test('a trim counts what was not done as lost, and frees its keys once they are 
   assert.equal([done, lost, backlog], [1, 2, 1]);
 });
 
-test('at the bound on open records the group stops looking, and names what blocks', async () => {
+test('below version 5, a group stops at the limit on waiting records, and names what blocks', async () => {
   const values = [...numbered(OPEN_PER_GROUP_MAX + 1, 'a:'), 'b:1'];
-  const { world, worker } = await withGroup({ flags: GROUP_BY_KEY }, values);
+  const world = await World.start();
+  Object.defineProperty(world.node.directory.activeVersion, 'current', { value: 4 });
+  const worker = await Worker.of(world);
+  ok(await worker.client.createLog('jobs'));
+  ok(await worker.create({ flags: GROUP_BY_KEY }));
+  await worker.produce(...values);
   const held = await worker.claim(10);
   assert.equal(offsetsOf(held), [0]);
   const { blocked, blockedReason } = await worker.show();

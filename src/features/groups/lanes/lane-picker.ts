@@ -1,0 +1,153 @@
+// Picks the jobs for a claim from a group's lanes. A job gets its row only when its record is in memory and fits
+// the claim.
+import { type Row, usesFairness } from '../../../replica/modules/group-rows.ts';
+import type { StoredRecord } from '../../../replica/records/chunk.ts';
+import type { Claimant } from '../dispatcher.ts';
+import type { JobQueue } from '../job-queue.ts';
+import { type Leader, roomUnder } from '../leader.ts';
+import type { ReadFailures } from '../read-failures.ts';
+import { claimedSizeOf, type Picked, type RecordLookup } from '../records.ts';
+import { Lane } from './lane.ts';
+import { type Candidate, type Lanes, offsetOf } from './lanes.ts';
+import { ReadAhead } from './read-ahead.ts';
+import { COPIES_SIZE_MAX } from './record-copies.ts';
+
+const READ_SIZE = 64 * 1024;
+/** With fewer lanes, the record cache can keep the current batch of each. */
+const COPY_FROM_LANES = 4;
+
+/** The parts of the dispatcher that the picker uses. */
+export interface PickerHost {
+  readonly schedule: JobQueue;
+  readonly readFailures: ReadFailures;
+  dispatch(): void;
+  recordOf(row: Row): RecordLookup;
+  read(offset: number, load: () => Promise<unknown>, failed: (againMs: number) => void): void;
+}
+
+interface PickedJob {
+  readonly offset: number;
+  readonly key: number;
+  readonly record: StoredRecord;
+}
+
+export class LanePicker {
+  readonly lanes: Lanes;
+  readonly readAhead: ReadAhead;
+  readonly #leader: Leader;
+  readonly #host: PickerHost;
+  #ranOutOfJobs = false;
+
+  constructor(leader: Leader, lanes: Lanes, host: PickerHost) {
+    this.#leader = leader;
+    this.lanes = lanes;
+    this.#host = host;
+    this.readAhead = new ReadAhead(leader, host.schedule.group, lanes, host.readFailures, host.dispatch);
+  }
+
+  /** True if a claim of the current dispatch found no job, but reading ahead may still find one. */
+  get isSearching(): boolean {
+    return this.#ranOutOfJobs && this.readAhead.isPending;
+  }
+
+  /** True if the group reads ahead without a claim. A group without fairness settings reads only on demand. */
+  get isEager(): boolean {
+    return usesFairness(this.lanes.fairness);
+  }
+
+  /** Call this at the start of each dispatch. */
+  prepare(): void {
+    this.#ranOutOfJobs = false;
+    this.lanes.resume(this.#leader.nowMs);
+    if (this.isEager) this.readAhead.advance();
+    this.readAhead.reportMemory();
+  }
+
+  /** Picks up to `share` jobs. The further jobs of a key in a FIFO receive do not count against the share. */
+  pick(
+    { worker, maxBytes, isReceive, below = Infinity }: Claimant,
+    maxRecords: number,
+    share: number,
+  ): Picked[] {
+    const { schedule } = this.#host;
+    const { group } = schedule;
+    const picked: PickedJob[] = [];
+    const unopened: PickedJob[] = [];
+    let rowsLeft = roomUnder(this.#leader.inFlightLimit(group));
+    let shareLeft = share;
+    let bytes = 0;
+    while (picked.length < maxRecords) {
+      const last = isReceive && group.settings.byKey ? picked.at(-1) : undefined;
+      const follower = last === undefined ? undefined : this.#follower(last, below, rowsLeft > 0);
+      const candidate = follower ?? (shareLeft > 0 ? this.#next(below, rowsLeft > 0) : undefined);
+      if (candidate === undefined) break;
+      const isUnopened = candidate instanceof Lane;
+      const record = isUnopened ? this.#firstRecordOf(candidate) : this.#host.recordOf(candidate);
+      if (isUnopened) rowsLeft--;
+      if (record === 'later') break;
+      if (record === 'never') continue;
+      bytes += claimedSizeOf(record);
+      if (bytes > maxBytes && picked.length > 0) break;
+      if (follower === undefined) shareLeft--;
+      const job = { offset: offsetOf(candidate), key: candidate.key, record };
+      picked.push(job);
+      if (isUnopened) {
+        schedule.pickUnopened(candidate);
+        unopened.push(job);
+      } else {
+        schedule.pick(candidate, worker.id);
+      }
+    }
+    if (unopened.length > 0) schedule.openPicked(unopened, worker.id);
+    return picked.map(({ offset, record }) => ({ row: group.get(offset)!, record }));
+  }
+
+  #next(below: number, mayOpen: boolean): Candidate | undefined {
+    const { schedule } = this.#host;
+    const repeated = schedule.isTurnOfRepeated ? schedule.nextRepeated(below) : undefined;
+    if (repeated !== undefined) return repeated;
+    if (!mayOpen) {
+      const row = schedule.nextReady;
+      return row !== undefined && row.offset < below ? row : schedule.nextRepeated(below);
+    }
+    do {
+      const candidate = this.lanes.next(below);
+      if (candidate !== undefined) return candidate;
+      if (this.lanes.readTo >= below) return schedule.nextRepeated(below);
+    } while (this.readAhead.advance());
+    this.#ranOutOfJobs = true;
+    return schedule.nextRepeated(below);
+  }
+
+  #follower({ offset, key }: PickedJob, below: number, mayOpen: boolean): Candidate | undefined {
+    const { schedule } = this.#host;
+    const row = schedule.group.get(offset);
+    const next = (row && schedule.nextOfKey(row)) ?? (mayOpen ? this.lanes.follower(key) : undefined);
+    return next !== undefined && offsetOf(next) < below ? next : undefined;
+  }
+
+  #firstRecordOf(lane: Lane): RecordLookup {
+    const { records, laneMemory } = this.#leader;
+    const { lanes } = this;
+    const offset = offsetOf(lane);
+    const copied = lane.copies === null ? null : laneMemory.copies.get(lane.copies, offset);
+    if (copied !== null) return copied;
+    lane.copies = null;
+    const chunk = records.peekChunk(offset, READ_SIZE);
+    if (chunk === null) {
+      const postpone = (againMs: number): void => lanes.postpone(lane.key, againMs);
+      this.#host.read(offset, () => records.loadChunk(offset, READ_SIZE), postpone);
+      return 'later';
+    }
+    this.#host.readFailures.succeeded(offset);
+    const record = chunk.at(offset);
+    if (record.fault !== '') {
+      this.#host.schedule.abandonUnopened(lane, record.fault);
+      return 'never';
+    }
+    if (lanes.waitingLanes >= COPY_FROM_LANES) {
+      lane.copies = laneMemory.copies.copy(chunk, lane.unopened!, COPIES_SIZE_MAX / lanes.waitingLanes);
+    }
+    return record;
+  }
+}
