@@ -63,11 +63,11 @@ export async function scan(
   countMax: number,
   visit: (record: ScannedRecord) => void,
 ): Promise<Chunk> {
-  const { startOffset } = read;
+  const { startOffset, isSparse = false } = read;
   const record = new ScannedRecord();
   let nextOffset = startOffset;
   let size = 0;
-  const isFull = (): boolean => size >= CHUNK_SIZE || nextOffset - startOffset >= countMax;
+  const isFull = (): boolean => !isSparse && (size >= CHUNK_SIZE || nextOffset - startOffset >= countMax);
   try {
     for (const run of read.batches) {
       for (let at = 0; at < run.length && !isFull(); at += batchSize(run, at)) {
@@ -75,6 +75,7 @@ export async function scan(
         const first = baseOffset(run, at);
         const end = first + batchCount(run, at);
         if (fault !== BatchFault.OK) throw new UnreadableError(end, faultName(fault));
+        if (isSparse) nextOffset = first;
         if (first > nextOffset) throw new UnreadableError(end, `offset ${first} comes in its place`);
         const isPlain = batchCompression(run, at) === Compression.NONE;
         const records = isPlain ? unpack(run, at) : await unpackInBackground(run, at);
@@ -86,7 +87,7 @@ export async function scan(
         for (; nextOffset < end && !isFull(); nextOffset++) {
           if (!record.next()) throw new UnreadableError(nextOffset + 1, MALFORMED);
           record.offset = nextOffset;
-          visit(record);
+          if (!isSparse || record.valueStart >= 0) visit(record);
           size += sizeOf(record);
         }
       }

@@ -23,17 +23,32 @@ const ROUTER = new Router([
 ]);
 
 let featureRouter: Router | null = null;
+let keyStream: Methods | null = null;
 
 /** Finds a core route. If it returns null, the caller should try `ofFeatures`. */
 export function ofLogs(path: string): Route | null {
   if (path === LEVEL_PATH) return { methods: LEVEL, names: {} };
-  if (path.startsWith(STREAM_PATH))
-    return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
-  return ROUTER.find(path);
+  return path.startsWith(STREAM_PATH) ? ofStream(path) : ROUTER.find(path);
+}
+
+/** Returns null for a stream under a key until its handlers are loaded. */
+function ofStream(path: string): Route | null {
+  const slash = path.indexOf('/', STREAM_PATH.length);
+  if (slash < 0) return { methods: STREAM, names: { log: path.slice(STREAM_PATH.length) } };
+  if (keyStream === null) return null;
+  return {
+    methods: keyStream,
+    names: { log: path.slice(STREAM_PATH.length, slash) },
+    rest: path.slice(slash),
+  };
 }
 
 /** Rejects with HttpError if there is no such path. */
 export async function ofFeatures(path: string): Promise<Route> {
+  if (path.startsWith(STREAM_PATH)) {
+    keyStream ??= (await import('./streams/keyed/routes.ts')).KEY_STREAM;
+    return ofStream(path)!;
+  }
   featureRouter ??= await loadFeatures();
   const route = featureRouter.find(path);
   if (route !== null) return route;

@@ -33,6 +33,12 @@ export interface StreamProperties {
   readonly expiresAtMs: number;
 }
 
+/** `text/plain` of `Text/Plain; charset=utf-8`: what two content types are compared by. */
+export function mediaTypeOf(contentType: string): string {
+  const end = contentType.indexOf(';');
+  return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
+}
+
 /** One request of a producer that names itself, and counts its own restarts. */
 export interface StreamProducer {
   readonly id: string;

@@ -4,6 +4,7 @@
 import { CronService } from '../features/cron/service.ts';
 import { GroupService } from '../features/groups/service.ts';
 import { KeyIndexService } from '../features/key-index/service.ts';
+import { KeyStreamService } from '../features/key-streams/service.ts';
 import type { Node } from '../node/node.ts';
 import { SenderWatch } from '../node/sender-watch.ts';
 import { ScheduleService } from '../features/schedules/service.ts';
@@ -14,6 +15,7 @@ export interface Features {
   readonly cron: CronService;
   readonly groups: GroupService;
   readonly keyIndex: KeyIndexService;
+  readonly keyStreams: KeyStreamService;
   readonly schedules: ScheduleService;
   readonly senders: SenderWatch;
 }
@@ -21,10 +23,14 @@ export interface Features {
 /** Must be called before the node's first tick. */
 export function attachFeatures(node: Node, service: NodeService): Features {
   service.addHandlers(SENDER_HANDLERS);
+  const senders = new SenderWatch(node);
+  const groups = new GroupService(service, node);
+  const keyIndex = new KeyIndexService(service, node);
   return {
-    senders: new SenderWatch(node),
-    groups: new GroupService(service, node),
-    keyIndex: new KeyIndexService(service, node),
+    senders,
+    groups,
+    keyIndex,
+    keyStreams: new KeyStreamService(service, keyIndex),
     schedules: new ScheduleService(service, node),
     cron: new CronService(service, node),
   };

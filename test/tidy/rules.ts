@@ -6,7 +6,7 @@ export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
   'features/bucket/stores/', 'http/', 'page/', 'start/',
   'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
-  'features/cron/', 'features/groups/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
+  'features/cron/', 'features/groups/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'text/', 'wire/',
 ];
@@ -25,6 +25,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
   'features/groups/': ['features/groups/', 'features/dead-letters/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/schedules/': ['features/schedules/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
+  'features/key-streams/': ['features/key-streams/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/'],
   'features/key-index/': ['features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
   'features/schedules/core/': ['features/schedules/core/', 'replica/modules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
   'features/cron/': ['features/cron/', 'serve/', 'node/', 'replica/', 'index/', 'wire/'],
@@ -38,7 +39,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'features/bucket/status.ts', 'features/pool/status.ts', 'features/push/status.ts', 'features/key-index/stats.ts', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'features/bucket/status.ts', 'features/pool/status.ts', 'features/push/status.ts', 'features/key-index/stats.ts', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/', 'text/units.ts', 'wire/statistics.ts'],
   'text/': ['text/'],
 };

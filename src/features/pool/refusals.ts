@@ -23,5 +23,7 @@ export const POOL_REFUSALS: Handlers = {
   [Op.DEFINE_GROUP]: refuse('groups'),
   [Op.SCHEDULE]: refuse('scheduled records'),
   [Op.SET_CRON]: refuse('crons'),
+  [Op.CHANGE_KEY_STREAM]: refuse('streams under a key'),
+  [Op.READ_KEY_STREAM]: refuse('streams under a key'),
   [Op.UPGRADE_CLUSTER]: refuseUpgrade,
 };

@@ -1,11 +1,10 @@
 // The two forms in which a stream's records are sent: as a response body, and as a server-sent event.
-import type { LogState } from '../../wire/session/logs.ts';
 import { NO_BODY } from '../body.ts';
 import type { Encoder } from '../encodings.ts';
 import { dataEvent, formatOf } from './stream-format.ts';
-import { formatOffset, formatUid } from './stream-offset.ts';
+import { formatOffset, formatUid, type StreamInfo } from './stream-offset.ts';
 
-export function bodyEncoder({ logUid, contentType }: LogState): Encoder {
+export function bodyEncoder({ logUid, contentType }: StreamInfo): Encoder {
   const { add, finish } = formatOf(contentType);
   return {
     id: `stream ${formatUid(logUid)} ${contentType}`,
@@ -15,7 +14,7 @@ export function bodyEncoder({ logUid, contentType }: LogState): Encoder {
   };
 }
 
-export function eventEncoder(state: LogState): Encoder {
+export function eventEncoder(state: StreamInfo): Encoder {
   const encoder = bodyEncoder(state);
   return {
     ...encoder,

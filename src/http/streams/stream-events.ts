@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProtocolError } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
-import type { LogState, ReadStart } from '../../wire/session/logs.ts';
+import type { ReadStart } from '../../wire/session/logs.ts';
 import { answer, beginAnswer } from '../answer.ts';
 import type { Call } from '../call.ts';
 import type { Chunk } from '../chunk.ts';
@@ -14,7 +14,7 @@ import type { Headers } from '../http-error.ts';
 import { eventEncoder } from './stream-encoders.ts';
 import { formatOf } from './stream-format.ts';
 import { formatOffset, nextCursor } from './stream-offset.ts';
-import { findStart, offsetAsked, readStream } from './stream-read.ts';
+import { offsetAsked, type OpenStream, type StreamOpener } from './stream-read.ts';
 
 /** The response ends after this time, and the client reconnects. */
 const EVENTS_MS = 60_000;
@@ -26,7 +26,7 @@ const PAUSE_MS = 250;
 /** The suffix of the id of the event that reports that the stream is closed. */
 const CLOSED_SUFFIX = ':closed';
 
-export async function sendEvents(call: Call): Promise<void> {
+export async function sendEvents(call: Call, open: StreamOpener): Promise<void> {
   const { request, response, query } = call;
   const asked = offsetAsked(query, true);
   const lastId = String(request.headers['last-event-id'] ?? '');
@@ -34,10 +34,10 @@ export async function sendEvents(call: Call): Promise<void> {
   try {
     call.willWait(HEARTBEAT_MS);
     const wanted = hasSeenEnd ? lastId.slice(0, -CLOSED_SUFFIX.length) : lastId || asked;
-    const { state, start } = await findStart(call, wanted);
+    const stream = await open(wanted);
     // 204 is the only response that stops an EventSource from reconnecting without being an error.
-    if (hasSeenEnd && state.closed) return answer(response, 204, { 'Stream-Closed': 'true' });
-    await follow(call, state, start);
+    if (hasSeenEnd && stream.state.closed) return answer(response, 204, { 'Stream-Closed': 'true' });
+    await follow(call, stream);
   } catch (error) {
     const refusal = error instanceof ProtocolError ? httpErrorOf(error, true) : error;
     if (!(refusal instanceof HttpError)) throw error;
@@ -55,10 +55,10 @@ export async function sendEvents(call: Call): Promise<void> {
  * Sends records, each chunk followed by the client's offset, until the stream is closed, EVENTS_MS has
  * passed, the client disconnects or the server shuts down.
  */
-async function follow(call: Call, state: LogState, first: ReadStart): Promise<void> {
+async function follow(call: Call, stream: OpenStream): Promise<void> {
   const { response, ports, logs } = call;
   const untilMs = ports.nowMs() + EVENTS_MS;
-  let start = first;
+  let { start } = stream;
   // The first read does not wait, so the client learns its offset immediately. It is also told when it has
   // caught up.
   let isAtEnd = false;
@@ -66,7 +66,7 @@ async function follow(call: Call, state: LogState, first: ReadStart): Promise<vo
   do {
     const waitMs = isAtEnd ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0;
     call.willWait(HEARTBEAT_MS);
-    const chunk: Chunk | null = await sendNext(call, state, start, waitMs, isUpToDate);
+    const chunk: Chunk | null = await sendNext(call, stream, start, waitMs, isUpToDate);
     if (chunk === null) {
       await sleep(PAUSE_MS * (1 + ports.random()));
       continue;
@@ -85,12 +85,13 @@ async function follow(call: Call, state: LogState, first: ReadStart): Promise<vo
  */
 async function sendNext(
   call: Call,
-  state: LogState,
+  stream: OpenStream,
   start: ReadStart,
   waitMs: number,
   wasUpToDate: boolean,
 ): Promise<Chunk | null> {
-  const encoded = await readStream(call, state, start, waitMs).then((read) => {
+  const { state } = stream;
+  const encoded = await stream.read(start, waitMs).then((read) => {
     call.identifyAgain();
     return call.encodeIfRoom(read, eventEncoder(state));
   });

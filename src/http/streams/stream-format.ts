@@ -3,8 +3,11 @@
 import { isUtf8 } from 'node:buffer';
 import { readJson } from '../../text/json.ts';
 import { Writer } from '../../wire/bytes.ts';
+import { mediaTypeOf } from '../../wire/stream.ts';
 import { itemsOf, jsonOf } from '../json-body.ts';
 import type { RecordSource } from '../new-batch.ts';
+
+export { mediaTypeOf };
 
 export interface Format {
   /** Content-Type of an answer. */
@@ -51,12 +54,6 @@ export function formatOf(contentType: string): Format {
   }
   const { split, add, finish } = WHOLE;
   return { type: contentType, base64: !media.startsWith('text/'), split, add, finish };
-}
-
-/** `text/plain` of `Text/Plain; charset=utf-8`: what two content types are compared by. */
-export function mediaTypeOf(contentType: string): string {
-  const end = contentType.indexOf(';');
-  return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
 }
 
 /** The elements of an array, or the one value, each as it was written: 9007199254740993 keeps its digits. */

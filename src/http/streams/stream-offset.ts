@@ -4,14 +4,18 @@
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
 import { U64_MAX } from '../../wire/limits.ts';
 import type { LogState } from '../../wire/session/logs.ts';
+import type { StreamProperties } from '../../wire/stream.ts';
 import { HttpError } from '../http-error.ts';
+
+/** What the handlers need to know about a stream. For a stream under a key, `logUid` is the stream's id. */
+export type StreamInfo = StreamProperties & Pick<LogState, 'logUid' | 'logStart' | 'nextOffset' | 'closed'>;
 
 /** Hex digits of the log_uid: 64 bits. */
 const UID_LENGTH = 16;
 /** 2^53 − 1 has 16 digits. */
 const OFFSET_LENGTH = 16;
 
-const TOKEN = /^([0-9a-f]{16})_([0-9]{16})$/;
+export const OFFSET_TOKEN = /^([0-9a-f]{16})_([0-9]{16})$/;
 /** What a person types. */
 const PLAIN = /^[0-9]{1,16}$/;
 
@@ -43,7 +47,7 @@ export function formatTag(logUid: Buffer, start: number, end: number, closed: bo
 }
 
 /** Tests whether a tag is of an answer that reached the stream's present end, wherever it began. */
-export function tagsOf({ logUid, nextOffset, closed }: LogState): (tag: string) => boolean {
+export function tagsOf({ logUid, nextOffset, closed }: StreamInfo): (tag: string) => boolean {
   return (tag) => tag.startsWith(prefixOf(logUid)) && tag.endsWith(`:${nextOffset}${closed ? ':closed' : ''}`);
 }
 
@@ -52,7 +56,7 @@ export function tagsOf({ logUid, nextOffset, closed }: LogState): (tag: string) 
  * 410 for an offset of another log.
  */
 export function parseOffset(text: string, logUid: Buffer): number {
-  const token = TOKEN.exec(text);
+  const token = OFFSET_TOKEN.exec(text);
   if (token === null && !PLAIN.test(text)) throw new HttpError(400, 'offset is not accepted; expected -1, now, or what Stream-Next-Offset said');
   const offset = Number(token === null ? text : token[2]);
   if (offset > U64_MAX) throw new HttpError(400, 'offset is too large');

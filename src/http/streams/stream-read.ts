@@ -5,7 +5,7 @@ import type { LogState, ReadResult, ReadStart } from '../../wire/session/logs.ts
 import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { HttpError } from '../http-error.ts';
-import { parseOffset } from './stream-offset.ts';
+import { parseOffset, type StreamInfo } from './stream-offset.ts';
 
 /** The `offset` of a request; '-1' is the beginning. */
 export function offsetAsked(query: URLSearchParams, isLive: boolean): string {
@@ -17,7 +17,26 @@ export function offsetAsked(query: URLSearchParams, isLive: boolean): string {
   return offsets[0] ?? '-1';
 }
 
-export async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: LogState; start: ReadStart }> {
+/** A stream of either kind that one request reads. */
+export interface OpenStream {
+  readonly state: StreamInfo;
+  /** The position that the request asked for. */
+  readonly start: ReadStart;
+  /** At the end of the stream, waits up to `waitMs` for a record. */
+  read(start: ReadStart, waitMs: number): Promise<ReadResult>;
+}
+
+/** Opens the request's stream at `wanted`, which is -1, now or an offset. */
+export type StreamOpener = (wanted: string) => Promise<OpenStream>;
+
+export function logOpener(call: Call): StreamOpener {
+  return async (wanted) => {
+    const { state, start } = await findStart(call, wanted);
+    return { state, start, read: (from, waitMs) => readStream(call, state, from, waitMs) };
+  };
+}
+
+async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: LogState; start: ReadStart }> {
   const state = await logs.state({ log });
   if (wanted === '-1') return { state, start: { from: From.EARLIEST } };
   if (wanted === 'now') return { state, start: { from: From.NEXT } };
@@ -32,7 +51,7 @@ export async function findStart({ logs, log }: Call, wanted: string): Promise<{ 
 }
 
 /** At the end it waits up to `waitMs` for a record. */
-export function readStream({ logs }: Call, state: LogState, start: ReadStart, waitMs: number): Promise<ReadResult> {
+function readStream({ logs }: Call, state: LogState, start: ReadStart, waitMs: number): Promise<ReadResult> {
   return logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs }).catch((error: unknown) => {
     throw rangeError(error, start.value ?? 0, 'offset=-1');
   });

@@ -14,16 +14,16 @@ import { bodyEncoder } from './stream-encoders.ts';
 import { sendEvents } from './stream-events.ts';
 import { formatOf } from './stream-format.ts';
 import { propertyHeaders } from './stream-headers.ts';
-import { formatOffset, formatTag, nextCursor, tagsOf } from './stream-offset.ts';
-import { findStart, offsetAsked, readStream } from './stream-read.ts';
+import { formatOffset, formatTag, nextCursor, type StreamInfo, tagsOf } from './stream-offset.ts';
+import { logOpener, offsetAsked, type StreamOpener } from './stream-read.ts';
 import { appendTo, makeStream } from './stream-write.ts';
 
 /** How long a long-poll waits for a record. */
 const LONG_POLL_MS = 15_000;
 
 export const STREAM: Methods = {
-  GET: (call) => (call.query.has('buffer') ? buffer(call) : get(call)),
-  HEAD: head,
+  GET: (call) => (call.query.has('buffer') ? buffer(call) : getStream(call, logOpener(call))),
+  HEAD: async (call) => answerHead(call, await call.logs.confirmedState({ log: call.log })),
   async PUT(call) {
     const { status, headers } = await makeStream(call, await call.body(), urlOf(call.request));
     answer(call.response, status, headers);
@@ -49,16 +49,17 @@ export const STREAM: Methods = {
   },
 };
 
-async function get(call: Call): Promise<void> {
+export async function getStream(call: Call, open: StreamOpener): Promise<void> {
   const { request, response, query, ports } = call;
   const live = query.get('live');
-  if (live === 'sse') return sendEvents(call);
+  if (live === 'sse') return sendEvents(call, open);
   if (live !== null && live !== 'long-poll')
     throw new HttpError(400, 'live is not accepted; expected long-poll or sse');
   const wanted = offsetAsked(query, live !== null);
   if (live !== null) call.willWait(LONG_POLL_MS);
-  const { state, start } = await findStart(call, wanted);
-  const read = await readStream(call, state, start, live === null ? 0 : LONG_POLL_MS);
+  const stream = await open(wanted);
+  const { state, start } = stream;
+  const read = await stream.read(start, live === null ? 0 : LONG_POLL_MS);
   if (live !== null) call.identifyAgain();
   const { chunk, bytes } = await call.encode(read, bodyEncoder(state));
   const headers: Headers = { 'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset) };
@@ -80,8 +81,7 @@ async function get(call: Call): Promise<void> {
   call.answerEncoded(headers, [bytes]);
 }
 
-async function head({ request, response, logs, log }: Call): Promise<void> {
-  const state = await logs.confirmedState({ log });
+export function answerHead({ request, response }: Call, state: StreamInfo): void {
   const { logUid, logStart, nextOffset, closed } = state;
   answer(response, isUnchanged(request.headers, tagsOf(state)) ? 304 : 200, {
     'Content-Type': formatOf(state.contentType).type,
@@ -110,7 +110,7 @@ async function targetOf(call: Call): Promise<LogRef> {
  * Rejects the conditions of /v1/logs/. Other unknown parameters are ignored here, but a condition must not
  * be.
  */
-function refuseForeignConditions({ query }: Call): void {
+export function refuseForeignConditions({ query }: Call): void {
   if (query.has('unchangedSince'))
     throw new HttpError(400, 'a stream has no conditions on keys: use /v1/logs/NAME/records');
   if (!query.has('logUid') && !query.has('expectedOffset')) return;
@@ -120,6 +120,6 @@ function refuseForeignConditions({ query }: Call): void {
   );
 }
 
-function urlOf({ socket, headers, url }: IncomingMessage): string {
+export function urlOf({ socket, headers, url }: IncomingMessage): string {
   return `${isTls(socket) ? 'https' : 'http'}://${headers.host}${url!.split('?', 1)[0]}`;
 }

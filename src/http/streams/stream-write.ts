@@ -8,7 +8,7 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import type { Append, Logs, LogState } from '../../wire/session/logs.ts';
-import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+import { mediaTypeOf, NO_NOTE, Outcome } from '../../wire/stream.ts';
 import type { AppendStreamResponse, StreamNote, StreamProperties } from '../../wire/stream.ts';
 import { checkConditions, isConditional, preconditionFailed } from '../conditions.ts';
 import { ensureLog, isBlank, keepsChanging, TRIES_MAX } from '../ensure-log.ts';
@@ -16,9 +16,9 @@ import { HttpError } from '../http-error.ts';
 import type { Headers } from '../http-error.ts';
 import { batchOf } from '../new-batch.ts';
 import { NO_BODY } from '../body.ts';
-import { formatOf, mediaTypeOf } from './stream-format.ts';
+import { formatOf } from './stream-format.ts';
 import { closesStream, contentTypeOf, noteOf, propertiesOf, propertyHeaders, traceOf } from './stream-headers.ts';
-import { formatOffset, parseOffset, tagsOf } from './stream-offset.ts';
+import { formatOffset, parseOffset, type StreamInfo, tagsOf } from './stream-offset.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import type { Appended } from '../logs/idempotency.ts';
 import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
@@ -42,9 +42,8 @@ export interface Written {
 export async function makeStream(write: Write, body: Buffer, location: string): Promise<Written> {
   const { logs, log } = write;
   const { headers } = write.request;
-  if (headers['stream-forked-from'] !== undefined) throw new HttpError(501, 'streams cannot be forked here');
-  const made = propertiesOf(headers);
-  const note = { ...NO_NOTE, made, closes: closesStream(headers) };
+  const note = creationNoteOf(headers);
+  const made = note.made!;
   // Before there is a log, so that a body that is refused leaves none.
   const batch = body.length === 0 ? NO_BODY : batchFor(write, made.contentType, body, note);
   for (let tries = 0; tries < TRIES_MAX; tries++) {
@@ -61,8 +60,14 @@ export async function makeStream(write: Write, body: Buffer, location: string): 
   throw keepsChanging();
 }
 
+/** Returns the note that a PUT stores. Throws HttpError. */
+export function creationNoteOf(headers: IncomingHttpHeaders): StreamNote {
+  if (headers['stream-forked-from'] !== undefined) throw new HttpError(501, 'streams cannot be forked here');
+  return { ...NO_NOTE, made: propertiesOf(headers), closes: closesStream(headers) };
+}
+
 /** The headers for a stream that is there already. Throws HttpError 409 unless it was made the same way. */
-function asWished(state: LogState, made: StreamProperties, closes: boolean): Headers {
+export function asWished(state: StreamInfo, made: StreamProperties, closes: boolean): Headers {
   if (state.contentType === '') {
     throw new HttpError(409, 'a log of this name has records and no content type: POST to it, or delete it first');
   }
@@ -96,7 +101,11 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
     append = appendFor(write, state, body, note);
     answer = await appendOnce(logs, state, append, idempotency);
   }
-  const hasRecords = append.batch.length > 0;
+  return writtenOf(answer, note, append.batch.length > 0, headers);
+}
+
+/** Returns the response to a POST. Throws HttpError if the append was refused. */
+export function writtenOf(answer: Appended, note: StreamNote, hasRecords: boolean, headers: IncomingHttpHeaders): Written {
   if (answer.outcome === Outcome.OFFSET_MISMATCH && headers['stream-expected-offset'] === undefined) {
     throw preconditionFailed('the stream has grown since the ETag in If-Match');
   }
@@ -126,15 +135,20 @@ function appendFor(write: Write, state: LogState, body: Buffer, note: StreamNote
     // A tag names the log's end, which must still be the end when the entry is written.
     if (expectedOffset === NONE && headers['if-match']?.includes('"')) expectedOffset = state.nextOffset;
   }
-  if (body.length === 0 && note.closes) return { batch: NO_BODY, note, expectedOffset };
-  if (body.length === 0) throw new HttpError(400, "an empty body appends nothing: curl takes one with -d 'text'");
-  checkType(state.contentType, headers);
-  const batch = batchFor(write, state.contentType, body, note);
-  if (batch.length === 0) throw new HttpError(400, 'an empty array appends nothing');
+  if (body.length > 0) checkType(state.contentType, headers);
+  const batch = body.length === 0 ? NO_BODY : batchFor(write, state.contentType, body, note);
+  requireRecords(body, batch, note);
   return { batch, note, expectedOffset };
 }
 
-function checkType(taken: string, headers: IncomingHttpHeaders): void {
+/** Throws HttpError 400 for a POST without records, unless it has no body and closes the stream. */
+export function requireRecords(body: Buffer, batch: Buffer, note: StreamNote): void {
+  if (body.length === 0 && note.closes) return;
+  if (body.length === 0) throw new HttpError(400, "an empty body appends nothing: curl takes one with -d 'text'");
+  if (batch.length === 0) throw new HttpError(400, 'an empty array appends nothing');
+}
+
+export function checkType(taken: string, headers: IncomingHttpHeaders): void {
   if (taken === '' || headers['content-type'] === taken) return;
   const sent = contentTypeOf(headers);
   if (sent === '') throw new HttpError(400, `the request needs the Content-Type of the stream, ${taken}`);
@@ -178,7 +192,7 @@ export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote
   }
 }
 
-function endOf({ logUid, nextOffset, closed }: AppendStreamResponse | LogState): Headers {
+function endOf({ logUid, nextOffset, closed }: AppendStreamResponse | StreamInfo): Headers {
   const headers: Headers = { 'Stream-Next-Offset': formatOffset(logUid, nextOffset) };
   if (closed) headers['Stream-Closed'] = 'true';
   return headers;

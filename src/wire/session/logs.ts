@@ -115,6 +115,11 @@ export interface ReadResult {
    * lacks.
    */
   readonly isConfirmed: boolean;
+  /**
+   * True for a stream under a key. Its batches are not adjacent in the log, each must be sent completely, and
+   * records without a value are not part of its data.
+   */
+  readonly isSparse?: boolean;
 }
 
 /** Omitted settings get their defaults. By default a group starts at the log's earliest record. */

@@ -1,0 +1,46 @@
+// The entry point of streams under a key: the handlers of their ops. The implementation (streams.ts) is loaded at
+// first use.
+import type { LogReplica } from '../../replica/replica.ts';
+import { handler } from '../../serve/request.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { sourcesOf } from '../../serve/sources.ts';
+import type { KeyIndexService } from '../key-index/service.ts';
+import { CHANGE_KEY_STREAM, READ_KEY_STREAM } from './operations.ts';
+import type { KeyStreams } from './streams.ts';
+
+export class KeyStreamService {
+  /** Null until the first use. */
+  streams: KeyStreams | null = null;
+  readonly #service: NodeService;
+  readonly #keyIndex: KeyIndexService;
+
+  constructor(service: NodeService, keyIndex: KeyIndexService) {
+    this.#service = service;
+    this.#keyIndex = keyIndex;
+    service.addHandlers({
+      ...handler(CHANGE_KEY_STREAM, async ({ client, op, id, fields }, replica, deadlineMs) => {
+        // A response reveals whether a key exists, and the keys of dead letters belong to their sources.
+        if (!sourcesOf(replica).every((log) => service.allow(client, op, id, log, 'consume')))
+          return undefined;
+        return await (this.streams ?? (await this.#load(replica))).change(replica, fields, deadlineMs);
+      }),
+      ...handler(READ_KEY_STREAM, async ({ client, id, fields }, replica) => {
+        (this.streams ?? (await this.#load(replica))).read(client, id, replica, fields);
+        return undefined;
+      }),
+    });
+  }
+
+  /** Keeps the log open while the code is loaded. */
+  async #load(replica: LogReplica): Promise<KeyStreams> {
+    replica.pin();
+    try {
+      const { KeyStreams } = await import('./streams.ts');
+      const indexes = await this.#keyIndex.load();
+      this.streams ??= new KeyStreams(this.#service, indexes);
+      return this.streams;
+    } finally {
+      replica.unpin();
+    }
+  }
+}
