@@ -12,7 +12,7 @@ const isProgram = require.main === module;
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export const {
   BatchBuilder, buildBatch, Client, connect, ErrorCode, exactJson, JobError, LocalCode, NONE, Producer,
-  RawProducer, SidelogError, Subscription,
+  RawProducer, SidelogError, signLink, Subscription,
 } = (isProgram ? {} : require('./client/client.ts')) as Library;
 
 export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar> {

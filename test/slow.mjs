@@ -113,6 +113,8 @@ export const LONG = [
   'test/apps/fastapi-jobs',
   'test/apps/http-push',
   'test/apps/shared-queue',
+  'test/http/links/browser',
+  'test/http/links/lifecycle',
   'test/http/sqs/rules-cluster',
   'test/releases/sqs',
   'conformance/selftest',

@@ -72,6 +72,8 @@ export { Producer } from './producer.ts';
 export { RawProducer } from './raw-producer.ts';
 export { serve } from './serve.ts';
 export type { EmbeddedSidecar, ServeOptions } from './serve.ts';
+export { signLink } from './sign-link.ts';
+export type { SignLinkOptions } from './sign-link.ts';
 export { Subscription } from './subscription.ts';
 export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
 export type {

@@ -6,6 +6,7 @@ import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
 import { ErrorCode, errorName } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { addBucket } from './bucket/metrics.ts';
+import { addLinks } from './links/metrics.ts';
 import { addPool } from './bucket/pool-metrics.ts';
 import { addVerdict, verdictOf } from './cluster-metrics.ts';
 import { addKeyIndexes } from './logs/key-index-status.ts';
@@ -53,6 +54,7 @@ export async function renderMetrics(facts: SidecarFacts): Promise<string> {
   addMemory(text, facts.node);
   addBucket(text, facts.bucket);
   addPool(text, facts.pool);
+  addLinks(text, facts.links);
   addPeers(text, facts);
   addMembers(text, facts);
   if (verdict !== null) addVerdict(text, verdict);

@@ -17,6 +17,7 @@ import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
 import { ErrorCode } from '../wire/errors.ts';
+import type { LinkStatistics } from './links/metrics.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { type CronView, type CronWork, localCrons } from './cron/status.ts';
 import { keyIndexNotes, type KeyIndexWork } from './logs/key-index-status.ts';
@@ -99,6 +100,8 @@ export interface SidecarFacts {
   readonly bucket: BucketStatus | null;
   /** Null without `--bucket-pool`. */
   readonly pool: PoolStatus | null;
+  /** Null without `--link-listen`. */
+  readonly links: LinkStatistics | null;
   readonly peers: Peers | null;
   readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
   readonly threadPool: number;

@@ -562,6 +562,7 @@ export class RunningSidecar implements Sidecar {
       spool: this.#streams.spool,
       bucket: this.bucket?.owner.status ?? null,
       pool: this.#parts.seat?.status() ?? null,
+      links: this.#parts.links?.statistics ?? null,
       address: config.address,
       uptimeSeconds: (monotonicMs() - this.#startedMs) / 1000,
       notReady: this.#notReady,

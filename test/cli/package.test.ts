@@ -12,7 +12,7 @@ test.after(endAll);
 
 const NAMES = [
   'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'LocalCode', 'NONE', 'Producer',
-  'RawProducer', 'serve', 'SidelogError', 'Subscription',
+  'RawProducer', 'serve', 'SidelogError', 'signLink', 'Subscription',
 ];
 
 /** A folder in which the packed package is installed, for an application of ES modules or of CommonJS. */
