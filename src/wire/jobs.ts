@@ -157,8 +157,7 @@ export function outcomeOfState(state: JobState): JobOutcome {
   return state === JobState.FINISHED ? JobOutcome.UNKNOWN : JobOutcome.NONE;
 }
 
-export type JobInfo = Values<typeof jobInfo>;
-export const jobInfo = struct({
+export const jobFields = {
   offset: u64,
   state: oneOf(...Object.values(JobState)),
   attempts: u16,
@@ -176,7 +175,10 @@ export const jobInfo = struct({
   reason: str,
   /** The error of the last attempt. */
   error: str,
-});
+};
+
+export type JobInfo = Values<typeof jobInfo>;
+export const jobInfo = struct(jobFields);
 
 /** Jobs are listed in offset order, except that dead jobs are listed in the order in which they died. */
 export const listJobsRequest = layout(

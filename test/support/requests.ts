@@ -6,6 +6,7 @@ import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-sett
 import * as groups from '../../src/wire/groups.ts';
 import { EMPTY_RESULT } from '../../src/wire/job-outcomes.ts';
 import { completeRequest, jobStatusRequest } from '../../src/wire/job-status.ts';
+import * as search from '../../src/wire/job-search/messages.ts';
 import * as jobs from '../../src/wire/jobs.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../src/wire/limits.ts';
 import {
@@ -46,6 +47,7 @@ const token = Buffer.alloc(groups.TOKEN_SIZE);
 const groupDefaults = { flags: 0, leaseMs: 0, maxAttempts: 0, delayMs: 0, maxDelayMs: 0, deadLog: '' };
 const once = { idempotencyKey: Buffer.from('k'), expectedOffset: NONE, fence: 0 };
 const job = { group, offset: 0, letterOffset: NONE };
+const filter = { group, states: search.ALL_STATES, key, error: 'e', cursor: Buffer.alloc(0) };
 const cronRecord = records('a').subarray(BATCH_HEADER_SIZE);
 const move = { origin: 'edge', expected: NONE, next: 1, check: Buffer.alloc(0) };
 export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
@@ -92,6 +94,9 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   PURGE_GROUP: ask('admin', jobs.purgeGroupRequest, { group }),
   INSPECT_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
   LIST_JOBS: ask('any', jobs.listJobsRequest, { group, state: jobs.JobState.WAITING, from: 0, limit: 0 }),
+  FIND_JOBS: ask('consume', search.findJobsRequest, { ...filter, order: 0, limit: 0 }),
+  SUMMARIZE_JOBS: ask('consume', search.summarizeJobsRequest, filter),
+  CHANGE_JOBS: ask('admin', search.changeJobsRequest, { group, action: 3, selection: token }),
   DESCRIBE_JOB: ask('any', jobs.describeJobRequest, job),
   JOB_STATUS: ask('any', jobStatusRequest, { ...job, waitMs: 0 }),
   COMPLETE: ask('consume', completeRequest, { group, completions: [{ token, ...EMPTY_RESULT }] }),

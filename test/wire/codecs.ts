@@ -5,6 +5,7 @@ import * as cron from '../../src/wire/cron.ts';
 import { goAway } from '../../src/wire/error-body.ts';
 import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
 import * as status from '../../src/wire/job-status.ts';
+import * as search from '../../src/wire/job-search/messages.ts';
 import * as jobs from '../../src/wire/jobs.ts';
 import * as groups from '../../src/wire/groups.ts';
 import * as keys from '../../src/wire/keys.ts';
@@ -82,6 +83,9 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.INSPECT_GROUPS]: groups.describeGroupsRequest,
   [Op.PURGE_GROUP]: jobs.purgeGroupRequest,
   [Op.LIST_JOBS]: jobs.listJobsRequest,
+  [Op.FIND_JOBS]: search.findJobsRequest,
+  [Op.SUMMARIZE_JOBS]: search.summarizeJobsRequest,
+  [Op.CHANGE_JOBS]: search.changeJobsRequest,
   [Op.DESCRIBE_JOB]: jobs.describeJobRequest,
   [Op.CHANGE_JOB]: jobs.changeJobRequest,
   [Op.JOB_STATUS]: status.jobStatusRequest,
@@ -143,6 +147,9 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.INSPECT_GROUPS]: jobs.inspectGroupsResponse,
   [Op.PURGE_GROUP]: jobs.purgeGroupResponse,
   [Op.LIST_JOBS]: jobs.listJobsResponse,
+  [Op.FIND_JOBS]: search.findJobsResponse,
+  [Op.SUMMARIZE_JOBS]: search.summarizeJobsResponse,
+  [Op.CHANGE_JOBS]: search.changeJobsResponse,
   [Op.DESCRIBE_JOB]: flattened(jobs.describeJobResponse, 'job'),
   [Op.CHANGE_JOB]: wire.emptyResponse,
   [Op.JOB_STATUS]: flattened(status.jobStatusResponse, 'job'),

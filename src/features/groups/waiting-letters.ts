@@ -137,11 +137,11 @@ export class WaitingLetters {
 
   /**
    * Runs `work` on the waiting dead letters. If `logUid` is set, rejects with WRONG_STATE unless the dead-letter
-   * log still has that uid. If it is null, does nothing when that log does not exist.
+   * log still has that uid. If it is null, does nothing when the group has no dead letters.
    */
   view(logUid: string | null, work: (letters: LetterView) => Promise<void>): Promise<void> {
     return this.#queue.run(async (untilMs) => {
-      const scan = await this.#beginScan(untilMs);
+      const scan = this.#mayHaveAny || logUid !== null ? await this.#beginScan(untilMs) : null;
       if (scan !== null || logUid !== null) await work(this.#viewOf(scan, logUid));
     });
   }

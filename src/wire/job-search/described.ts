@@ -67,7 +67,8 @@ export function foundJobsOf(page: wire.FindJobsResponse): FoundJobs {
   return { jobs: page.jobs.map(foundJobOf), ...searchPageOf(page) };
 }
 
-function foundJobOf({ job, flags, key, task, appendTime }: wire.FoundJobInfo): FoundJob {
+function foundJobOf(job: wire.FoundJobInfo): FoundJob {
+  const { flags, key, task, appendTime } = job;
   const isText = isUtf8(key);
   return {
     ...jobOf(job),

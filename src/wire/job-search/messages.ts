@@ -1,7 +1,7 @@
 // The wire format for finding jobs and for changing the jobs that were found (docs/protocol-job-search.md).
 import { optional } from '../group-settings.ts';
 import { ERROR_SIZE_MAX } from '../groups.ts';
-import { JOBS_LISTED_MAX, JobAction, JobState, jobInfo } from '../jobs.ts';
+import { JOBS_LISTED_MAX, JobAction, JobState, jobFields } from '../jobs.ts';
 import type { Field, Values } from '../layout.ts';
 import { answer, answerFlags, bytes, bytesUpTo, checked, layout, list, name, oneOf } from '../layout.ts';
 import { str, struct, u8, u16, u32, u64 } from '../layout.ts';
@@ -79,7 +79,7 @@ export const findJobsRequest = layout(
 
 export type FoundJobInfo = Values<typeof foundJobInfo>;
 export const foundJobInfo = struct({
-  job: jobInfo,
+  ...jobFields,
   flags: answerFlags(FOUND_HAS_KEY | FOUND_KEY_TRUNCATED),
   key: bytes,
   task: str,

@@ -1,10 +1,23 @@
 // The ops that find jobs and change the jobs that were found. Filters quote records, so they are not audited.
+import { ProtocolError } from '../errors.ts';
 import * as search from '../job-search/messages.ts';
+import { SELECTION } from '../job-search/tokens.ts';
 import { JobAction } from '../jobs.ts';
-import { actionName, logOperation, needs, raises } from '../operation.ts';
+import { type AuditFields, actionName, listForAudit, logOperation, needs, raises } from '../operation.ts';
 import { Op } from '../ops.ts';
 
 const NEEDS_JOBS = needs(3, 'a job search');
+
+function selectedJobs(selection: Buffer): AuditFields {
+  try {
+    const { offsets, letterOffsets } = SELECTION.decode(selection);
+    return { jobs: listForAudit(offsets) || undefined, letters: listForAudit(letterOffsets) || undefined };
+  } catch (error) {
+    // The handler refuses a malformed selection.
+    if (!(error instanceof ProtocolError)) throw error;
+    return {};
+  }
+}
 
 export const FIND_JOBS = logOperation({
   op: Op.FIND_JOBS,
@@ -34,5 +47,9 @@ export const CHANGE_JOBS = logOperation({
   version: raises(3, 'changing selected jobs'),
   // A repeated RUN could end the delay that follows the job's next attempt.
   retry: ({ action }) => (action === JobAction.RUN ? 'certain' : 'always'),
-  audit: ({ group, action }) => ({ group, action: actionName(JobAction, action) }),
+  audit: ({ group, action, selection }) => ({
+    group,
+    action: actionName(JobAction, action),
+    ...selectedJobs(selection),
+  }),
 });

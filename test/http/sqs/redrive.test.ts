@@ -81,6 +81,17 @@ test('a FIFO message is moved within its deduplication window, and keeps its gro
   assert.equal([Body, Attributes.MessageGroupId, Attributes.ApproximateReceiveCount], ['a', 'g', '1']);
 });
 
+test('selected messages leave the dead-letter queue once, even if two requests retry them', async () => {
+  const dead = await sqs.create();
+  const queue = await queueWithDead(dead, ['a', 'b', 'c']);
+  const found = await client.groups.findJobs(queue.name, 'sqs', { state: 'dead', order: 'newest', limit: 2 });
+  const retry = () => client.groups.retryJobs(queue.name, 'sqs', found);
+  await Promise.all([retry(), retry()]);
+  assert.is((await retry()).skipped, 2);
+  await queue.gets(['b', 'c']);
+  assert.equal(await dead.counts(), [1, 0, 0]);
+});
+
 test('a queue that nobody reads can cancel more messages than its limit, if they are its oldest', async () => {
   const dead = await sqs.create();
   await client.produce(dead.name, Array(OUT_OF_TURN_MAX + 2).fill({ value: 'm' }));

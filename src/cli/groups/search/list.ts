@@ -17,6 +17,7 @@ const SEARCH_UNAVAILABLE = new Set<unknown>([
   ErrorCode.FORBIDDEN,
   ErrorCode.UNSUPPORTED_FEATURE,
   ErrorCode.UNKNOWN_OP,
+  ErrorCode.UNSUPPORTED_COMPRESSION,
 ]);
 
 const CAUSE_COLUMNS: Columns<CauseCount> = {

@@ -9,7 +9,7 @@ const TRACE_LINE = /^(\s|Traceback \(most recent call last\))/;
 
 /** A status or exit code, a UUID, a hexadecimal id, or a number that is not part of a name such as S3. */
 const VARIABLE_PART =
-  /(\b(?:HTTP|status|code|exit|exited with|answered)[ :=]{1,2}\d{1,3}\b)|(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(?=[a-f]*\d)[\da-f]{6,}\b|\d[a-z\d]*)/gi;
+  /(\b(?:HTTP|status|code|exit|(?:exited|responded) with)[ :=]{1,2}\d{1,3}\b)|(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(?=[a-f]*\d)[\da-f]{6,}\b|\d[a-z\d]*)/gi;
 
 /** Returns '' for a job that has not failed. */
 export function causeOf({ error, reason }: Pick<JobInfo, 'error' | 'reason'>): string {

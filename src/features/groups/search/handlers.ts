@@ -19,7 +19,7 @@ import { JobFilter } from './filter.ts';
 import { ListPage, type Page, SummaryPage } from './pages.ts';
 import { Progress } from './progress.ts';
 import { PageScan, type ScanResult } from './scan.ts';
-import { CURSOR, type Cursor, NO_TOKEN, SELECTION, type Selection } from './tokens.ts';
+import { CURSOR, type Cursor, NO_TOKEN, SELECTION, type Selection } from '../../../wire/job-search/tokens.ts';
 
 type Search = GroupRequest<SearchRequest>;
 

@@ -29,7 +29,7 @@ export class ListPage implements Page {
     if (this.jobs.length === this.#limit) return false;
     const isTruncated = key !== null && key.length > wire.SHOWN_SIZE_MAX;
     const found = {
-      job,
+      ...job,
       flags: (key === null ? 0 : wire.FOUND_HAS_KEY) | (isTruncated ? wire.FOUND_KEY_TRUNCATED : 0),
       // The key is copied, because a view would keep its whole chunk in memory.
       key: Buffer.from(key?.subarray(0, wire.SHOWN_SIZE_MAX) ?? []),

@@ -13,7 +13,7 @@ import type { LedGroup } from '../log-groups.ts';
 import type { LetterView } from '../waiting-letters.ts';
 import { factsOf, type JobFilter } from './filter.ts';
 import type { Page } from './pages.ts';
-import { CURSOR, type Cursor, NO_TOKEN, SELECTION } from './tokens.ts';
+import { CURSOR, type Cursor, NO_TOKEN, SELECTION } from '../../../wire/job-search/tokens.ts';
 
 /** A page ends when it has examined this many jobs, read this many bytes, or taken this long. */
 export const SCANNED_MAX = 20_000;
