@@ -14,8 +14,11 @@ import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 const CASES = {
   latest: () => readCase('the latest record', '2.3', 1, (system) => system.readLatest(data.randomKey())),
   history: () =>
-    readCase('20 scattered records', '26, and 3 times the rate of JetStream', HISTORY_LENGTH, (system) =>
-      system.readHistory(data.randomHistoryKey()),
+    readCase(
+      '20 scattered records of a frequently read key',
+      '26, and 3 times the rate of JetStream',
+      HISTORY_LENGTH,
+      (system) => system.readHistory(data.randomHistoryKey()),
     ),
   memory: memoryCase,
   restart: restartCase,
