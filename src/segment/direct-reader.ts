@@ -32,6 +32,19 @@ export interface Stretch {
   readonly position: number;
 }
 
+/** Where the batch with the record `offset` is in its segment file. */
+export interface BatchPlace {
+  readonly offset: number;
+  readonly position: number;
+  readonly size: number;
+}
+
+/** Copying a gap of this size from the page cache costs less than another trip through the thread pool. */
+const JOINED_GAP_MAX = 32 * 1024;
+const JOINED_READ_SIZE = 256 * 1024;
+/** The idle buffers for joined reads. The node's limit on concurrent reads bounds their number. */
+const spareBuffers: Buffer[] = [];
+
 export class DirectReader {
   readonly #log: SegmentedLog;
   readonly #parts: LogParts;
@@ -86,6 +99,50 @@ export class DirectReader {
     if (batch !== undefined && contains(batch, offset)) return batch;
     // The log was trimmed or truncated during the read.
     throw new TrimmedError(index, log.firstIndex);
+  }
+
+  /** Returns the batch with the record `offset` if it is in memory, else null. The view is valid in this turn only. */
+  borrowBatchWith(offset: number): Buffer | null {
+    const index = this.#parts.tail.findOffset(offset);
+    return index === NONE ? null : this.#log.borrowCached(index, 1, index)!.buffers[0]!;
+  }
+
+  /** Whether one read from disk should cover both the batches of `group` and the later batch `next`. */
+  mayJoin(group: readonly BatchPlace[], next: BatchPlace): boolean {
+    const { list, tail } = this.#parts;
+    const first = group[0]!;
+    const last = group.at(-1)!;
+    const gap = next.position - last.position - last.size;
+    if (gap < 0 || gap > JOINED_GAP_MAX || next.position + next.size - first.position > JOINED_READ_SIZE)
+      return false;
+    if (first.offset < this.#log.firstOffset || tail.findOffset(next.offset) !== NONE) return false;
+    return list.withOffset(first.offset) === list.withOffset(next.offset);
+  }
+
+  /**
+   * Reads a group that `mayJoin` has formed with one read. A batch that could not be read or verified is null, and
+   * `batchWith` then finds it or reports the error.
+   */
+  async batchesAt(group: readonly BatchPlace[]): Promise<(Buffer | null)[]> {
+    const first = group[0]!;
+    const last = group.at(-1)!;
+    if (first.offset < this.#log.firstOffset) return group.map(() => null);
+    const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(JOINED_READ_SIZE);
+    try {
+      const target = buffer.subarray(0, last.position + last.size - first.position);
+      const bytes = await this.#read(this.#parts.list.withOffset(first.offset), target, first.position);
+      return group.map(({ offset, position, size }) => {
+        const batch = bytes.subarray(position - first.position, position - first.position + size);
+        const isValid = checkBatch(batch, 0, batch.length) === BatchFault.OK && contains(batch, offset);
+        return isValid ? Buffer.from(batch) : null;
+      });
+    } catch (error) {
+      // The unreadable sector may be in a gap.
+      if (error instanceof DiskError) return group.map(() => null);
+      throw error;
+    } finally {
+      spareBuffers.push(buffer);
+    }
   }
 
   /** Returns the header of entry `index` if a valid one is at `position`, else null. Rejects with DiskError. */

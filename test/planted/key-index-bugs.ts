@@ -30,8 +30,8 @@ export const keyIndexBugs: readonly Patch[] = [
   },
   {
     file: `${FOLDER}/records.ts`,
-    find: '!key.equals(found.key()!)',
-    replace: "(!key.equals(found.key()!) && !MUT('hash-taken-for-key'))",
+    find: '!hasKey(records, this.#at, key)',
+    replace: "(!hasKey(records, this.#at, key) && !MUT('hash-taken-for-key'))",
   },
   {
     file: `${FOLDER}/scanner.ts`,

@@ -33,6 +33,11 @@ async function checkMixedCluster(release) {
   });
 }
 
-testEachRelease(test, 'keys are followed without a busy loop through either build', checkMixedCluster, isLatest);
+testEachRelease(
+  test,
+  'keys are followed without a busy loop through either build',
+  checkMixedCluster,
+  isLatest,
+);
 
 test.run();

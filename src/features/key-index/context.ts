@@ -1,6 +1,7 @@
 // What the files of one log's index share. Types only.
 import type { ReplicaContext } from '../../replica/context.ts';
 import type { IndexMemory } from './budget.ts';
+import type { ChunkCache } from './cache.ts';
 import type { IndexFiles } from './files.ts';
 import type { KeyHash } from './hash.ts';
 import type { IndexLimits } from './limits.ts';
@@ -10,6 +11,7 @@ export interface IndexContext {
   readonly limits: IndexLimits;
   readonly budget: IndexMemory;
   readonly listener: RowListener;
+  readonly blockCache: ChunkCache;
   readonly files: IndexFiles;
   /** The directory of the index files (runs). It is created when the first file is written. */
   readonly folder: string;

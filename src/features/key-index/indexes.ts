@@ -10,6 +10,7 @@ import type { FetchKeyRequest, KeyIndexDescription } from '../../wire/keys.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
 import { ConditionalAppend, type ConditionalRequest } from './append.ts';
 import { IndexMemory } from './budget.ts';
+import { ChunkCache } from './cache.ts';
 import type { OpenFiles } from './files.ts';
 import { LocalFollow } from './follow/local.ts';
 import { type RemoteContext, RemoteFollow } from './follow/remote.ts';
@@ -27,6 +28,8 @@ const REMOTE_READS_AT_ONCE = 128;
 export class KeyIndexes implements SharedResources {
   readonly limits: IndexLimits;
   readonly budget: IndexMemory;
+  readonly blockCache: ChunkCache;
+  readonly recordCache: ChunkCache;
   readonly openFiles: OpenFiles = new Set();
   readonly flushGate = new SyncGate(2);
   readonly mergeGate = new SyncGate(1);
@@ -49,6 +52,10 @@ export class KeyIndexes implements SharedResources {
     this.limits = { ...INDEX_LIMITS, memoryBytes, ...limits };
     const budget = new IndexMemory(this.limits.memoryBytes);
     this.budget = budget;
+    this.blockCache = new ChunkCache(this.limits.blockCacheBytes, memoryBudget.check);
+    this.recordCache = new ChunkCache(this.limits.recordCacheBytes, memoryBudget.check);
+    memoryBudget.addCache('keys', this.blockCache);
+    memoryBudget.addCache('keys', this.recordCache);
     memoryBudget.addHolder('keys', {
       get bytes(): number {
         return budget.reservedBytes + budget.filterBytes;

@@ -8,6 +8,7 @@ import { messageOf } from '../../segment/damage.ts';
 import { DirectReader } from '../../segment/direct-reader.ts';
 import { Latch, type SyncGate } from '../../segment/gates.ts';
 import type { IndexMemory } from './budget.ts';
+import type { ChunkCache } from './cache.ts';
 import type { IndexContext } from './context.ts';
 import { IndexFiles, type OpenFiles } from './files.ts';
 import { KeyWatchers } from './follow/watchers.ts';
@@ -16,6 +17,7 @@ import { Job } from './job.ts';
 import type { IndexLimits } from './limits.ts';
 import { loadRuns, saltOf } from './load.ts';
 import { Parts } from './parts.ts';
+import { RecordCache } from './record-cache.ts';
 import type { Run } from './run.ts';
 import { BadRunError } from './run-format.ts';
 import { mergeRuns, writeTable } from './run-writer.ts';
@@ -29,6 +31,8 @@ const MERGE_WIDTH = 4;
 export interface SharedResources {
   readonly limits: IndexLimits;
   readonly budget: IndexMemory;
+  readonly blockCache: ChunkCache;
+  readonly recordCache: ChunkCache;
   readonly openFiles: OpenFiles;
   readonly flushGate: SyncGate;
   readonly mergeGate: SyncGate;
@@ -48,6 +52,7 @@ export class KeyIndex implements DerivedIndex {
   readonly reader: DirectReader;
   /** Released whenever the index has made progress, when it is closed, and once a second. */
   readonly changed = new Latch();
+  readonly records: RecordCache;
   readonly watchers: KeyWatchers;
   isClosed = false;
   readonly #shared: SharedResources;
@@ -68,12 +73,14 @@ export class KeyIndex implements DerivedIndex {
     const files = new IndexFiles(replica.context.disk, openFiles);
     this.replica = replica;
     this.#shared = shared;
+    this.records = new RecordCache(shared.recordCache, replica.log);
     this.watchers = new KeyWatchers(replica);
     this.#context = {
       node: replica.context,
       limits,
       budget,
       files,
+      blockCache: shared.blockCache,
       listener: this.watchers,
       folder: indexFolderOf(replica),
     };

@@ -8,6 +8,9 @@ export interface IndexLimits {
   readonly tableLogBytesMax: number;
   /** The memory that all tables, block directories and filters of a node share. */
   readonly memoryBytes: number;
+  /** The upper limits of the node's two caches. The memory budget may keep them smaller. */
+  readonly blockCacheBytes: number;
+  readonly recordCacheBytes: number;
 }
 
 export const KEY_INDEX_MEMORY_BYTES = 32 * 1024 * 1024;
@@ -17,6 +20,8 @@ export const INDEX_LIMITS: IndexLimits = {
   tableRowsMax: 65_536,
   tableLogBytesMax: 16 * 1024 * 1024,
   memoryBytes: KEY_INDEX_MEMORY_BYTES,
+  blockCacheBytes: 24 * 1024 * 1024,
+  recordCacheBytes: 4 * 1024 * 1024,
 };
 
 /** How long a request waits for an index that is being built before it fails with a retriable error. */

@@ -10,7 +10,7 @@ import { CONFIRM_MS } from '../../serve/fetch.ts';
 import { StartingRead } from '../../serve/starting-read.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, optionsOf, type ProtocolError } from '../../wire/errors.ts';
-import type { FetchKeyRequest, KeyedRecord } from '../../wire/keys.ts';
+import type { FetchKeyRequest } from '../../wire/keys.ts';
 import * as wire from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FetchRequest } from '../../wire/messages.ts';
@@ -18,20 +18,14 @@ import { From, Op } from '../../wire/ops.ts';
 import { indexNotReady, noKeyIndex, searchFailure } from './errors.ts';
 import type { KeyIndex } from './key-index.ts';
 import { INDEX_WAIT_MS } from './limits.ts';
-import { IndexNotReadyError, KeySearch, missingRecords } from './search.ts';
+import { isLast, type Page, PageSearch } from './page.ts';
+import { IndexNotReadyError, missingRecords } from './search.ts';
 
-/** A page ends early once this many bytes of batches were read for it. */
-const PAGE_READ_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A key search counts as this fraction of a read against its connection's limit on concurrent disk reads.
  * That allows eight searches at once.
  */
 const READ_SHARE = 0.25;
-
-export interface Page {
-  readonly records: KeyedRecord[];
-  readonly nextOffset: number;
-}
 
 export class KeyRead extends StartingRead implements Fetching {
   protected readonly op: Op = Op.FETCH_KEY;
@@ -134,56 +128,39 @@ export class KeyRead extends StartingRead implements Fetching {
   }
 
   #search(index: KeyIndex): void {
-    const search = new KeySearch(index, this.#request.key);
-    const reading = isLast(this.#request) ? this.#readLast(search) : this.#readPage(search);
-    let finish: () => void;
-    const work = reading.then(
-      (page) => {
-        finish = () => this.finish(page, index);
-      },
-      (error: unknown) => {
+    const page = new PageSearch(index, this.#request, this.searchStart, this.#end);
+    let reading: Promise<void> | null;
+    try {
+      reading = page.advance();
+    } catch (error) {
+      reading = Promise.reject(error);
+    }
+    if (reading === null) this.finish(page, index);
+    else this.#searchOnDisk(index, page, reading);
+  }
+
+  #searchOnDisk(index: KeyIndex, page: PageSearch, first: Promise<void>): void {
+    let finish = (): void => this.finish(page, index);
+    const complete = async (): Promise<void> => {
+      try {
+        for (let step: Promise<void> | null = first; step !== null; step = this.done ? null : page.advance())
+          await step;
+      } catch (error) {
         finish = () => this.#searchFailed(index, error);
-      },
-    );
+      }
+    };
     this.#setReading(true);
     const onDone = (): void => {
       this.#setReading(false);
       if (!this.done) finish();
     };
-    this.client.whileBusy(work, onDone, READ_SHARE);
+    this.client.whileBusy(complete(), onDone, READ_SHARE);
   }
 
   #setReading(isReading: boolean): void {
     this.reading = isReading;
     if (isReading) this.replica.pin();
     else this.replica.unpin();
-  }
-
-  async #readLast(search: KeySearch): Promise<Page> {
-    const match = await search.last(this.offset, this.#end);
-    return { records: match === null ? [] : [match.record], nextOffset: this.#end };
-  }
-
-  async #readPage(search: KeySearch): Promise<Page> {
-    const recordsMax = this.#request.maxRecords || wire.KEY_PAGE_RECORDS_DEFAULT;
-    const records: KeyedRecord[] = [];
-    let bytesLeft = pageBytesOf(this.#request);
-    for (let at = this.searchStart; at < this.#end && !this.done; ) {
-      const { rows, reached } = await search.stepForward(at, this.#end);
-      let aheadEnd = 0;
-      for (const [number, row] of rows.entries()) {
-        const isFull = records.length === recordsMax || search.bytesRead >= PAGE_READ_BYTES_MAX;
-        if (isFull && records.length > 0) return { records, nextOffset: row.offset };
-        if (number === aheadEnd) aheadEnd = await search.readAhead(rows, number, recordsMax - records.length);
-        const match = await search.verify(row);
-        if (match === null) continue;
-        bytesLeft -= wire.KEYED_RECORD_OVERHEAD_SIZE + match.record.record.length;
-        if (bytesLeft < 0 && records.length > 0) return { records, nextOffset: row.offset };
-        records.push(match.record);
-      }
-      at = reached;
-    }
-    return { records, nextOffset: this.#end };
   }
 
   #searchFailed(index: KeyIndex, error: unknown): void {
@@ -233,14 +210,6 @@ export class KeyRead extends StartingRead implements Fetching {
   }
 }
 
-function isLast({ flags }: FetchKeyRequest): boolean {
-  return (flags & wire.FETCH_KEY_LAST) !== 0;
-}
-
-function pageBytesOf({ maxBytes }: FetchKeyRequest): number {
-  return Math.min(maxBytes || Infinity, wire.KEY_PAGE_BYTES_MAX);
-}
-
 /**
  * Converts a read by key to a FETCH request. A read of the key's whole history starts at offset 0, so it
  * fails as out of range if the log was trimmed. With NEXT, StartingRead starts at the `offset` that the read has set.
@@ -248,7 +217,6 @@ function pageBytesOf({ maxBytes }: FetchKeyRequest): number {
 function asFetch(request: FetchKeyRequest): FetchRequest {
   const { log, logUid, after } = request;
   const from = request.from === NONE && isLast(request) ? From.EARLIEST : From.NEXT;
-  const limits = { minBytes: 0, maxBytes: 0, maxWaitMs: 0 };
   return {
     log,
     logUid,
@@ -257,6 +225,8 @@ function asFetch(request: FetchKeyRequest): FetchRequest {
     value: 0,
     positionName: '',
     flags: 0,
-    ...limits,
+    minBytes: 0,
+    maxBytes: 0,
+    maxWaitMs: 0,
   };
 }

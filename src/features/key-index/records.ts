@@ -1,7 +1,7 @@
 // Finds the keys in a batch. A malformed record has no key, and neither has any record of a batch that cannot be
 // decompressed.
 import { recordEnd, UnreadableError, unpackInBackground } from '../../replica/records/unpack.ts';
-import { appendTime, baseOffset, batchTerm } from '../../wire/batch.ts';
+import { appendTime, baseOffset, batchCount, batchTerm } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
 import { RecordReader } from '../../wire/record.ts';
 
@@ -12,6 +12,14 @@ export function keyedRecordAt(records: Buffer, start: number): RecordReader | nu
   return reader.reset(records, start, recordEnd(records, start)).next() && reader.keyStart >= 0
     ? reader
     : null;
+}
+
+export function hasKey(records: Buffer, start: number, key: Buffer): boolean {
+  const found = keyedRecordAt(records, start);
+  if (found === null || found.keyEnd - found.keyStart !== key.length) return false;
+  // For keys of the usual length, a loop is faster than a call of Buffer.compare.
+  for (let i = 0; i < key.length; i++) if (records[found.keyStart + i] !== key[i]) return false;
+  return true;
 }
 
 /** Returns the records of a verified batch. Rejects with ProtocolError if its compression is not supported. */
@@ -35,6 +43,11 @@ export class OpenBatch {
     this.#offset = baseOffset(batch, 0);
   }
 
+  contains(offset: number): boolean {
+    const first = baseOffset(this.batch, 0);
+    return offset >= first && offset < first + batchCount(this.batch, 0);
+  }
+
   /** Returns a copy of the record at `offset` if it has this key, else null. */
   recordWithKey(offset: number, key: Buffer): KeyedRecord | null {
     const records = this.#records;
@@ -45,8 +58,7 @@ export class OpenBatch {
     for (; this.#offset < offset && this.#at < records.length; this.#offset++) {
       this.#at = recordEnd(records, this.#at);
     }
-    const found = this.#at < records.length ? keyedRecordAt(records, this.#at) : null;
-    if (found === null || !key.equals(found.key()!)) return null;
+    if (this.#at >= records.length || !hasKey(records, this.#at, key)) return null;
     const record = Buffer.from(records.subarray(this.#at, recordEnd(records, this.#at)));
     return { offset, appendTime: appendTime(this.batch, 0), term: batchTerm(this.batch, 0), record };
   }

@@ -67,6 +67,11 @@ export function checkBlock({ words, bytes }: Rows, blockNumber: number, runId: n
   return isExpected && words[COUNT_WORD + 3] === crc32(bytes, 0, BLOCK_SIZE - 4) ? words[COUNT_WORD]! : 0;
 }
 
+/** The block must have passed `checkBlock`. */
+export function rowCountOf({ words }: Rows): number {
+  return words[COUNT_WORD]!;
+}
+
 export function encodeFooter(footer: Footer): Buffer {
   const w = new Writer(FOOTER_SIZE);
   FOOTER.write(w, { ...footer, magic: MAGIC });

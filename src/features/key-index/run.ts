@@ -2,12 +2,21 @@
 // allows, a Bloom filter. One step of a search reads at most two blocks.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { FilterOwner } from './budget.ts';
+import type { CacheEntries } from './cache.ts';
 import type { IndexContext } from './context.ts';
 import { mayContain } from './filter.ts';
 import type { KeyHash } from './hash.ts';
 import type { Candidates, Gap, Part } from './part.ts';
 import { type Candidate, Rows } from './rows.ts';
-import { BadRunError, BLOCK_SIZE, checkBlock, checksumOf, FOOTER_SIZE, type Footer } from './run-format.ts';
+import {
+  BadRunError,
+  BLOCK_SIZE,
+  checkBlock,
+  checksumOf,
+  FOOTER_SIZE,
+  type Footer,
+  rowCountOf,
+} from './run-format.ts';
 
 export interface Block {
   readonly rows: Rows;
@@ -22,6 +31,7 @@ export class Run implements Part, FilterOwner {
   readonly #context: IndexContext;
   /** Pairs of hash_high and offset. */
   readonly #directory: Float64Array;
+  readonly #cachedBlocks: CacheEntries = new Map();
   #filter: Buffer | null = null;
   /** True while the budget counts the filter, which includes the time in which it is being loaded. */
   #isFilterAdmitted = false;
@@ -84,23 +94,47 @@ export class Run implements Part, FilterOwner {
   }
 
   /** Rejects with BadRunError, or with DiskError if the host is short of resources. */
-  async searchForward(hash: KeyHash, from: number, end: number): Promise<Candidates> {
+  searchForward(hash: KeyHash, from: number, end: number): Candidates | Promise<Candidates> {
     this.#loadFilter();
     const first = Math.max(0, this.#lastBlockBefore(hash.high, from + 1));
     const last = this.#lastBlockBefore(hash.high, end);
     const count = Math.min(2, last - first + 1);
-    const rows = candidatesIn(await this.readBlocks(first, count), hash, from, end);
     // If more blocks remain, the next one starts with the same `hash.high`, so the search has covered all
     // offsets below that block's first row.
-    return { rows, reached: first + count > last ? end : this.#directory[(first + count) * 2 + 1]! };
+    const reached = first + count > last ? end : this.#directory[(first + count) * 2 + 1]!;
+    return this.#withBlocks(first, count, (blocks) => ({
+      rows: candidatesIn(blocks, hash, from, end),
+      reached,
+    }));
   }
 
-  async searchBackward(hash: KeyHash, from: number, end: number): Promise<Candidates> {
+  searchBackward(hash: KeyHash, from: number, end: number): Candidates | Promise<Candidates> {
     this.#loadFilter();
     const last = this.#lastBlockBefore(hash.high, end);
-    const rows = candidatesIn(await this.readBlocks(last, last < 0 ? 0 : 1), hash, from, end).reverse();
     const mayContinue = this.#directory[last * 2] === hash.high;
-    return { rows, reached: mayContinue ? Math.max(from, this.#directory[last * 2 + 1]!) : from };
+    const reached = mayContinue ? Math.max(from, this.#directory[last * 2 + 1]!) : from;
+    return this.#withBlocks(last, last < 0 ? 0 : 1, (blocks) => ({
+      rows: candidatesIn(blocks, hash, from, end).reverse(),
+      reached,
+    }));
+  }
+
+  /** Calls `use` immediately if the blocks are cached. The blocks are valid only during the call. */
+  #withBlocks<T>(first: number, count: number, use: (blocks: Block[]) => T): T | Promise<T> {
+    const { blockCache } = this.#context;
+    const cached: Block[] = [];
+    while (cached.length < count) {
+      const bytes = blockCache.get(this.#cachedBlocks, first + cached.length);
+      if (bytes === null) break;
+      const rows = new Rows(bytes);
+      cached.push({ rows, count: rowCountOf(rows) });
+    }
+    if (cached.length >= count) return use(cached);
+    return this.readBlocks(first, count).then((blocks) => {
+      for (const [i, { rows }] of blocks.entries())
+        blockCache.add(this.#cachedBlocks, first + i, BLOCK_SIZE)?.set(rows.bytes);
+      return use(blocks);
+    });
   }
 
   /** Reads and verifies blocks. `scratch` must be aligned to 8 bytes. */
@@ -162,10 +196,21 @@ export class Run implements Part, FilterOwner {
   }
 }
 
+/** Returns the first row whose hash_high is at least `high`, or `count`. */
+function firstRowFrom(rows: Rows, count: number, high: number): number {
+  let first = 0;
+  for (let end = count; first < end; ) {
+    const middle = (first + end) >>> 1;
+    if (rows.high(middle) < high) first = middle + 1;
+    else end = middle;
+  }
+  return first;
+}
+
 function candidatesIn(blocks: readonly Block[], hash: KeyHash, from: number, end: number): Candidate[] {
   const found: Candidate[] = [];
   for (const { rows, count } of blocks) {
-    for (let row = 0; row < count; row++) {
+    for (let row = firstRowFrom(rows, count, hash.high); row < count && rows.high(row) === hash.high; row++) {
       if (!rows.hasHash(row, hash)) continue;
       const offset = rows.offset(row);
       if (offset >= from && offset < end) found.push(rows.candidate(row));

@@ -4,20 +4,24 @@
 // Invariants: a hash only finds candidates, and the key in the verified batch decides. A range that cannot be
 // searched causes an error and never looks like the absence of the key.
 import { DamageError } from '../../segment/damage.ts';
-import { baseOffset, batchCount } from '../../wire/batch.ts';
+import { batchCompression } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
+import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
+import { Compression } from '../../wire/ops.ts';
 import type { KeyHash } from './hash.ts';
 import type { KeyIndex } from './key-index.ts';
 import type { Candidates, Part } from './part.ts';
 import type { Parts } from './parts.ts';
-import { OpenBatch, recordsOf } from './records.ts';
+import { hasKey, OpenBatch, recordsOf } from './records.ts';
 import type { Candidate } from './rows.ts';
 import { BadRunError } from './run-format.ts';
 
 /** The limits of one read-ahead. */
-const READ_AHEAD_BATCHES = 16;
+const READ_AHEAD_READS = 16;
 const READ_AHEAD_BYTES = 256 * 1024;
 const LARGE_BATCH_SIZE = 32 * 1024;
+
+export const NOT_IN_MEMORY: unique symbol = Symbol('not in memory');
 
 /** The index no longer covers the range, because it was closed or is being rebuilt. Wait, then search again. */
 export class IndexNotReadyError extends Error {
@@ -29,7 +33,7 @@ export interface Match {
   readonly batch: Buffer;
 }
 
-/** Methods reject with IndexNotReadyError, DamageError, TrimmedError, DiskError or ProtocolError. */
+/** Methods throw or reject with IndexNotReadyError, DamageError, TrimmedError, DiskError or ProtocolError. */
 export class KeySearch {
   /** The bytes of the batches that the search has read. */
   bytesRead = 0;
@@ -62,13 +66,32 @@ export class KeySearch {
   }
 
   /** Returns the next candidates in [from, end), oldest first. There may be none although the range has more. */
-  async stepForward(from: number, end: number): Promise<Candidates> {
+  stepForward(from: number, end: number): Candidates | Promise<Candidates> {
     const start = this.absentUntil(from, end);
     if (start === end) return { rows: [], reached: end };
     const part = this.#partWith(start);
     const gap = part.gaps.find(({ endOffset }) => endOffset > start);
     const stepEnd = Math.min(end, gap?.firstOffset ?? part.coverage.endOffset);
     return this.#orRetry(part.searchForward(this.hash, start, stepEnd), start);
+  }
+
+  /** Like `stepForward`, but newest first. */
+  stepBackward(from: number, end: number): Candidates | Promise<Candidates> {
+    const part = this.#partWith(end - 1);
+    const gap = part.gaps.findLast(({ endOffset }) => endOffset < end);
+    const start = Math.max(from, gap?.endOffset ?? part.coverage.firstOffset);
+    if (part.lacks(this.hash, start, end)) return { rows: [], reached: start };
+    return this.#orRetry(part.searchBackward(this.hash, start, end), end);
+  }
+
+  /** Like `verify`, but it uses only the log's tail and the record cache. */
+  recordInMemory({ offset, size }: Candidate): KeyedRecord | null | typeof NOT_IN_MEMORY {
+    const { reader, records } = this.#index;
+    const cached = records.get(offset);
+    if (cached !== null) return hasKey(cached.record, 0, this.#key) ? cached : null;
+    const batch = size > LARGE_BATCH_SIZE ? null : reader.borrowBatchWith(offset);
+    if (batch === null || batchCompression(batch, 0) !== Compression.NONE) return NOT_IN_MEMORY;
+    return new OpenBatch(batch, batch.subarray(BATCH_HEADER_SIZE)).recordWithKey(offset, this.#key);
   }
 
   /**
@@ -78,13 +101,26 @@ export class KeySearch {
   async readAhead(rows: readonly Candidate[], first: number, countMax: number): Promise<number> {
     const ahead = new Map<Candidate, Promise<Buffer>>();
     const end = Math.min(rows.length, first + countMax);
+    const groups: Candidate[][] = [];
     let next = first;
     for (let bytes = 0; next < end; next++) {
       const row = rows[next]!;
       if (row.position === rows[next - 1]?.position) continue;
-      if (ahead.size === READ_AHEAD_BATCHES || bytes >= READ_AHEAD_BYTES) break;
-      ahead.set(row, this.#readBatch(row));
+      const group = groups.at(-1);
+      const isNear = group !== undefined && this.#index.reader.mayJoin(group, row);
+      if (bytes >= READ_AHEAD_BYTES || (!isNear && groups.length === READ_AHEAD_READS)) break;
+      if (isNear) group.push(row);
+      else groups.push([row]);
       bytes += row.size;
+    }
+    for (const group of groups) {
+      const together = group.length === 1 ? null : this.#readTogether(group);
+      for (const [i, row] of group.entries()) {
+        ahead.set(
+          row,
+          together?.then((batches) => batches[i] ?? this.#readBatch(row)) ?? this.#readBatch(row),
+        );
+      }
     }
     this.#ahead = ahead;
     await Promise.allSettled(ahead.values());
@@ -95,8 +131,7 @@ export class KeySearch {
   async verify(candidate: Candidate): Promise<Match | null> {
     const { offset, size } = candidate;
     let open = this.#open;
-    const first = open === null ? 0 : baseOffset(open.batch, 0);
-    if (open === null || offset < first || offset >= first + batchCount(open.batch, 0)) {
+    if (open === null || !open.contains(offset)) {
       const batch = await (this.#ahead?.get(candidate) ?? this.#readBatch(candidate));
       open = new OpenBatch(batch, await recordsOf(batch));
       this.#open = open;
@@ -120,12 +155,7 @@ export class KeySearch {
   /** Returns the key's newest record in [from, end), or null. */
   async last(from: number, end: number): Promise<Match | null> {
     for (let at = end; at > from; ) {
-      const part = this.#partWith(at - 1);
-      const gap = part.gaps.findLast(({ endOffset }) => endOffset < at);
-      const start = Math.max(from, gap?.endOffset ?? part.coverage.firstOffset);
-      const { rows, reached } = part.lacks(this.hash, start, at)
-        ? { rows: [], reached: start }
-        : await this.#orRetry(part.searchBackward(this.hash, start, at), at);
+      const { rows, reached } = await this.stepBackward(from, at);
       const match = await this.#firstMatch(rows);
       if (match !== null) return match;
       at = reached;
@@ -156,6 +186,13 @@ export class KeySearch {
     }
   }
 
+  async #readTogether(group: readonly Candidate[]): Promise<(Buffer | null)[]> {
+    const { reader, replica } = this.#index;
+    const gate = replica.context.readGate;
+    await gate.enter();
+    return reader.batchesAt(group).finally(() => gate.leave());
+  }
+
   #parts(): Parts {
     const { parts } = this.#index;
     if (parts === null) throw new IndexNotReadyError();
@@ -174,14 +211,13 @@ export class KeySearch {
   }
 
   /** If the run was replaced or is damaged, the step makes no progress, and the next one uses another part. */
-  async #orRetry(step: Candidates | Promise<Candidates>, reached: number): Promise<Candidates> {
-    try {
-      return await step;
-    } catch (error) {
+  #orRetry(step: Candidates | Promise<Candidates>, reached: number): Candidates | Promise<Candidates> {
+    if (!(step instanceof Promise)) return step;
+    return step.catch((error: unknown) => {
       if (!(error instanceof BadRunError)) throw error;
       this.#index.rebuild(error);
       return { rows: [], reached };
-    }
+    });
   }
 }
 

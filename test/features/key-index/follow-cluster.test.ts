@@ -23,7 +23,9 @@ test('followers at a node without a replica wait there, and survive a trim and a
 
 test('a follower at each node gets every record once although the leader is killed', async () => {
   const { addresses } = cluster;
-  const clients = await Promise.all(addresses.map((_, i) => connect([...addresses.slice(i), ...addresses.slice(0, i)])));
+  const clients = await Promise.all(
+    addresses.map((_, i) => connect([...addresses.slice(i), ...addresses.slice(0, i)])),
+  );
   try {
     await clients[0]!.logs.create('chat', { keyIndex: true, replication: 3 });
     await cluster.voters('chat', 3);

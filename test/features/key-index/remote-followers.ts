@@ -29,6 +29,10 @@ export async function checkRemoteFollowers(client: Client, log: string, holder: 
   await Promise.race([values, until(() => followers.every(({ nextOffset }) => nextOffset === 30), 60_000)]);
   await holder.end('SIGKILL');
   await holder.start();
-  await client.produce(log, keys.map((key) => ({ key, value: key })), { idempotencyKey: 'all' });
+  await client.produce(
+    log,
+    keys.map((key) => ({ key, value: key })),
+    { idempotencyKey: 'all' },
+  );
   assert.equal(await values, keys);
 }

@@ -55,8 +55,8 @@ test('a page ends at its limits, and its nextOffset is where the next page begin
 });
 
 test('a page reads the batches of scattered records concurrently, and each of them once', async () => {
-  const node = await KeyedNode.start({ tableRowsMax: 100 });
-  await node.produce(cycling(100, 5));
+  const node = await KeyedNode.start({ tableRowsMax: 100, recordCacheBytes: 0 });
+  await node.produce(cycling(100, 5, 'v'.repeat(10_000)));
   const { reader } = node.index();
   const batchWith = reader.batchWith.bind(reader);
   let [total, open, openMax] = [0, 0, 0];

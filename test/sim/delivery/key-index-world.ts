@@ -46,6 +46,8 @@ export class KeyIndexWorld {
       hashBits: 8,
       tableRowsMax: stage.prng.pick([1, 4, 16, 200]),
       memoryBytes: stage.prng.pick([16_384, 1 << 20]),
+      blockCacheBytes: stage.prng.pick([0, 20_000, 1 << 20]),
+      recordCacheBytes: stage.prng.pick([0, 2_000, 1 << 20]),
     } as const;
     this.#site.onUp = (node) => {
       node.features!.keyIndex.limits = limits;
