@@ -107,6 +107,8 @@ export const MUTANTS: readonly Mutant[] = [
   among('key-index', 'hash-taken-for-key', 'a record with the same hash counts as a record of the key'),
   among('key-index', 'table-survives-truncation', 'the key table keeps the rows of truncated entries'),
   among('key-index', 'no-check-after-search', 'a conditional append does not check what was appended during its search'),
+  among('key-index', 'follower-skips-uncommitted-row', 'a waiting read by key ignores a record that was uncommitted when the wait began'),
+  among('key-index', 'follower-not-woken', 'a commit does not wake the reads that wait for its keys'),
   among('queues', 'move-deletes-first', 'a move task deletes a message before its copy is committed'),
   among('queues', 'retry-dead-deletes-first', 'retry-dead removes a message from the dead-letter queue before it appends the copy'),
   among('queues', 'move-deduplicates-by-body', 'the second move of a message is dropped as a duplicate of the first'),
