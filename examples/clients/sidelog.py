@@ -15,11 +15,13 @@ from __future__ import annotations
 
 import _thread
 import asyncio
+import base64
 import contextlib
 import copy
 import enum
 import functools
 import hashlib
+import hmac
 import inspect
 import ipaddress
 import json
@@ -44,6 +46,7 @@ import typing
 import uuid
 import weakref
 import zlib
+from collections import deque
 from concurrent.futures import Future, wait
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
@@ -94,6 +97,8 @@ class Feature(enum.IntFlag):
     BUDGET = 512
     APPEND_ID_CHECK = 1024
     ATTEMPTS = 2048
+    FOLLOW_KEY = 4096
+    FAIR = 8192
 
 
 @functools.lru_cache(maxsize=None)
@@ -523,6 +528,8 @@ class Request(Generic[T]):
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
     handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
+    delay: float = 0  # seconds to pause before the first attempt
+    server_features: int = 0  # the features of the connection that carried the last attempt
 
 
 Operation = Generator[Request[Any], Any, T]
@@ -2005,6 +2012,8 @@ class Session:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""
         closings, policy = self._closings, RetryPolicy(self.router, request, time.monotonic())
         cluster: bytes | None = None
+        if request.delay:
+            await asyncio.sleep(min(request.delay, request.deadline - time.monotonic()))
         while True:
             connection = None
             try:
@@ -2016,6 +2025,7 @@ class Session:
                         Code.WRONG_CLUSTER, "the server was replaced while the request was in flight"
                     )
                 cluster = connection.protocol.terms.cluster
+                request.server_features = connection.protocol.terms.features
                 limit = policy.response_timeout(time.monotonic())
                 return await connection.exchange(request, limit, cancel), connection
             except Error as error:
@@ -3002,7 +3012,7 @@ Labels = Mapping[str, Optional[str]]
 _FROM_OFFSET_admin, _FROM_TIME = 0, 3
 _NAMED_STARTS = {"earliest": 1, "latest": 2}
 _DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
-_TLV_RESULTS = 0x10
+_TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
 
 
 class GroupChanges(TypedDict, total=False):
@@ -3014,6 +3024,8 @@ class GroupChanges(TypedDict, total=False):
     max_delay: Duration
     dead_log: str
     max_held: int  # the concurrency limit across all workers; 0 means no limit
+    max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
+    fair: bool  # keys share the workers: the key with the fewest running jobs goes next
     rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
     rate_per: Duration
     job_timeout: Duration  # the time limit of one attempt; 0 means no limit
@@ -3110,7 +3122,12 @@ def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int 
 
 
 def _features_for(changes: GroupChanges) -> Feature:
-    return Feature.JOBS | (Feature.NONE if changes.get("results") is None else Feature.OUTCOMES)
+    needs = Feature.JOBS
+    if changes.get("results") is not None:
+        needs |= Feature.OUTCOMES
+    if changes.get("fair") is not None or changes.get("max_held_per_key") is not None:
+        needs |= Feature.FAIR
+    return needs
 
 
 def _is_by_key(names: bytes) -> Operation[bool]:
@@ -3153,7 +3170,7 @@ def _encode_changes(settings: GroupChanges) -> bytes:
     def number(name: str, value: int | None, layout: str, highest: int) -> bytes:
         return b"\0" if value is None else pack(f">B{layout}", 1, ranged(name, value, 0, highest))
 
-    dead_log, results = settings.get("dead_log"), settings.get("results")
+    dead_log = settings.get("dead_log")
     fields = [
         duration("lease", settings.get("lease"), 0.5),
         number("max_attempts", settings.get("max_attempts"), "H", 10_000),
@@ -3169,9 +3186,18 @@ def _encode_changes(settings: GroupChanges) -> bytes:
         number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
         _encode_labels(settings.get("labels")),
     ]
-    if results is None:
-        return b"".join(fields) + NO_EXT
-    return b"".join(fields) + critical(_TLV_RESULTS, pack(">I", milliseconds("results", results, 30)))
+    return b"".join(fields) + _encode_tlv_settings(settings)
+
+
+def _encode_tlv_settings(settings: GroupChanges) -> bytes:
+    values = {}
+    if (results := settings.get("results")) is not None:
+        values[_TLV_RESULTS] = pack(">I", milliseconds("results", results, 30))
+    if (fair := settings.get("fair")) is not None:
+        values[_TLV_FAIR] = pack(">B", ranged("fair", fair, 0, 1))
+    if (limit := settings.get("max_held_per_key")) is not None:
+        values[_TLV_MAX_HELD_PER_KEY] = pack(">I", ranged("max_held_per_key", limit, 0, 10_000))
+    return merge_ext(*(critical(kind, value) for kind, value in values.items()))
 
 
 # ---- _core/cron.py
@@ -3273,8 +3299,20 @@ def _parse_cron(fields: Fields) -> Cron:
 
 # ---- _core/group_info.py
 
-_TLV_RESULT_RETENTIONS = 0x10
+_TLV_RESULT_RETENTIONS, _TLV_FAIRNESS, _TLV_LANES = 0x10, 0x11, 0x12
+_LANE_HAS_KEY, _LANE_KEY_TRUNCATED = 1, 2
+_READ_AHEAD_PAUSES = {0: None, 1: "lanes", 2: "jobs", 3: "memory"}
 _DURATIONS = ("lease", "delay", "max_delay", "rate_per", "job_timeout", "results", "oldest_age")
+
+
+@dataclass(frozen=True)
+class Lane:
+    """The unfinished jobs of one key."""
+
+    key: bytes | None  # None for the jobs without a key
+    waiting: int  # jobs that wait for a worker, among those that the leader has read
+    running: int
+    key_truncated: bool = False  # the key is longer than 256 bytes, and `key` is only its beginning
 
 
 @dataclass(frozen=True)
@@ -3290,6 +3328,8 @@ class GroupInfo:
     dead_log: str
     paused: bool
     max_held: int
+    max_held_per_key: int
+    fair: bool
     rate_limit: int
     rate_per: timedelta
     job_timeout: timedelta
@@ -3306,6 +3346,9 @@ class GroupInfo:
     oldest_age: timedelta  # of the oldest job in the backlog
     worker_count: int
     blocked: str | None  # why the group cannot deliver more jobs
+    lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
+    lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
+    read_ahead_paused: str | None  # "lanes", "jobs" or "memory" while that limit keeps jobs in log order
 
     # These are totals since the group was created.
     attempts: int
@@ -3332,11 +3375,26 @@ def list_groups(log: str, only: str = "") -> Operation[list[GroupInfo]]:
 def _parse_groups(fields: Fields) -> list[GroupInfo]:
     _log_uid, count = fields.numbers("16sH")
     groups = [_parse_group(fields) for _ in range(count)]
-    retentions = Fields(fields.end().get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    ext = fields.end()
+    retentions = Fields(ext.get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    fairness = Fields(ext.get(_TLV_FAIRNESS, b"")[2:])
     for group in groups:
         group["results"] = retentions.number("I") if retentions.left else 0
+        fair, limit, lane_count, pause = fairness.numbers("?IIB") if fairness.left else (False, 0, 0, 0)
+        group.update(fair=fair, max_held_per_key=limit, lane_count=lane_count)
+        group["read_ahead_paused"] = _READ_AHEAD_PAUSES.get(pause, "other")
+        group["lanes"] = _parse_lanes(Fields(ext[_TLV_LANES])) if _TLV_LANES in ext else []
         group.update({name: timedelta(milliseconds=group[name]) for name in _DURATIONS})
     return [GroupInfo(**group) for group in groups]
+
+
+def _parse_lanes(fields: Fields) -> list[Lane]:
+    lanes = []
+    for _ in range(fields.number("H")):
+        flags, key, (waiting, running) = fields.number("B"), fields.sized("I"), fields.numbers("QI")
+        is_truncated = bool(flags & _LANE_KEY_TRUNCATED)
+        lanes.append(Lane(key if flags & _LANE_HAS_KEY else None, waiting, running, is_truncated))
+    return lanes
 
 
 def _parse_group(fields: Fields) -> dict[str, Any]:
@@ -4075,10 +4133,15 @@ class PositionState:
 def identify_log(log: str) -> Operation[bytes]:
     """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
     try:
-        return (yield from send(_fetch(log, _FROM_END, 0, NO_EXT, 0)))[1]
+        return (yield from send(end_request(log, NO_EXT)))[1]
     except Error as error:
         error.outcome_unknown = False  # callers ask about their writes, and none was sent
         raise
+
+
+def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
+    """An empty read at the log's end. The response begins with that offset and the log's pin."""
+    return _fetch(log, _FROM_END, 0, pin, 0)
 
 
 def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Request[tuple[int, bytes, bytes]]:
@@ -4119,7 +4182,7 @@ class BatchReceipt:
     duplicate: bool = False  # an earlier call with this `append_id` stored the records
 
 
-class _Page(NamedTuple):
+class KeyPage(NamedTuple):
     records: list[Record]
     next_offset: int
     committed_end: int
@@ -4135,7 +4198,7 @@ class KeyedLogs:
     def fetch_key(
         self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
-        head = text(log) + long_bytes(_encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
+        head = text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = count_limit(limit)
@@ -4144,7 +4207,7 @@ class KeyedLogs:
             pin = self._pins.get(log, NO_EXT)
             payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
             try:
-                page = yield from send_pinned(Request(FETCH_KEY, payload, _parse_page_keys, Feature.KEYS))
+                page = yield from send_pinned(Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS))
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
                 if start != "earliest" or records or kept is None or kept.start <= offset:
@@ -4183,7 +4246,7 @@ class KeyedLogs:
         return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE_keys))
 
 
-def _encode_key(key: Text) -> bytes:
+def encode_key(key: Text) -> bytes:
     data = to_bytes("key", key)
     ranged("the length of a key", len(data), 0, 65535)
     return data
@@ -4195,20 +4258,86 @@ def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]
     count = ranged("the number of keys in unchanged_since", len(unchanged_since), 1, _CONDITIONS_MAX)
     keys, conditions = [], pack(">H", count)
     for key, since in unchanged_since.items():
-        keys.append(_encode_key(key))
+        keys.append(encode_key(key))
         conditions += long_bytes(keys[-1]) + pack(
             ">Q", ranged(f"unchanged_since[{key!r}]", since, 0, U64_MAX)
         )
     return keys, conditions
 
 
-def _parse_page_keys(fields: Fields) -> _Page:
+def parse_key_page(fields: Fields) -> KeyPage:
     next_offset, _log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return _Page(records, next_offset, committed_end, log_pin(fields.end()))
+    return KeyPage(records, next_offset, committed_end, log_pin(fields.end()))
+
+
+# ---- _core/follow.py
+
+FollowStart = Union[int, Literal["earliest", "latest"], None]
+_TLV_MAX_WAIT = 3
+_KEY_WAIT_MS = 10_000
+_KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
+
+
+class KeyFollowerState:
+    """The progress of one `follow_key` call. It changes only after a response, so a wait can be canceled."""
+
+    def __init__(self, known: KnownLogs, log: str, key: Text, start: FollowStart):
+        self._known, self._log, self._start = known, log, start
+        self._head = text(log) + long_bytes(encode_key(key)) + b"\0"
+        self._pin = known.key_pins.get(log, NO_EXT)
+        self._buffer: deque[Record] = deque()
+        self._offset: int | None = None
+        if isinstance(start, int):
+            self._offset = ranged("start", start, 0, U64_MAX)
+            if start > 0 and self._pin == NO_EXT:  # the offset comes from an earlier call
+                self._pin = known.pin_for(log, start)
+        elif start not in (None, "earliest", "latest"):
+            raise ValueError(f'start must be an offset, "earliest" or "latest", not {start!r}')
+
+    @property
+    def next_offset(self) -> int | None:
+        """The `start` that continues after the records yielded so far. None until it is known."""
+        return self._buffer[0].offset if self._buffer else self._offset
+
+    def _fill(self) -> Operation[None]:
+        """Waits until the buffer has a record."""
+        if self._offset is None and self._start == "latest":
+            end, pin, _ = yield from send_pinned(end_request(self._log, self._pin))
+            self._advance(end, pin)
+        first, delay = 0 if self._start == "earliest" else NONE, 0.0
+        while not self._buffer:
+            request = self._request(first if self._offset is None else self._offset, delay)
+            try:
+                page = yield from send_pinned(request)
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                # Only the first read of "earliest" may skip trimmed records. A later gap is an error.
+                if self._offset is not None or kept is None or kept.start <= first:
+                    raise
+                first = kept.start
+                continue
+            self._buffer.extend(page.records)
+            self._advance(page.next_offset, page.pin)
+            can_wait = request.server_features & int(Feature.FOLLOW_KEY)
+            delay = 0 if can_wait or page.next_offset < page.committed_end else _KEY_POLL_INTERVAL
+
+    def _advance(self, offset: int, pin: bytes) -> None:
+        self._offset = offset
+        if self._pin == NO_EXT:
+            self._pin = pin
+            self._known.note(self._log, pin)
+            self._known.key_pins.setdefault(self._log, pin)
+
+    def _request(self, offset: int, delay: float) -> Request[KeyPage]:
+        # A long wait needs the log's identity and an offset, or a retry could miss a replacement or a trim.
+        wait_ms = 1 if self._pin == NO_EXT or self._offset is None else _KEY_WAIT_MS
+        ext = merge_ext(self._pin, sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms)))
+        payload, wait = self._head + pack(">QHI", offset, 0, 0) + ext, wait_ms / 1000
+        return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait, math.inf, delay=delay)
 
 
 # ---- _ignored.py
@@ -4553,6 +4682,12 @@ class AsyncClient:
         self._ignored.check_key_read(last, limit)
         return await self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
+    def follow_key(
+        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
+    ) -> AsyncKeyFollower:
+        """Yields the records of one key to `async for`, and waits for new ones. See `Client.follow_key`."""
+        return AsyncKeyFollower(self, log, key, start, timeout)
+
     async def append_if(
         self,
         log: str,
@@ -4637,6 +4772,24 @@ class AsyncClient:
                     request = operation.send(response)
         except StopIteration as finished:
             return cast(T, finished.value)
+
+
+class AsyncKeyFollower(KeyFollowerState):
+    """The asyncio counterpart of `KeyFollower`, for one task. A canceled wait loses no record."""
+
+    def __init__(
+        self, client: AsyncClient, log: str, key: Text, start: FollowStart, timeout: Duration | None
+    ):
+        super().__init__(client._known, log, key, start)
+        self._client, self._timeout = client, timeout
+
+    def __aiter__(self) -> AsyncKeyFollower:
+        return self
+
+    async def __anext__(self) -> Record:
+        if not self._buffer:
+            await self._client._run(self._fill(), self._timeout)
+        return self._buffer.popleft()
 
 
 class AsyncProducer(ProducerState):
@@ -4797,6 +4950,22 @@ class Position(PositionState, _Locked):
     def stored(self, *, timeout: Duration | None = None) -> int | None:
         """Returns the offset that the server has now."""
         return self.client._run(self._load(), timeout)
+
+
+class KeyFollower(KeyFollowerState):
+    """An endless iterator over the records of one key, for one thread. `Client.follow_key` creates it."""
+
+    def __init__(self, client: Client, log: str, key: Text, start: FollowStart, timeout: Duration | None):
+        super().__init__(client._known, log, key, start)
+        self._client, self._timeout = client, timeout
+
+    def __iter__(self) -> KeyFollower:
+        return self
+
+    def __next__(self) -> Record:
+        if not self._buffer:
+            self._client._run(self._fill(), self._timeout)
+        return self._buffer.popleft()
 
 
 def consume(
@@ -5307,6 +5476,17 @@ class Client:
         self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
+    def follow_key(
+        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
+    ) -> KeyFollower:
+        """Yields the records of one key, and then waits for new ones, across restarts and failovers.
+
+        `start` is as in `fetch_key`, or "latest" for the records that arrive after the iteration has begun.
+        If no record arrives for `timeout`, the iterator raises TIMED_OUT, and can then be used again.
+        It raises OFFSET_OUT_OF_RANGE if retention may have removed a record before it was read.
+        """
+        return KeyFollower(self, log, key, start, timeout)
+
     def append_if(
         self,
         log: str,
@@ -5458,6 +5638,61 @@ def connect(
     return client
 
 
+# ---- _links.py
+
+_LINK_KEY_SIZE_MAX = 2048
+_LINK_EXPIRES_MAX = 9_999_999_999
+
+
+def sign_link(
+    log: str,
+    key: Text,
+    *,
+    secret: str,
+    valid_for: Duration | None = None,
+    expires_at: datetime | None = None,
+    stream: bool = False,
+) -> str:
+    """Returns a path with which anyone can read one key on the server's `--link-listen` port.
+
+    `secret` is a secret from the server's `--link-secret-file`, without the log names that follow it there.
+    The link expires after `valid_for` (an hour by default) or at `expires_at`, rounded up to a whole second.
+    With `stream`, it reads the stream `/v1/stream/LOG/KEY` instead of plain records.
+    """
+    if not isinstance(secret, str) or not re.fullmatch(r"[!#-&(-~]{32,}", secret):
+        raise ValueError(
+            "secret must be a str of at least 32 ASCII characters without spaces or quotes: "
+            "the first word of a line in the secret file"
+        )
+    if not isinstance(log, str) or not re.fullmatch(r"[\w-][\w.-]{0,199}", log, re.ASCII):
+        raise ValueError(f"log must be 1 to 200 of A-Z a-z 0-9 . _ - without a leading dot, not {log!r}")
+    key_bytes = to_bytes("key", key)
+    if not 0 < len(key_bytes) <= _LINK_KEY_SIZE_MAX:
+        raise ValueError(f"the key of a link must have 1 to {_LINK_KEY_SIZE_MAX} bytes, not {len(key_bytes)}")
+    mode = "stream" if stream else "records"
+    path = f"/v1/link/{mode}/{log}/{_base64url(key_bytes)}/{_link_expiry(valid_for, expires_at)}"
+    return f"{path}/{_base64url(hmac.digest(secret.encode(), path.encode(), 'sha256'))}"
+
+
+def _link_expiry(valid_for: Duration | None, expires_at: datetime | None) -> int:
+    if expires_at is None:
+        valid_ms = milliseconds("valid_for", 3600 if valid_for is None else valid_for, 36500)
+        if valid_ms == 0:
+            raise ValueError("valid_for must be longer than 0")
+        return math.ceil(time.time() + valid_ms / 1000)
+    if valid_for is not None:
+        raise ValueError("valid_for cannot be combined with expires_at")
+    if not isinstance(expires_at, datetime) or expires_at.utcoffset() is None:
+        raise ValueError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")
+    if not 0 <= expires_at.timestamp() <= _LINK_EXPIRES_MAX:
+        raise ValueError("a link must expire between the years 1970 and 2286")
+    return math.ceil(expires_at.timestamp())
+
+
+def _base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
 # ---- _command.py
 
 def print_lines(records: Iterable[Record]) -> int | None:
@@ -5510,6 +5745,7 @@ POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 
 __all__ = [
     "AsyncClient",
+    "AsyncKeyFollower",
     "AsyncPosition",
     "AsyncProducer",
     "AsyncWorker",
@@ -5526,7 +5762,9 @@ __all__ = [
     "Job",
     "JobStatus",
     "KeyChanged",
+    "KeyFollower",
     "KeyHistory",
+    "Lane",
     "LogInfo",
     "LogSettings",
     "NoResult",
@@ -5543,6 +5781,7 @@ __all__ = [
     "Worker",
     "connect",
     "load_tls",
+    "sign_link",
 ]
 
 # Tracebacks, dead letters and pickles name these classes by their public path.

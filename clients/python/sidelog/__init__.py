@@ -9,14 +9,14 @@ For example:
 `AsyncClient` offers the same operations for asyncio.
 """
 
-from ._async_client import AsyncClient, AsyncPosition, AsyncProducer
+from ._async_client import AsyncClient, AsyncKeyFollower, AsyncPosition, AsyncProducer
 from ._async_worker import AsyncWorker
 from ._client import Client, connect
 from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import Receipt
 from ._core.cron import Cron
 from ._core.errors import Code, DamagedBatch, Error, KeyChanged, Refused, Unavailable
-from ._core.group_info import GroupInfo
+from ._core.group_info import GroupInfo, Lane
 from ._core.job import Dead, Job, Retry, Snooze
 from ._core.keys import BatchReceipt, KeyHistory
 from ._core.logs import LogInfo, LogSettings
@@ -24,12 +24,14 @@ from ._core.records import Record
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus, NoResult
 from ._io.tls import load_tls
+from ._links import sign_link
 from ._lowlevel import *  # noqa: F403
-from ._streams import Position, Producer
+from ._streams import KeyFollower, Position, Producer
 from ._worker import Worker
 
 __all__ = [
     "AsyncClient",
+    "AsyncKeyFollower",
     "AsyncPosition",
     "AsyncProducer",
     "AsyncWorker",
@@ -46,7 +48,9 @@ __all__ = [
     "Job",
     "JobStatus",
     "KeyChanged",
+    "KeyFollower",
     "KeyHistory",
+    "Lane",
     "LogInfo",
     "LogSettings",
     "NoResult",
@@ -63,6 +67,7 @@ __all__ = [
     "Worker",
     "connect",
     "load_tls",
+    "sign_link",
 ]
 
 # Tracebacks, dead letters and pickles name these classes by their public path.

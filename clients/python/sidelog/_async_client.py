@@ -17,6 +17,7 @@ from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.cron import Cron
 from ._core.errors import Error
+from ._core.follow import FollowStart, KeyFollowerState
 from ._core.group_info import GroupInfo
 from ._core.identity import KnownLogs
 from ._core.job import Handler
@@ -357,6 +358,12 @@ class AsyncClient:
         self._ignored.check_key_read(last, limit)
         return await self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
 
+    def follow_key(
+        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
+    ) -> AsyncKeyFollower:
+        """Yields the records of one key to `async for`, and waits for new ones. See `Client.follow_key`."""
+        return AsyncKeyFollower(self, log, key, start, timeout)
+
     async def append_if(
         self,
         log: str,
@@ -441,6 +448,24 @@ class AsyncClient:
                     request = operation.send(response)
         except StopIteration as finished:
             return cast(T, finished.value)
+
+
+class AsyncKeyFollower(KeyFollowerState):
+    """The asyncio counterpart of `KeyFollower`, for one task. A canceled wait loses no record."""
+
+    def __init__(
+        self, client: AsyncClient, log: str, key: Text, start: FollowStart, timeout: Duration | None
+    ):
+        super().__init__(client._known, log, key, start)
+        self._client, self._timeout = client, timeout
+
+    def __aiter__(self) -> AsyncKeyFollower:
+        return self
+
+    async def __anext__(self) -> Record:
+        if not self._buffer:
+            await self._client._run(self._fill(), self._timeout)
+        return self._buffer.popleft()
 
 
 class AsyncProducer(ProducerState):

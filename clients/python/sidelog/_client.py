@@ -18,6 +18,7 @@ from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.cron import Cron
 from ._core.errors import Error
+from ._core.follow import FollowStart
 from ._core.group_info import GroupInfo
 from ._core.identity import KnownLogs
 from ._core.job import Handler
@@ -37,7 +38,7 @@ from ._io.session import Session, countdown, deadline_after, queue_timeout
 from ._io.threads import LoopThread, result_of
 from ._io.tls import current_context
 from ._replacement import OnLogReplaced, notifier
-from ._streams import Position, consume
+from ._streams import KeyFollower, Position, consume
 from ._worker import Worker
 
 if TYPE_CHECKING:
@@ -436,6 +437,17 @@ class Client:
         """
         self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
+
+    def follow_key(
+        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
+    ) -> KeyFollower:
+        """Yields the records of one key, and then waits for new ones, across restarts and failovers.
+
+        `start` is as in `fetch_key`, or "latest" for the records that arrive after the iteration has begun.
+        If no record arrives for `timeout`, the iterator raises TIMED_OUT, and can then be used again.
+        It raises OFFSET_OUT_OF_RANGE if retention may have removed a record before it was read.
+        """
+        return KeyFollower(self, log, key, start, timeout)
 
     def append_if(
         self,

@@ -1,14 +1,15 @@
-"""Ordered writing and reading with the blocking client: producers, positions and `consume`."""
+"""Ordered writing and reading with the blocking client: producers, positions and readers."""
 
 from __future__ import annotations
 
 import threading
 from typing import TYPE_CHECKING, Any, Iterable, Iterator
 
+from ._core.follow import FollowStart, KeyFollowerState
 from ._core.producer import ProducerState
 from ._core.read import Cursor, OnDamage, PositionState
 from ._core.records import Record
-from ._core.wire import NO_EXT, Duration
+from ._core.wire import NO_EXT, Duration, Text
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -75,6 +76,22 @@ class Position(PositionState, _Locked):
     def stored(self, *, timeout: Duration | None = None) -> int | None:
         """Returns the offset that the server has now."""
         return self.client._run(self._load(), timeout)
+
+
+class KeyFollower(KeyFollowerState):
+    """An endless iterator over the records of one key, for one thread. `Client.follow_key` creates it."""
+
+    def __init__(self, client: Client, log: str, key: Text, start: FollowStart, timeout: Duration | None):
+        super().__init__(client._known, log, key, start)
+        self._client, self._timeout = client, timeout
+
+    def __iter__(self) -> KeyFollower:
+        return self
+
+    def __next__(self) -> Record:
+        if not self._buffer:
+            self._client._run(self._fill(), self._timeout)
+        return self._buffer.popleft()
 
 
 def consume(

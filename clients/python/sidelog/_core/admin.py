@@ -16,7 +16,7 @@ Labels = Mapping[str, Optional[str]]
 _FROM_OFFSET, _FROM_TIME = 0, 3
 _NAMED_STARTS = {"earliest": 1, "latest": 2}
 _DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
-_TLV_RESULTS = 0x10
+_TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
 
 
 class GroupChanges(TypedDict, total=False):
@@ -28,6 +28,8 @@ class GroupChanges(TypedDict, total=False):
     max_delay: Duration
     dead_log: str
     max_held: int  # the concurrency limit across all workers; 0 means no limit
+    max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
+    fair: bool  # keys share the workers: the key with the fewest running jobs goes next
     rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
     rate_per: Duration
     job_timeout: Duration  # the time limit of one attempt; 0 means no limit
@@ -124,7 +126,12 @@ def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int 
 
 
 def _features_for(changes: GroupChanges) -> Feature:
-    return Feature.JOBS | (Feature.NONE if changes.get("results") is None else Feature.OUTCOMES)
+    needs = Feature.JOBS
+    if changes.get("results") is not None:
+        needs |= Feature.OUTCOMES
+    if changes.get("fair") is not None or changes.get("max_held_per_key") is not None:
+        needs |= Feature.FAIR
+    return needs
 
 
 def _is_by_key(names: bytes) -> Operation[bool]:
@@ -167,7 +174,7 @@ def _encode_changes(settings: GroupChanges) -> bytes:
     def number(name: str, value: int | None, layout: str, highest: int) -> bytes:
         return b"\0" if value is None else pack(f">B{layout}", 1, ranged(name, value, 0, highest))
 
-    dead_log, results = settings.get("dead_log"), settings.get("results")
+    dead_log = settings.get("dead_log")
     fields = [
         duration("lease", settings.get("lease"), 0.5),
         number("max_attempts", settings.get("max_attempts"), "H", 10_000),
@@ -183,6 +190,15 @@ def _encode_changes(settings: GroupChanges) -> bytes:
         number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
         _encode_labels(settings.get("labels")),
     ]
-    if results is None:
-        return b"".join(fields) + NO_EXT
-    return b"".join(fields) + wire.critical(_TLV_RESULTS, pack(">I", milliseconds("results", results, 30)))
+    return b"".join(fields) + _encode_tlv_settings(settings)
+
+
+def _encode_tlv_settings(settings: GroupChanges) -> bytes:
+    values = {}
+    if (results := settings.get("results")) is not None:
+        values[_TLV_RESULTS] = pack(">I", milliseconds("results", results, 30))
+    if (fair := settings.get("fair")) is not None:
+        values[_TLV_FAIR] = pack(">B", ranged("fair", fair, 0, 1))
+    if (limit := settings.get("max_held_per_key")) is not None:
+        values[_TLV_MAX_HELD_PER_KEY] = pack(">I", ranged("max_held_per_key", limit, 0, 10_000))
+    return wire.merge_ext(*(wire.critical(kind, value) for kind, value in values.items()))

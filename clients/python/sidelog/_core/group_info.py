@@ -10,8 +10,20 @@ from . import wire
 from .request import Operation, Request, send
 from .wire import NO_EXT, Feature, Fields, ranged, text
 
-_TLV_RESULT_RETENTIONS = 0x10
+_TLV_RESULT_RETENTIONS, _TLV_FAIRNESS, _TLV_LANES = 0x10, 0x11, 0x12
+_LANE_HAS_KEY, _LANE_KEY_TRUNCATED = 1, 2
+_READ_AHEAD_PAUSES = {0: None, 1: "lanes", 2: "jobs", 3: "memory"}
 _DURATIONS = ("lease", "delay", "max_delay", "rate_per", "job_timeout", "results", "oldest_age")
+
+
+@dataclass(frozen=True)
+class Lane:
+    """The unfinished jobs of one key."""
+
+    key: bytes | None  # None for the jobs without a key
+    waiting: int  # jobs that wait for a worker, among those that the leader has read
+    running: int
+    key_truncated: bool = False  # the key is longer than 256 bytes, and `key` is only its beginning
 
 
 @dataclass(frozen=True)
@@ -27,6 +39,8 @@ class GroupInfo:
     dead_log: str
     paused: bool
     max_held: int
+    max_held_per_key: int
+    fair: bool
     rate_limit: int
     rate_per: timedelta
     job_timeout: timedelta
@@ -43,6 +57,9 @@ class GroupInfo:
     oldest_age: timedelta  # of the oldest job in the backlog
     worker_count: int
     blocked: str | None  # why the group cannot deliver more jobs
+    lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
+    lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
+    read_ahead_paused: str | None  # "lanes", "jobs" or "memory" while that limit keeps jobs in log order
 
     # These are totals since the group was created.
     attempts: int
@@ -69,11 +86,26 @@ def list_groups(log: str, only: str = "") -> Operation[list[GroupInfo]]:
 def _parse_groups(fields: Fields) -> list[GroupInfo]:
     _log_uid, count = fields.numbers("16sH")
     groups = [_parse_group(fields) for _ in range(count)]
-    retentions = Fields(fields.end().get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    ext = fields.end()
+    retentions = Fields(ext.get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    fairness = Fields(ext.get(_TLV_FAIRNESS, b"")[2:])
     for group in groups:
         group["results"] = retentions.number("I") if retentions.left else 0
+        fair, limit, lane_count, pause = fairness.numbers("?IIB") if fairness.left else (False, 0, 0, 0)
+        group.update(fair=fair, max_held_per_key=limit, lane_count=lane_count)
+        group["read_ahead_paused"] = _READ_AHEAD_PAUSES.get(pause, "other")
+        group["lanes"] = _parse_lanes(Fields(ext[_TLV_LANES])) if _TLV_LANES in ext else []
         group.update({name: timedelta(milliseconds=group[name]) for name in _DURATIONS})
     return [GroupInfo(**group) for group in groups]
+
+
+def _parse_lanes(fields: Fields) -> list[Lane]:
+    lanes = []
+    for _ in range(fields.number("H")):
+        flags, key, (waiting, running) = fields.number("B"), fields.sized("I"), fields.numbers("QI")
+        is_truncated = bool(flags & _LANE_KEY_TRUNCATED)
+        lanes.append(Lane(key if flags & _LANE_HAS_KEY else None, waiting, running, is_truncated))
+    return lanes
 
 
 def _parse_group(fields: Fields) -> dict[str, Any]:

@@ -52,7 +52,7 @@ class BatchReceipt:
     duplicate: bool = False  # an earlier call with this `append_id` stored the records
 
 
-class _Page(NamedTuple):
+class KeyPage(NamedTuple):
     records: list[Record]
     next_offset: int
     committed_end: int
@@ -68,7 +68,7 @@ class KeyedLogs:
     def fetch_key(
         self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
-        head = text(log) + long_bytes(_encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
+        head = text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = wire.count_limit(limit)
@@ -77,7 +77,7 @@ class KeyedLogs:
             pin = self._pins.get(log, NO_EXT)
             payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
             try:
-                page = yield from send_pinned(Request(wire.FETCH_KEY, payload, _parse_page, Feature.KEYS))
+                page = yield from send_pinned(Request(wire.FETCH_KEY, payload, parse_key_page, Feature.KEYS))
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
                 if start != "earliest" or records or kept is None or kept.start <= offset:
@@ -116,7 +116,7 @@ class KeyedLogs:
         return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE))
 
 
-def _encode_key(key: Text) -> bytes:
+def encode_key(key: Text) -> bytes:
     data = to_bytes("key", key)
     ranged("the length of a key", len(data), 0, 65535)
     return data
@@ -128,17 +128,17 @@ def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]
     count = ranged("the number of keys in unchanged_since", len(unchanged_since), 1, _CONDITIONS_MAX)
     keys, conditions = [], pack(">H", count)
     for key, since in unchanged_since.items():
-        keys.append(_encode_key(key))
+        keys.append(encode_key(key))
         conditions += long_bytes(keys[-1]) + pack(
             ">Q", ranged(f"unchanged_since[{key!r}]", since, 0, U64_MAX)
         )
     return keys, conditions
 
 
-def _parse_page(fields: Fields) -> _Page:
+def parse_key_page(fields: Fields) -> KeyPage:
     next_offset, _log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return _Page(records, next_offset, committed_end, wire.log_pin(fields.end()))
+    return KeyPage(records, next_offset, committed_end, wire.log_pin(fields.end()))

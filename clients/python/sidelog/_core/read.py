@@ -115,10 +115,15 @@ class PositionState:
 def identify_log(log: str) -> Operation[bytes]:
     """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
     try:
-        return (yield from send(_fetch(log, _FROM_END, 0, NO_EXT, 0)))[1]
+        return (yield from send(end_request(log, NO_EXT)))[1]
     except Error as error:
         error.outcome_unknown = False  # callers ask about their writes, and none was sent
         raise
+
+
+def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
+    """An empty read at the log's end. The response begins with that offset and the log's pin."""
+    return _fetch(log, _FROM_END, 0, pin, 0)
 
 
 def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Request[tuple[int, bytes, bytes]]:

@@ -29,6 +29,8 @@ class Request(Generic[T]):
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
     handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
+    delay: float = 0  # seconds to pause before the first attempt
+    server_features: int = 0  # the features of the connection that carried the last attempt
 
 
 Operation = Generator[Request[Any], Any, T]

@@ -51,6 +51,8 @@ class Feature(enum.IntFlag):
     BUDGET = 512
     APPEND_ID_CHECK = 1024
     ATTEMPTS = 2048
+    FOLLOW_KEY = 4096
+    FAIR = 8192
 
 
 @functools.lru_cache(maxsize=None)

@@ -56,6 +56,8 @@ class Session:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""
         closings, policy = self._closings, RetryPolicy(self.router, request, time.monotonic())
         cluster: bytes | None = None
+        if request.delay:
+            await asyncio.sleep(min(request.delay, request.deadline - time.monotonic()))
         while True:
             connection = None
             try:
@@ -67,6 +69,7 @@ class Session:
                         Code.WRONG_CLUSTER, "the server was replaced while the request was in flight"
                     )
                 cluster = connection.protocol.terms.cluster
+                request.server_features = connection.protocol.terms.features
                 limit = policy.response_timeout(time.monotonic())
                 return await connection.exchange(request, limit, cancel), connection
             except Error as error:
