@@ -43,7 +43,7 @@ func TestGroupSettingsAreAppliedAndRemoved(t *testing.T) {
 	want := sidelog.GroupSettings{
 		Lease: time.Minute, MaxAttempts: 3, Delay: 2 * time.Second, MaxDelay: time.Hour, DeadLog: "dead",
 		Results: 2 * time.Hour, Timeout: 3 * time.Hour, MaxHeld: 4, RateLimit: 5, RatePer: 6 * time.Second,
-		Paused: true, NoIsolation: true, SharesDeadLog: true,
+		Paused: true, NoIsolation: true, SharesDeadLog: true, Fair: true, MaxHeldPerKey: 2,
 	}
 	given := want
 	given.From = sidelog.FromOffset(2)

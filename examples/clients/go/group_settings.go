@@ -17,6 +17,8 @@ type GroupSettings struct {
 
 	Timeout       time.Duration // an attempt fails after this time; the default is no limit
 	MaxHeld       uint32        // running jobs over all workers; the default is no limit
+	MaxHeldPerKey uint32        // running jobs with the same key; the default is no limit
+	Fair          bool          // keys share the workers: the key with the fewest running jobs goes next
 	RateLimit     uint32        // attempts that may start within RatePer; the default is no limit
 	RatePer       time.Duration // the default is 1 s
 	Paused        bool          // the group delivers no jobs
@@ -60,6 +62,8 @@ type GroupChanges struct {
 	Results         *time.Duration
 	Timeout         *time.Duration
 	MaxHeld         *uint32
+	MaxHeldPerKey   *uint32
+	Fair            *bool
 	RateLimit       *uint32
 	RatePer         *time.Duration
 	Paused          *bool
@@ -78,6 +82,8 @@ func (s GroupSettings) changes() GroupChanges {
 		Results:       unlessZero(s.Results),
 		Timeout:       unlessZero(s.Timeout),
 		MaxHeld:       unlessZero(s.MaxHeld),
+		MaxHeldPerKey: unlessZero(s.MaxHeldPerKey),
+		Fair:          unlessZero(s.Fair),
 		RateLimit:     unlessZero(s.RateLimit),
 		RatePer:       unlessZero(s.RatePer),
 		Paused:        unlessZero(s.Paused),
@@ -136,10 +142,17 @@ func (g GroupChanges) appendTo(m message) (payload message, needs uint64) {
 	for key, value := range g.Labels {
 		m = appendOptional(m.text(key), value, message.text)
 	}
-	if g.Results == nil {
-		return m.sized(nil), featureJobs
+	ext, needs := message{}, uint64(featureJobs)
+	if g.Results != nil {
+		ext, needs = ext.raw(critical(tlvResults, message{}.ms(*g.Results))), needs|featureOutcomes
 	}
-	return m.sized(critical(tlvResults, message{}.ms(*g.Results))), featureJobs | featureOutcomes
+	if g.Fair != nil {
+		ext, needs = ext.raw(critical(tlvFair, message{}.flag(*g.Fair))), needs|featureFair
+	}
+	if g.MaxHeldPerKey != nil {
+		ext, needs = ext.raw(critical(tlvMaxHeldPerKey, message{}.u32(*g.MaxHeldPerKey))), needs|featureFair
+	}
+	return m.sized(ext), needs
 }
 
 func readBasicSettings(r *reader) (s GroupSettings) {

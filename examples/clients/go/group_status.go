@@ -17,6 +17,11 @@ type GroupStatus struct {
 	OldestAge     time.Duration // the age of the oldest job in the backlog
 	Workers       int           // workers that were active recently
 
+	// These fields are set if the group is fair, ordered by key or limited per key.
+	LaneCount       int    // keys with unfinished jobs
+	Lanes           []Lane // the ten largest; only from DescribeGroup, and only with the permission consume
+	ReadAheadPaused string // "lanes", "jobs" or "memory" while that limit keeps later jobs in log order
+
 	// These totals count from the creation of the group.
 	Attempts, Done, Dead, Lost, Retried, Snoozed, Canceled, Discarded uint64
 }
@@ -48,7 +53,9 @@ func (c *Client) inspectGroups(ctx context.Context, log, group string) (groups [
 		for range answer.u16() {
 			groups = append(groups, readGroup(answer))
 		}
-		results := &reader{rest: answer.end()[tlvResults]}
+		ext := answer.end()
+		readFairness(groups, ext)
+		results := &reader{rest: ext[tlvResults]}
 		for i := range min(int(results.u16()), len(groups)) {
 			groups[i].Settings.Results = results.ms()
 		}

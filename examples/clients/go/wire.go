@@ -63,12 +63,16 @@ const (
 	featureGroups, featureJobs, featureSchedules, featureIdempotency = 2, 4, 8, 16
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
 	featureBudget, featureAppendIDCheck, featureAttempts             = 512, 1024, 2048
+	featureFollowKey, featureFair                                    = 4096, 8192
 
-	flagResponse, flagMore = 1, 2
-	tlvLogUID, tlvCritical = 2, 0x8000
-	tlvResults             = 0x10
-	none                   = math.MaxUint64
-	maxFrame               = 64 << 20
+	flagResponse, flagMore    = 1, 2
+	tlvLogUID, tlvCritical    = 2, 0x8000
+	tlvResults                = 0x10
+	tlvMaxWait                = 3          // in FETCH_KEY
+	tlvFair, tlvMaxHeldPerKey = 0x11, 0x12 // in DEFINE_GROUP and ALTER_GROUP
+	tlvFairness, tlvLanes     = 0x11, 0x12 // in the response to INSPECT_GROUPS
+	none                      = math.MaxUint64
+	maxFrame                  = 64 << 20
 )
 
 var errLayout = errors.New("its bytes do not have their layout")
