@@ -174,6 +174,14 @@ func run(ctx context.Context, command, log, argument string, rest []string) erro
 		return bulk(ctx, client, log, number)
 	case "append":
 		return appendOne(ctx, client, log, argument, append(rest, "{}")[0])
+	case "follow_key":
+		_, err := client.FollowKey(ctx, log, argument, 0, func(record sidelog.Record) error {
+			_, err := fmt.Println(string(record.Value))
+			return err
+		})
+		return err
+	case "limit_per_key":
+		return client.EnsureGroup(ctx, log, "g", sidelog.GroupSettings{MaxHeldPerKey: uint32(number)})
 	case "cancel":
 		isCanceled, err := client.CancelScheduled(ctx, log, uint64(number))
 		fmt.Println(map[bool]string{false: "not pending", true: "canceled"}[isCanceled])

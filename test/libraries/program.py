@@ -1,4 +1,5 @@
 # The Python library as an app uses it. program.go does the same, and scenarios.ts says what must come of it.
+import asyncio
 import datetime
 import json
 import os
@@ -95,6 +96,24 @@ def follow(client, log, name):
         position.store(record.offset + 1)
         headers = (f"{name}={value.decode()}" for name, value in record.headers)
         say(record.offset, record.value.decode(), *headers)
+
+
+def follow_key(client, log, key):
+    for record in client.follow_key(log, key):
+        say(record.value.decode())
+
+
+def follow_key_async(_, log, key):
+    async def run():
+        async with sidelog.AsyncClient() as client:
+            async for record in client.follow_key(log, key):
+                say(record.value.decode())
+
+    asyncio.run(run())
+
+
+def limit_per_key(client, log, limit):
+    client.ensure_group(log, "g", max_held_per_key=int(limit))
 
 
 try:

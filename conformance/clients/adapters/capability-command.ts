@@ -21,7 +21,8 @@ export interface CapabilityCommand {
   everyMs?: number;
   zone?: string;
   skipWhile?: string;
-  from?: number | 'earliest';
+  from?: number | 'earliest' | 'latest';
+  count: number;
   last?: boolean;
   unchangedSince: number;
 }

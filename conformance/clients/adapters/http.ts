@@ -134,6 +134,16 @@ const COMMANDS: Record<string, (command: Command & { addresses?: string[] }) => 
   run_cron: (c) => send('POST LOG/crons/NAME/run', c),
   delete_cron: (c) => send('DELETE LOG/crons/NAME', c),
   read_key: (c) => send('GET LOG/records?key', c, { key: c.key, from: c.from, last: c.last }),
+  async follow_key(c) {
+    const records: unknown[] = [];
+    let from: unknown = c.from === 'latest' ? 'next' : c.from;
+    while (records.length < c.count) {
+      const page = await send('GET LOG/records?key&wait', c, { key: c.key, from, wait: '20s' });
+      records.push(...(page.records as unknown[]));
+      from = page.nextOffset;
+    }
+    return { records: records.slice(0, c.count) };
+  },
   async append_if(c) {
     const { key, value, unchangedSince } = c;
     const receipt = await send('POST LOG/records?unchangedSince', c, { unchangedSince }, { key, value });

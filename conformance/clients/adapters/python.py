@@ -77,7 +77,8 @@ class Capabilities:
     define_group = call("ensure_group")
     alter_group = call("alter_group")
     describe_group = call("describe_group", lambda group: {
-        "backlog": group.backlog, "settings": settings_of(group, sidelog.GroupSettings)})
+        "backlog": group.backlog, "settings": settings_of(group, sidelog.GroupSettings), "lane_count": group.lane_count,
+        "lanes": [{**vars(lane), "key": text(lane.key)} for lane in group.lanes]})
     list_groups = call("list_groups", names_of)
     delete_group = call("delete_group")
     purge_group = call("purge_group", lambda count: {"count": count})
@@ -121,6 +122,10 @@ class Capabilities:
 
     def set_cron(self, expression=None, every_ms=None, **fields):
         self.client.set_cron(schedule=expression or every_ms / 1000, **fields)
+
+    def follow_key(self, count, **fields):
+        records = itertools.islice(self.client.follow_key(**arguments_of(fields)), count)
+        return {"records": list(map(record_of, records))}
 
     def append_if(self, log, key, value, unchanged_since):
         record = sidelog.Record(value.encode(), key.encode())

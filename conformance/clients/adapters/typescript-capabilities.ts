@@ -43,7 +43,7 @@ export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCo
   alter_group: ({ groups }, { log, group, settings }) => groups.alter(log, group, settings as GroupChanges),
   async describe_group({ groups }, { log, group }) {
     const settings = await groups.describe(log, group);
-    return { backlog: settings.backlog, settings };
+    return { ...settings, settings };
   },
   list_groups: async ({ groups }, { log }) => ({ names: (await groups.list(log)).map(({ group }) => group) }),
   delete_group: ({ groups }, { log, group }) => groups.delete(log, group),
@@ -79,13 +79,24 @@ export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCo
   run_cron: ({ cron }, { log, name }) => cron.run(log, name),
   delete_cron: async ({ cron }, { log, name }) => ({ ok: await cron.delete(log, name) }),
   async read_key(client, { log, key, from, last }) {
-    const { records, nextOffset } = await client.fetchKey(log, key, { from, last });
+    const { records, nextOffset } = await client.fetchKey(log, key, {
+      from: from as number | 'earliest',
+      last,
+    });
     const shown = records.map(({ offset, value, appendTime }) => ({
       offset,
       value: String(value),
       appendTime,
     }));
     return { records: shown, nextOffset };
+  },
+  async follow_key(client, { log, key, from, count }) {
+    const records = [];
+    const follower = client.followKey(log, key, { from: from === 'latest' ? 'next' : from });
+    for await (const { offset, value } of follower) {
+      if (records.push({ offset, value: String(value) }) === count) break;
+    }
+    return { records };
   },
   async append_if(client, { log, key, value, unchangedSince }) {
     const receipt = await client.produce(log, { key, value }, { unchangedSince: { [key]: unchangedSince } });

@@ -5,7 +5,7 @@ import { toSnakeCase } from '../adapters/capability-command.ts';
 import { assertFields, assertStored, type Checks, GROUP, HOUR_MS, type Session } from './session.ts';
 
 /** The type requires every setting, so that a new one cannot be added to only one library. */
-function nonDefaultSettings(log: string): Omit<GroupSettingValues, 'fair' | 'maxHeldPerKey'> {
+function nonDefaultSettings(log: string): GroupSettingValues {
   return {
     leaseMs: 7_000,
     maxAttempts: 3,
@@ -13,6 +13,8 @@ function nonDefaultSettings(log: string): Omit<GroupSettingValues, 'fair' | 'max
     maxDelayMs: 9_000,
     timeoutMs: 60_000,
     maxHeld: 5,
+    maxHeldPerKey: 2,
+    fair: true,
     rateLimit: 11,
     ratePerMs: 4_000,
     resultsMs: HOUR_MS,
@@ -27,6 +29,8 @@ const CLEARED = {
   delay_ms: 0,
   timeout_ms: 0,
   max_held: 0,
+  max_held_per_key: 0,
+  fair: false,
   rate_limit: 0,
   results_ms: 0,
   paused: false,
@@ -59,6 +63,21 @@ export const JOB_CHECKS: Checks = {
     await t.call('describe_group', {}, { backlog: 1, settings: { ...settings, max_attempts: 4 } });
     await t.call('alter_group', { settings: CLEARED });
     await assertStored(t.admin.groups.describe(t.log, GROUP), { ...settings, max_attempts: 4, ...CLEARED });
+  },
+
+  async 'List the keys with the most jobs'(t) {
+    await t.admin.logs.create(t.log);
+    await t.call('define_group', { settings: { fair: true, max_held_per_key: 1 } });
+    const long = 'x'.repeat(300);
+    const records = ['acme', 'acme', 'acme', long, long, undefined].map((key) => ({ key, value: 'job' }));
+    await t.admin.produce(t.log, records);
+    for (let i = 0; i < 3; i++) await t.admin.claim(t.log, GROUP, { maxWaitMs: 30_000, leaseMs: HOUR_MS });
+    const lanes = [
+      { key: 'acme', key_truncated: false, waiting: 2, running: 1 },
+      { key: long.slice(0, 256), key_truncated: true, waiting: 1, running: 1 },
+      { key: null, waiting: 0, running: 1 },
+    ];
+    await t.call('describe_group', {}, { lane_count: 3, lanes });
   },
 
   async 'List, purge and delete groups'(t) {

@@ -1,5 +1,5 @@
 // The checks for logs, records and keys.
-import { assertStored, type Checks, HOUR_MS } from './session.ts';
+import { assertFields, assertStored, type Checks, HOUR_MS } from './session.ts';
 
 const SETTINGS = {
   retain_ms: HOUR_MS,
@@ -66,6 +66,30 @@ export const LOG_CHECKS: Checks = {
     await t.call('read_key', { key: 'k', from: 2 }, { records: records.slice(2) });
     await t.call('read_key', { key: 'k', last: true }, { records: records.slice(2) });
     await t.call('read_key', { key: 'none', last: true, from: 'earliest' }, { records: [] });
+  },
+
+  async 'Follow a key'(t) {
+    await t.admin.logs.create(t.log, { keyIndex: true });
+    const append = (key: string, value: string): Promise<unknown> => t.admin.produce(t.log, { key, value });
+    await append('k', 'a');
+    const following = t.start('follow_key', { key: 'k', count: 3 });
+    await t.call('describe_log');
+    await append('other', 'x');
+    await append('k', 'b');
+    await append('k', 'c');
+    const records = [{ value: 'a' }, { value: 'b' }, { value: 'c' }];
+    assertFields(await t.response(following), { error: null, records }, 'follow_key');
+    await t.admin.logs.trim(t.log, 1);
+    await t.refuses('follow_key', { key: 'k', count: 1 }, 'OFFSET_OUT_OF_RANGE');
+    await t.call('follow_key', { key: 'k', from: 'earliest', count: 2 }, { records: records.slice(1) });
+    await t.call('follow_key', { key: 'k', from: 3, count: 1 }, { records: records.slice(2) });
+    // The moment at which the follower finds the log's end is unknown, so records arrive until it has one.
+    let isWaiting = true;
+    const latest = t.response(t.start('follow_key', { key: 'k', from: 'latest', count: 1 })).finally(() => {
+      isWaiting = false;
+    });
+    while (isWaiting) await Promise.race([append('k', 'new'), latest]);
+    assertFields(await latest, { records: [{ value: 'new' }] }, 'follow_key');
   },
 
   async 'Append if a key is unchanged'(t) {

@@ -70,6 +70,7 @@ func runGroup(c command, answer fields) (err error) {
 	case "describe_group":
 		group, err := client.DescribeGroup(ctx, c.Log, c.Group)
 		answer["backlog"], answer["settings"] = group.Backlog, groupFields(group.Settings)
+		answer["lane_count"], answer["lanes"] = group.LaneCount, mapped(group.Lanes, laneFields)
 		return err
 	case "list_groups":
 		groups, err := client.ListGroups(ctx, c.Log)
@@ -87,6 +88,10 @@ func runGroup(c command, answer fields) (err error) {
 		return errNoCommand
 	}
 	return err
+}
+
+func laneFields(lane sidelog.Lane) fields {
+	return fields{"key": text(lane.Key), "key_truncated": lane.KeyTruncated, "waiting": lane.Waiting, "running": lane.Running}
 }
 
 func runJob(c command, answer fields) error {
@@ -191,6 +196,18 @@ func runKey(c command, answer fields) error {
 	case "read_key":
 		history, err := client.FetchKey(ctx, c.Log, *c.Key, sidelog.FetchKeyOptions{From: uint64(c.From), Last: c.Last})
 		answer["records"], answer["next_offset"] = mapped(history.Records, recordFields), history.NextOffset
+		return err
+	case "follow_key":
+		var records []fields
+		_, err := client.FollowKey(ctx, c.Log, *c.Key, uint64(c.From), func(record sidelog.Record) error {
+			if records = append(records, recordFields(record)); len(records) == c.Count {
+				return errEnough
+			}
+			return nil
+		})
+		if answer["records"] = records; err == errEnough {
+			return nil
+		}
 		return err
 	case "append_if":
 		when := sidelog.Conditions{UnchangedSince: map[string]uint64{*c.Key: c.UnchangedSince}}

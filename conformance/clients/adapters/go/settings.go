@@ -7,12 +7,16 @@ import (
 	"sidelog"
 )
 
-// A start is an offset or "earliest".
+// A start is an offset, "earliest" or "latest".
 type start uint64
 
 func (s *start) UnmarshalJSON(data []byte) error {
 	if string(data) == `"earliest"` {
 		*s = start(sidelog.Earliest)
+		return nil
+	}
+	if string(data) == `"latest"` {
+		*s = start(sidelog.Latest)
 		return nil
 	}
 	return json.Unmarshal(data, (*uint64)(s))
@@ -34,12 +38,14 @@ type settings struct {
 	MaxDelayMs        *int    `json:"max_delay_ms"`
 	TimeoutMs         *int    `json:"timeout_ms"`
 	MaxHeld           *uint32 `json:"max_held"`
+	MaxHeldPerKey     *uint32 `json:"max_held_per_key"`
 	RateLimit         *uint32 `json:"rate_limit"`
 	RatePerMs         *int    `json:"rate_per_ms"`
 	ResultsMs         *int    `json:"results_ms"`
 	DeadLog           *string `json:"dead_log"`
 	SharesDeadLog     *bool   `json:"shares_dead_log"`
 	Paused, Isolation *bool
+	Fair              *bool
 	From              string
 }
 
@@ -85,6 +91,7 @@ func (s settings) groupChanges() sidelog.GroupChanges {
 		MaxDelay: duration(s.MaxDelayMs), Timeout: duration(s.TimeoutMs), MaxHeld: s.MaxHeld,
 		RateLimit: s.RateLimit, RatePer: duration(s.RatePerMs), Results: duration(s.ResultsMs),
 		DeadLog: s.DeadLog, SharesDeadLog: s.SharesDeadLog, Paused: s.Paused,
+		Fair: s.Fair, MaxHeldPerKey: s.MaxHeldPerKey,
 	}
 	if s.Isolation != nil {
 		changes.NoIsolation = sidelog.Ptr(!*s.Isolation)
@@ -99,7 +106,7 @@ func (s settings) groupSettings() sidelog.GroupSettings {
 		MaxDelay: orZero(c.MaxDelay), Timeout: orZero(c.Timeout), MaxHeld: orZero(c.MaxHeld),
 		RateLimit: orZero(c.RateLimit), RatePer: orZero(c.RatePer), Results: orZero(c.Results),
 		DeadLog: orZero(c.DeadLog), SharesDeadLog: orZero(c.SharesDeadLog), Paused: orZero(c.Paused),
-		NoIsolation: orZero(c.NoIsolation), ByKey: s.ByKey,
+		NoIsolation: orZero(c.NoIsolation), ByKey: s.ByKey, Fair: orZero(c.Fair), MaxHeldPerKey: orZero(c.MaxHeldPerKey),
 	}
 	if s.From == "latest" {
 		group.From = sidelog.FromLatest()
@@ -113,6 +120,6 @@ func groupFields(s sidelog.GroupSettings) fields {
 		"max_delay_ms": s.MaxDelay.Milliseconds(), "timeout_ms": s.Timeout.Milliseconds(), "max_held": s.MaxHeld,
 		"rate_limit": s.RateLimit, "rate_per_ms": s.RatePer.Milliseconds(), "results_ms": s.Results.Milliseconds(),
 		"dead_log": s.DeadLog, "shares_dead_log": s.SharesDeadLog, "paused": s.Paused,
-		"isolation": !s.NoIsolation, "by_key": s.ByKey,
+		"isolation": !s.NoIsolation, "by_key": s.ByKey, "fair": s.Fair, "max_held_per_key": s.MaxHeldPerKey,
 	}
 }
