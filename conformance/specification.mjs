@@ -14,6 +14,8 @@ const PAGES = [
   'docs/protocol-schedule-ids.md',
   'docs/protocol-cron.md',
   'docs/protocol-budget.md',
+  'docs/protocol-follow-key.md',
+  'docs/protocol-fair.md',
   'docs/protocol-clients.md',
 ];
 

@@ -7,6 +7,8 @@ import { clusterCases } from './cluster.ts';
 import { clusterFeatureCases } from './cluster-features.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
+import { fairCases } from './fair.ts';
+import { followKeyCases } from './follow-key.ts';
 import { frameCases } from './frames.ts';
 import { groupCases } from './groups.ts';
 import { helloCases } from './hello.ts';
@@ -43,6 +45,7 @@ export const allCases: readonly Case[] = [
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases, ...jobCases, ...outcomeCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases, ...budgetCases,
+  ...followKeyCases, ...fairCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

@@ -13,12 +13,12 @@ const defineIdCheck = area('append-id-check', 'append-id-check', ['feature:keys'
 const UNCOMPRESSED_ONLY = 1;
 const LAST = 2;
 
-function keyedBatch(...keys: string[]): Buffer {
+export function keyedBatch(...keys: string[]): Buffer {
   return buildBatch({ records: keys.map((key) => ({ key: Buffer.from(key), value: Buffer.from('v') })) });
 }
 
 /** Creates a log with one batch for each key, and then enables its index. */
-async function indexedLog(t: Context, ...keys: string[]): Promise<{ client: Client; log: string }> {
+export async function indexedLog(t: Context, ...keys: string[]): Promise<{ client: Client; log: string }> {
   const client = await featured(t);
   const log = await t.log(client, { compressions: UNCOMPRESSED_ONLY });
   for (const key of keys) await client.ok('PRODUCE', put(log, keyedBatch(key)));
@@ -26,7 +26,7 @@ async function indexedLog(t: Context, ...keys: string[]): Promise<{ client: Clie
   return { client, log };
 }
 
-function byKey(log: string, key: string, more: InputOf<'FETCH_KEY'> = {}): InputOf<'FETCH_KEY'> {
+export function byKey(log: string, key: string, more: InputOf<'FETCH_KEY'> = {}): InputOf<'FETCH_KEY'> {
   return { log, key: Buffer.from(key), from: NONE, ...more };
 }
 

@@ -22,6 +22,8 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   idempotency: ['APPEND_ONCE', { idempotency_key: Buffer.from('k') }],
   keys: ['DESCRIBE_KEY_INDEX', {}],
   'append-id-check': ['DESCRIBE_KEY_INDEX', {}],
+  'follow-key': ['DESCRIBE_KEY_INDEX', {}],
+  fair: ['ALTER_GROUP', { group: 'g', ext: [{ type: CRITICAL | 17, value: Buffer.of(1) }] }],
   budget: ['DESCRIBE_BUDGET', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';

@@ -39,6 +39,7 @@ export class Rules {
   private readonly report: (rule: RuleName, text: string) => void;
   private hasJobs = false;
   private hasOutcomes = false;
+  private hasFair = false;
   private readonly open = new Map<number, Open>();
   private ready = false;
   private gone = false;
@@ -126,10 +127,12 @@ export class Rules {
     }
     const ofJobs = this.hasJobs && (name === 'CLAIM' || name === 'CREATE_GROUP' || name === 'DEFINE_GROUP');
     const ofOutcomes = !this.hasOutcomes ? [] : name === 'CLAIM' ? [17] : name === 'INSPECT_GROUPS' ? [16] : [];
-    this.tlvs(fields.ext as Tlv[], layout.answersUid ? [2] : [...(ofJobs ? [16] : []), ...ofOutcomes], what);
+    const ofFair = this.hasFair && name === 'INSPECT_GROUPS' ? [17, 18] : [];
+    this.tlvs(fields.ext as Tlv[], layout.answersUid ? [2] : [...(ofJobs ? [16] : []), ...ofOutcomes, ...ofFair], what);
     if (name === 'HELLO') {
       this.hasJobs = ((fields.features as bigint) & FEATURE_BITS.jobs) !== 0n;
       this.hasOutcomes = ((fields.features as bigint) & FEATURE_BITS.outcomes) !== 0n;
+      this.hasFair = ((fields.features as bigint) & FEATURE_BITS.fair) !== 0n;
       this.maxBatch = fields.max_batch as number;
       this.ready = fields.auth_required === 0;
     }

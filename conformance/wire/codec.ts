@@ -1,7 +1,7 @@
 // Encodes requests and decodes answers by the tables of layouts.ts. The decoder is strict: what does
 // not have its layout byte for byte is a DecodeError that names the field. Shares no code with any
 // server or client under test.
-import { COMPLETION_FIELDS, JOB_FIELDS, LABEL_CHANGE_FIELDS, LABEL_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
+import { COMPLETION_FIELDS, FAIRNESS_FIELDS, JOB_FIELDS, LABEL_CHANGE_FIELDS, LABEL_FIELDS, LANE_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
 import {
   CLAIMED_FIELDS, ERROR_FIELDS, GROUP_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, OPEN_FIELDS, POSITION_FIELDS,
   CONDITION_FIELDS, KEYED_FIELDS, CRON_FIELDS, DETAILS_FIELDS, REPLICA_FIELDS, SCHEDULED_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
@@ -25,6 +25,7 @@ const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   details: DETAILS_FIELDS, workers: WORKER_FIELDS, labels: LABEL_FIELDS, 'label-changes': LABEL_CHANGE_FIELDS,
   jobs: JOB_FIELDS, completions: COMPLETION_FIELDS,
   conditions: CONDITION_FIELDS,
+  fairness: FAIRNESS_FIELDS, lanes: LANE_FIELDS,
   keyed: KEYED_FIELDS,
   scheduled: SCHEDULED_FIELDS,
   crons: CRON_FIELDS,

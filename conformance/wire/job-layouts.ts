@@ -72,3 +72,18 @@ export const COMPLETION_FIELDS = [
   ['result_kind', 'u8'],
   ['result', 'bytes'],
 ] as const;
+
+/** The elements of the two TLVs that docs/protocol-fair.md adds to INSPECT_GROUPS. */
+export const FAIRNESS_FIELDS = [
+  ['fair', 'u8'],
+  ['max_held_per_key', 'u32'],
+  ['lane_count', 'u32'],
+  ['read_ahead_pause', 'u8'],
+] as const;
+
+export const LANE_FIELDS = [
+  ['flags', 'u8'],
+  ['key', 'bytes'],
+  ['waiting', 'u64'],
+  ['running', 'u32'],
+] as const;

@@ -8,7 +8,7 @@ export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'b
 /** `u64n` is "u64 or NONE"; `batch` and `batches` run to the end of the frame; `strings` is a list of str. */
 export type FieldType =
   | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ids' | 'ext' | 'batch' | 'batches'
-  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'completions' | 'scheduled' | 'crons'
+  | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'completions' | 'fairness' | 'lanes' | 'scheduled' | 'crons'
   | 'details' | 'workers' | 'labels' | 'label-changes' | 'jobs' | 'conditions' | 'keyed' | Optional;
 export type Optional = `${'u8' | 'u16' | 'u32' | 'str' | 'label-changes'}?`;
 export type Field = readonly [name: string, type: FieldType];
@@ -17,7 +17,7 @@ export type Profile =
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, 'follow-key': 4096n, fair: 8192n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);

@@ -1,0 +1,103 @@
+// A group with the settings of docs/protocol-fair.md, for the cases in fair.ts.
+import type { Context } from '../engine/context.ts';
+import { DecodeError, decodeFields, tlv, u32 } from '../wire/codec.ts';
+import type { FAIRNESS_FIELDS, LANE_FIELDS } from '../wire/job-layouts.ts';
+import { type ClaimedEntry, CRITICAL, type FieldsOf, type InputOf, type Tlv } from '../wire/layouts.ts';
+import { featured } from './featured.ts';
+import { FROM } from './help.ts';
+import { HOUR_MS, Worker } from './worker.ts';
+
+const PATIENCE_MS = 5_000;
+const RESPONSE_TLVS = { fairness: 17, lanes: 18 } as const;
+const DEFAULTS = { fair: 0, max_held_per_key: 0, lane_count: 0, read_ahead_pause: 0 };
+
+type Lane = FieldsOf<typeof LANE_FIELDS>;
+type Fairness = FieldsOf<typeof FAIRNESS_FIELDS>;
+
+export const fair = (value: number): Tlv => tlv(CRITICAL | 17, Buffer.of(value));
+export const maxHeldPerKey = (value: number): Tlv => tlv(CRITICAL | 18, u32(value));
+
+export class FairGroup extends Worker {
+  readonly #t: Context;
+  /** The key of each offset, one character each. A hyphen is a job without a key. */
+  #keys = '';
+
+  constructor(...args: ConstructorParameters<typeof Worker>) {
+    super(...args);
+    [this.#t] = args;
+  }
+
+  static async define(t: Context, ...settings: Tlv[]): Promise<FairGroup> {
+    const client = await featured(t);
+    const group = new FairGroup(t, client, await t.log(client), 'g');
+    t.logs.push(group.deadLog);
+    await client.ok('DEFINE_GROUP', group.definition(...settings));
+    return group;
+  }
+
+  definition(...ext: Tlv[]): InputOf<'DEFINE_GROUP'> {
+    return { ...this.named, from: FROM.earliest, lease_ms: HOUR_MS, ext };
+  }
+
+  async alter(...ext: Tlv[]): Promise<void> {
+    await this.client.ok('ALTER_GROUP', { ...this.named, ext });
+  }
+
+  /** Appends one job for each character. */
+  async enqueue(keys: string): Promise<void> {
+    this.#keys += keys;
+    await this.produce(...[...keys].map((key) => (key === '-' ? key : `${key}:`)));
+  }
+
+  keyOf({ offset }: ClaimedEntry): string {
+    return this.#keys[Number(offset)] ?? '?';
+  }
+
+  /** Claims one job at a time, because a server may return fewer than max_records. */
+  async claimNext(): Promise<ClaimedEntry> {
+    const request = { ...this.named, max_records: 1, wait_ms: this.#t.ms(PATIENCE_MS - 1_000) };
+    const { records } = await this.client.ok('CLAIM', request);
+    this.#t.equal(records.length, 1, 'the number of claimed jobs');
+    return records[0]!;
+  }
+
+  async claimsInOrder(...offsets: number[]): Promise<ClaimedEntry[]> {
+    const jobs = [];
+    for (const offset of offsets) jobs.push(await this.getsOne(offset, 1, { max_records: 1 }));
+    return jobs;
+  }
+
+  async inspect(): Promise<Fairness & { lanes: Lane[] }> {
+    const { ext } = await this.client.ok('INSPECT_GROUPS', this.named);
+    const [fairness = DEFAULTS] = this.#decode<Fairness>(ext, 'fairness');
+    return { ...fairness, lanes: this.#decode<Lane>(ext, 'lanes') };
+  }
+
+  async hasSettings(wanted: [fair: number, maxHeldPerKey: number], when: string): Promise<void> {
+    const found = await this.inspect();
+    this.#t.equal([found.fair, found.max_held_per_key], wanted, `fair and max_held_per_key ${when}`);
+  }
+
+  /** Waits until the listed lanes have this many jobs. Skips the case if the server pauses before that. */
+  async knows(jobCount: number): Promise<void> {
+    const deadlineMs = performance.now() + this.#t.ms(PATIENCE_MS);
+    for (;;) {
+      const { lanes, read_ahead_pause } = await this.inspect();
+      const known = lanes.reduce((sum, { waiting, running }) => sum + Number(waiting) + running, 0);
+      if (known === jobCount) return;
+      if (read_ahead_pause !== 0) this.#t.skip('read-ahead', 'the server has paused reading ahead');
+      if (performance.now() > deadlineMs) this.#t.equal(known, jobCount, 'the jobs in the listed lanes');
+      await this.#t.pause(20);
+    }
+  }
+
+  #decode<Element>(ext: readonly Tlv[], name: keyof typeof RESPONSE_TLVS): Element[] {
+    const found = ext.find(({ type }) => (type & ~CRITICAL) === RESPONSE_TLVS[name]);
+    try {
+      return found === undefined ? [] : (decodeFields([[name, name]], found.value)[name] as Element[]);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return this.#t.fail(`decoding the TLV ${name}`, 'bytes of the layout', error.message);
+    }
+  }
+}

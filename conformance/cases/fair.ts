@@ -1,0 +1,258 @@
+// docs/protocol-fair.md: fair groups, the concurrency limit per key, and lane statistics.
+import { area } from '../engine/case.ts';
+import type { Context } from '../engine/context.ts';
+import type { Client } from '../net/client.ts';
+import { CRITICAL, FEATURE_BITS } from '../wire/layouts.ts';
+import { FairGroup, fair, maxHeldPerKey } from './fair-group.ts';
+import { featured } from './featured.ts';
+import { ACTION } from './worker.ts';
+
+const define = area('fair', 'fair', ['feature:groups', 'feature:jobs']);
+const [WAITING, NOT_REACHED] = [1, 6];
+const CANCEL = 2;
+const [HAS_KEY, TRUNCATED] = [1, 2];
+
+function clientWithoutFeature(t: Context): Promise<Client> {
+  return t.ready({ hello: { minor: 1, features: FEATURE_BITS.groups | FEATURE_BITS.jobs } });
+}
+
+/** Offsets 0 and 4 are done, and offsets 1 to 3 are skipped. */
+async function withSkippedJobs(t: Context): Promise<FairGroup> {
+  const group = await FairGroup.define(t, maxHeldPerKey(1));
+  await group.enqueue('aaaab');
+  await group.knows(5);
+  for (const job of await group.claimsInOrder(0, 4)) await group.settles(job, ACTION.done);
+  return group;
+}
+
+const settings = define(
+  'settings',
+  'Each setting changes only if the request has its TLV with a valid value.',
+  'FAIR-1 FAIR-2 FAIR-4',
+  {
+    kills: [
+      'drop-tlv:DEFINE_GROUP.17',
+      'drop-tlv:ALTER_GROUP.18',
+      'default-tlv:ALTER_GROUP.17.00',
+      'accept:INVALID_ARGUMENT',
+    ],
+  },
+  async (t) => {
+    const group = await FairGroup.define(t, fair(1), maxHeldPerKey(2));
+    const { client, named } = group;
+    await group.hasSettings([1, 2], 'of a new group');
+    await group.alter(maxHeldPerKey(10_000));
+    await (await clientWithoutFeature(t)).ok('ALTER_GROUP', { ...named, max_attempts: 3 });
+    await group.hasSettings([1, 10_000], 'after changes of other settings');
+    const invalid = { fair: [fair(2), maxHeldPerKey(1)], max_held_per_key: [fair(0), maxHeldPerKey(10_001)] };
+    for (const [field, ext] of Object.entries(invalid)) {
+      await client.refused('ALTER_GROUP', { ...named, ext }, 'INVALID_ARGUMENT', { field });
+    }
+    await group.hasSettings([1, 10_000], 'after invalid requests');
+    await group.alter(fair(0), maxHeldPerKey(0));
+    await group.hasSettings([0, 0], 'after both were turned off');
+  },
+);
+
+const existing = define(
+  'existing',
+  'A request to create an existing group compares only the settings whose TLVs it has.',
+  'FAIR-3',
+  { kills: ['default-tlv:DEFINE_GROUP.17.00', 'accept:GROUP_EXISTS'] },
+  async (t) => {
+    const group = await FairGroup.define(t, fair(1), maxHeldPerKey(2));
+    await group.alter(maxHeldPerKey(3));
+    t.equal(await group.create(), 0, 'created of CREATE_GROUP');
+    for (const ext of [[], [fair(1), maxHeldPerKey(2)], [maxHeldPerKey(3)]]) {
+      t.equal((await group.client.ok('DEFINE_GROUP', group.definition(...ext))).created, 0, 'created');
+    }
+    for (const other of [fair(0), maxHeldPerKey(4)]) {
+      await group.client.refused('DEFINE_GROUP', group.definition(other), 'GROUP_EXISTS');
+    }
+    await group.hasSettings([1, 3], 'after these requests');
+  },
+);
+
+const shares = define(
+  'shares',
+  'The lane with the fewest held jobs goes next, and each lane keeps its order.',
+  'FAIR-6 FAIR-7 FAIR-11',
+  { kills: ['fair-in-log-order', 'claimed:offset', 'default-tlv:DEFINE_GROUP.18.00000001'] },
+  async (t) => {
+    const group = await FairGroup.define(t, fair(1));
+    await group.enqueue('a'.repeat(20));
+    await group.claimsInOrder(0, 1, 2, 3, 4, 5);
+    await group.enqueue('b'.repeat(10) + '-'.repeat(10));
+    await group.knows(40);
+    const lanes = new Map([
+      ['a', { held: 6, next: 6n }],
+      ['b', { held: 0, next: 20n }],
+      ['-', { held: 0, next: 30n }],
+    ]);
+    let exceptions = 0;
+    for (let i = 0; i < 10; i++) {
+      const job = await group.claimNext();
+      const lane = lanes.get(group.keyOf(job)) ?? t.fail('a claim', 'an offset of the log', `${job.offset}`);
+      t.equal(job.offset, lane.next++, 'the next offset of the lane');
+      if ([...lanes.values()].some(({ held }) => held < lane.held)) exceptions++;
+      lane.held++;
+    }
+    t.ok(exceptions <= 1, 'at most one of ten deliveries passes a lane with fewer held jobs', exceptions);
+  },
+);
+
+const noStarvation = define(
+  'no-starvation',
+  'A lane with held jobs is served although another lane always has fewer.',
+  'FAIR-8',
+  { kills: ['fair-in-log-order'] },
+  async (t) => {
+    const group = await FairGroup.define(t, fair(1));
+    await group.enqueue('aa');
+    await group.claimsInOrder(0, 1);
+    await group.enqueue(`${'b'.repeat(30)}a`);
+    await group.knows(33);
+    for (let i = 0; i < 20; i++) {
+      const job = await group.claimNext();
+      if (group.keyOf(job) === 'a') return;
+      await group.settles(job, ACTION.done);
+    }
+    t.fail('20 deliveries from two lanes', 'a job of each lane', 'only jobs of one lane');
+  },
+);
+
+const limit = define(
+  'limit',
+  'A key at its limit is passed over in log order, and jobs without a key have no limit.',
+  'FAIR-9 FAIR-10 FAIR-11',
+  {
+    kills: [
+      'default-tlv:DEFINE_GROUP.17.01',
+      'set-tlv:DEFINE_GROUP.18.00000003',
+      'set-tlv:DEFINE_GROUP.18.00000001',
+    ],
+  },
+  async (t) => {
+    const group = await FairGroup.define(t, maxHeldPerKey(2));
+    await group.enqueue('aaaa---b');
+    await group.knows(8);
+    const [first, second] = await group.claimsInOrder(0, 1, 4, 5, 6, 7);
+    await group.gets([]);
+    await group.settles(first!, ACTION.done);
+    await group.gets([2]);
+    await group.alter(maxHeldPerKey(1));
+    await group.settles(second!, ACTION.done);
+    await group.gets([]);
+    await group.alter(maxHeldPerKey(2));
+    await group.gets([3]);
+  },
+);
+
+const readAhead = define(
+  'read-ahead',
+  'A job behind 12,000 jobs of a blocked key is delivered.',
+  'FAIR-5 FAIR-11',
+  { kills: ['read-ahead-stops'] },
+  async (t) => {
+    const group = await FairGroup.define(t, maxHeldPerKey(1));
+    for (let i = 0; i < 6; i++) await group.enqueue('a'.repeat(2_000));
+    await group.enqueue('b');
+    await group.knows(12_001);
+    await group.claimsInOrder(0);
+    if ((await group.describe()).blocked !== 0) t.skip('open records', 'the group has reached a limit');
+    await group.claimsInOrder(12_000);
+  },
+);
+
+const skipped = define(
+  'skipped',
+  'A skipped job is unfinished: it is counted, and can be canceled or purged.',
+  'FAIR-12',
+  { kills: ['skipped-job-finished', 'swallow:CHANGE_JOB', 'answer:PURGE_GROUP.canceled'] },
+  async (t) => {
+    const group = await withSkippedJobs(t);
+    const { client, named } = group;
+    await group.shows({ lowest_offset: 1n, backlog: 3n, done: 2n });
+    const { state } = await client.ok('DESCRIBE_JOB', { ...named, offset: 3n });
+    t.ok(state === WAITING || state === NOT_REACHED, 'the job is waiting or not reached', state);
+    await client.ok('CHANGE_JOB', { ...named, offset: 2n, action: CANCEL });
+    t.equal((await client.ok('PURGE_GROUP', named)).canceled, 2n, 'canceled');
+    await group.gets([]);
+  },
+);
+
+const turnedOff = define(
+  'turned-off',
+  'Skipped jobs go first once the settings are off.',
+  'FAIR-13',
+  { kills: ['drop-tlv:ALTER_GROUP.18'] },
+  async (t) => {
+    const group = await withSkippedJobs(t);
+    await group.enqueue('c');
+    await group.alter(maxHeldPerKey(0));
+    await group.claimsInOrder(1, 2, 3, 5);
+  },
+);
+
+const crash = define(
+  'crash',
+  'The settings, the skipped jobs and the held jobs of a key survive a crash.',
+  'FAIR-14',
+  { exclusive: true, needs: ['hook:kill', 'hook:start'], kills: ['swallow:ALTER_GROUP'] },
+  async (t) => {
+    const before = await withSkippedJobs(t);
+    await before.alter(fair(1));
+    const [held] = await before.claimsInOrder(1);
+    await t.restart('kill');
+    const after = new FairGroup(t, await featured(t), before.named.log, before.named.group);
+    await after.hasSettings([1, 1], 'after the crash');
+    await after.knows(3);
+    await after.gets([]);
+    await after.settles(held!, ACTION.done);
+    await after.gets([2]);
+  },
+);
+
+const statistics = define(
+  'statistics',
+  'INSPECT_GROUPS lists the ten largest lanes, but only to a client with the feature.',
+  'FAIR-15 FAIR-16',
+  { kills: ['lanes-reversed', 'always-active:fair'] },
+  async (t) => {
+    const group = await FairGroup.define(t, maxHeldPerKey(5));
+    const long = 'x'.repeat(300);
+    await group.enqueue('aaaacdefghijk-----');
+    await group.produce(':', ':', `${long}:`, `${long}:`, `${long}:`);
+    await group.claimsInOrder(0);
+    await group.knows(20);
+    const { lane_count, lanes } = await group.inspect();
+    t.equal([lane_count, lanes.length], [13, 10], 'lane_count and the number of listed lanes');
+    const beginning = long.slice(0, Math.min(256, lanes[2]!.key.length));
+    t.equal(
+      lanes.slice(0, 4).map(({ flags, key, waiting, running }) => [flags, key.toString(), waiting, running]),
+      [
+        [0, '', 5n, 0],
+        [HAS_KEY, 'a', 3n, 1],
+        [HAS_KEY | TRUNCATED, beginning, 3n, 0],
+        [HAS_KEY, '', 2n, 0],
+      ],
+      'the four largest lanes',
+    );
+    const { ext } = await (await clientWithoutFeature(t)).ok('INSPECT_GROUPS', group.named);
+    const ofFeature = ext.filter(({ type }) => [17, 18].includes(type & ~CRITICAL));
+    t.equal(ofFeature, [], 'the TLVs for a client without the feature');
+  },
+);
+
+export const fairCases = [
+  settings,
+  existing,
+  shares,
+  noStarvation,
+  limit,
+  readAhead,
+  skipped,
+  turnedOff,
+  crash,
+  statistics,
+];

@@ -1,0 +1,169 @@
+// docs/protocol-follow-key.md: a FETCH_KEY that waits.
+import { area } from '../engine/case.ts';
+import type { Context } from '../engine/context.ts';
+import type { Client } from '../net/client.ts';
+import { tlv, u32 } from '../wire/codec.ts';
+import { FEATURE_BITS, type InputOf } from '../wire/layouts.ts';
+import { FROM, notAnswered, put } from './help.ts';
+import { byKey, indexedLog, keyedBatch } from './keys.ts';
+
+const define = area('follow-key', 'follow-key', ['feature:keys']);
+const MAX_WAIT_TLV = 3;
+const LONGEST_WAIT_MS = 600_000;
+const LAST = 2;
+
+function following(log: string, key: string, from: bigint, waitMs = LONGEST_WAIT_MS): InputOf<'FETCH_KEY'> {
+  return byKey(log, key, { from, ext: [tlv(MAX_WAIT_TLV, u32(waitMs))] });
+}
+
+/** Creates a log with one batch for each key, and waits until its index is built. */
+async function readyLog(t: Context, ...keys: string[]): Promise<{ client: Client; log: string }> {
+  const { client, log } = await indexedLog(t, ...keys);
+  const deadlineMs = performance.now() + t.ms(5_000);
+  while ((await client.call('FETCH_KEY', byKey(log, 'a'))).status === 'OVERLOADED') {
+    t.ok(performance.now() < deadlineMs, 'the index is built');
+    await t.pause(20);
+  }
+  return { client, log };
+}
+
+/** Like `readyLog`, for the rules that bind only a node with a replica. */
+async function localLog(t: Context): Promise<{ client: Client; log: string }> {
+  const { client, log } = await readyLog(t);
+  const { replicas } = await client.ok('DESCRIBE_LOG', { log });
+  if (!replicas.some(({ node }) => node === client.hello.node)) t.skip('replica', 'the node has no replica');
+  return { client, log };
+}
+
+/** Sends a request that must wait, and returns its id once a read of the same range has finished. */
+async function startWaiting(t: Context, client: Client, request: InputOf<'FETCH_KEY'>): Promise<number> {
+  const id = client.request('FETCH_KEY', request);
+  await client.ok('FETCH_KEY', { ...request, ext: [] });
+  await client.barrier();
+  notAnswered(t, client, id, 'a FETCH_KEY for a key without new records');
+  return id;
+}
+
+async function offsetsOf(client: Client, id: number): Promise<bigint[]> {
+  return (await client.okAnswer('FETCH_KEY', id)).fields.records.map(({ offset }) => offset);
+}
+
+const wakes = define(
+  'wakes',
+  'A record of the key ends the wait, and a record of another key does not.',
+  'FOLLOW-1 FOLLOW-2',
+  { kills: ['drop-tlv:FETCH_KEY.3', 'key-wait-never-wakes'] },
+  async (t) => {
+    const { client, log } = await readyLog(t, 'a');
+    const id = await startWaiting(t, client, following(log, 'a', 1n, 0xffff_ffff));
+    await client.ok('PRODUCE', put(log, keyedBatch('b')));
+    await client.ok('PRODUCE', put(log, keyedBatch('ab', 'a')));
+    t.equal(await offsetsOf(client, id), [3n], 'the new record');
+    const again = client.request('FETCH_KEY', following(log, 'a', 1n));
+    t.equal(await offsetsOf(client, again), [3n], 'a record that is already committed');
+  },
+);
+
+const expires = define(
+  'expires',
+  'A wait without a record ends after max_wait_ms, at the end of the log.',
+  'FOLLOW-2 FOLLOW-3',
+  { kills: ['drop-tlv:FETCH_KEY.3', 'set-tlv:FETCH_KEY.3.000927c0', 'answer:FETCH_KEY.next_offset'] },
+  async (t) => {
+    const { client, log } = await readyLog(t, 'b');
+    const startedMs = performance.now();
+    const page = await client.ok('FETCH_KEY', following(log, 'a', 0n, 300));
+    const waitedMs = performance.now() - startedMs;
+    t.ok(waitedMs >= 240, 'the server waits for 300 ms', `${Math.round(waitedMs)} ms`);
+    t.equal([page.records, page.next_offset], [[], 1n], 'the records and next_offset');
+  },
+);
+
+const interrupted = define(
+  'interrupted',
+  'CANCEL and GOAWAY end a wait.',
+  'FOLLOW-4 FOLLOW-5',
+  { kills: ['deaf:CANCEL', 'deaf:GOAWAY'] },
+  async (t) => {
+    const { client, log } = await readyLog(t);
+    const canceled = await startWaiting(t, client, following(log, 'a', 0n));
+    client.request('CANCEL', {}, { id: canceled });
+    const { status } = await client.answer('FETCH_KEY', canceled);
+    t.ok(status === 'CANCELED' || status === 'OK', 'the status is CANCELED or OK', status);
+    const drained = await startWaiting(t, client, following(log, 'a', 0n));
+    client.request('GOAWAY', {}, { id: 0 });
+    t.equal(await offsetsOf(client, drained), [], 'the records after GOAWAY');
+  },
+);
+
+const removed = define(
+  'removed',
+  'A wait fails when its index or its log is removed.',
+  'FOLLOW-6',
+  { kills: ['accept:NO_KEY_INDEX', 'swallow:DELETE_LOG'] },
+  async (t) => {
+    const first = await localLog(t);
+    const withoutIndex = await startWaiting(t, first.client, following(first.log, 'a', 0n));
+    await first.client.ok('SET_KEY_INDEX', { log: first.log, enabled: 0 });
+    await first.client.refusedAnswer('FETCH_KEY', withoutIndex, 'NO_KEY_INDEX');
+    const { client, log } = await localLog(t);
+    const withoutLog = await startWaiting(t, client, following(log, 'a', 0n));
+    await client.ok('DELETE_LOG', { log });
+    await client.refusedAnswer('FETCH_KEY', withoutLog, ['LOG_NOT_FOUND', 'LOG_CHANGED']);
+  },
+);
+
+const notFollowing = define(
+  'not-following',
+  'LAST cannot wait, and neither does a request on a connection without the feature.',
+  'FOLLOW-7 FOLLOW-9',
+  { kills: ['request-zero:FETCH_KEY.flags', 'always-active:follow-key'] },
+  async (t) => {
+    const { client, log } = await readyLog(t, 'a');
+    const last = { ...following(log, 'a', 0n), flags: LAST };
+    await client.refused('FETCH_KEY', last, 'INVALID_ARGUMENT', { field: 'max_wait_ms' });
+    t.equal((await client.ok('FETCH_KEY', following(log, 'b', 0n, 0))).records, [], 'with max_wait_ms 0');
+    const older = await t.ready({ hello: { minor: 1, features: FEATURE_BITS.keys } });
+    t.equal((await older.ok('FETCH_KEY', following(log, 'b', 0n))).records, [], 'without the feature');
+  },
+);
+
+const many = define(
+  'many',
+  '256 requests wait on a connection beside 256 FETCHes, and each gets the record of its own key.',
+  'FOLLOW-1 FOLLOW-8',
+  { kills: ['key-waits-share-limit'] },
+  async (t) => {
+    const { client, log } = await readyLog(t);
+    const keys = Array.from({ length: 256 }, (_, i) => `k${i}`);
+    const idle = { log: await t.log(client), from: FROM.next, min_bytes: 1, max_wait_ms: LONGEST_WAIT_MS };
+    const fetches = keys.map(() => client.request('FETCH', idle));
+    const ids = keys.map((key) => client.request('FETCH_KEY', following(log, key, 0n)));
+    await client.barrier();
+    await client.ok('PRODUCE', put(log, keyedBatch(...keys)));
+    for (const [i, id] of ids.entries()) t.equal(await offsetsOf(client, id), [BigInt(i)], `the key k${i}`);
+    notAnswered(t, client, fetches.at(-1)!, 'a FETCH at the end of another log');
+  },
+);
+
+const trims = define(
+  'trims',
+  'A trim of other keys does not fail a wait, and a trim of an unread record of the key is reported.',
+  'FOLLOW-10 FOLLOW-11',
+  { kills: ['key-wait-fails-at-trim', 'accept:OFFSET_OUT_OF_RANGE'] },
+  async (t) => {
+    const { client, log } = await localLog(t);
+    const id = await startWaiting(t, client, following(log, 'a', 0n));
+    await client.ok('PRODUCE', put(log, keyedBatch('b')));
+    await client.ok('TRIM', { log, offset: 1n });
+    await client.ok('PRODUCE', put(log, keyedBatch('a')));
+    let page = (await client.okAnswer('FETCH_KEY', id)).fields;
+    if (page.records.length === 0) page = await client.ok('FETCH_KEY', following(log, 'a', page.next_offset));
+    t.equal(page.records[0]?.offset, 1n, 'the offset of the record after the trim');
+    await client.ok('PRODUCE', put(log, keyedBatch('a')));
+    await client.ok('TRIM', { log, offset: 2n });
+    await client.refused('FETCH_KEY', following(log, 'a', 1n), 'OFFSET_OUT_OF_RANGE');
+  },
+);
+
+export const followKeyCases = [wakes, expires, interrupted, removed, notFollowing, many, trims];
