@@ -6,12 +6,13 @@ import { queryOf } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
 import { readKey } from '../logs/key-routes.ts';
 import { READ_QUERY } from '../logs/record-routes.ts';
+import { readKeyStream } from '../streams/keyed/read.ts';
 
 const { from, limit, wait, last, live, lastEventId, logUid } = READ_QUERY;
 const LINK_QUERY = { from, limit, wait, last, live, lastEventId, logUid };
 
 export function readLink(call: Call, { mode, key }: LinkGrant): Promise<void> {
   if (isReservedKey(key)) throw new HttpError(400, 'this key is reserved for the server');
-  if (mode === 'stream') throw new HttpError(501, 'this server has no streams under a key');
+  if (mode === 'stream') return readKeyStream(call, key, { renews: false });
   return readKey(call, { key, hidesStreams: true }, queryOf(call, LINK_QUERY));
 }

@@ -23,6 +23,17 @@ const MODES = {
     path: (_key) => '/v1/logs/chat/records',
     body: (key, value) => ({ key, value }),
   },
+  stream: {
+    heading: 'Use a stream when the text has an end',
+    signing: "'answer/7', { stream: true, secret",
+    path: (key) => `/v1/stream/chat/answer/${key}`,
+    body: (_key, value) => [value],
+    create: (url) => until(() => succeeds(url, 'PUT', []), TIMEOUT_MS),
+    async finish(url) {
+      await until(() => succeeds(url, 'POST', undefined, { 'stream-closed': 'true' }), TIMEOUT_MS);
+      await browser.sees('#notice', /Complete/);
+    },
+  },
 };
 const children = [];
 let browser = null;
@@ -169,6 +180,7 @@ test('the commands of the guide run as written', async () => {
   );
   assert.is(code, 0, stderr);
   assert.is(stdout.match(/Hello/g).length, 3, stdout);
+  assert.match(stdout, '["Once upon"," a time"]');
 });
 
 test.run();

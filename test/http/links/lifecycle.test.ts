@@ -12,6 +12,7 @@ import {
   exitOf,
   freeAddress,
   hasProgram,
+  run,
   serve,
   skipUnless,
   spawnSidelog,
@@ -68,6 +69,42 @@ test('expiry ends events and long polls, and disconnects a client that does not 
   stalled.socket.destroy();
 });
 
+test('a stream link does not renew a TTL, and its expiry ends its responses', async () => {
+  const server = await serveLinks();
+  const chat = await createLog(server);
+  const url = `http://${server.address}/v1/stream/chat`;
+  await send(`${url}/7`, 'PUT', 'a');
+  const link = chat.link('7', { stream: true, validForMs: 3000 });
+  const [poll, events] = [
+    send(`${link}?live=long-poll&offset=now`),
+    new Events(`${link}?live=sse&offset=-1`),
+  ];
+  assert.is((await send(`${url}/brief`, 'PUT', 'a', { 'stream-ttl': '2' })).status, 201);
+  await untilStatus(chat.link('brief', { stream: true }), 404);
+  assert.is((await poll).json.code, 'LINK_EXPIRED');
+  assert.match((await events.ended()).all.at(-1).data, 'LINK_EXPIRED');
+});
+
+test('a restored log refuses the event ids of the original', async () => {
+  const original = await serveLinks();
+  const chat = await createLog(original);
+  await chat.append('7', 'a');
+  const { id } = (await follow(chat.link('7')).caughtUp()).all[0];
+  await original.end();
+  const [backup, dataDir] = ['backup', 'data'].map((name) => join(temporaryFolder(), name));
+  for (const args of [
+    ['backup', backup, '--data-dir', original.dataDir],
+    ['restore', backup, '--data-dir', dataDir],
+  ]) {
+    const { code, stderr } = await run(args);
+    assert.is(code, 0, stderr);
+  }
+  const { ready } = await serveLinks([], { dataDir });
+  const link = chat.link('7').replace(original.ready.linkAddress, ready.linkAddress);
+  assert.is((await new Events(`${link}?live=sse&lastEventId=${id}`).sees(/LOG_CHANGED/)).status, 410);
+  assert.equal(valuesOf(await send(link)), ['a']);
+});
+
 test('secrets rotate without a restart, and removing one ends only its own readers', async () => {
   const server = await serveLinks();
   const chat = await createLog(server);
@@ -98,6 +135,11 @@ test('a full link port leaves file descriptors for clients and new logs', async 
   await chat.append('7', 'served');
   await readers.find(({ status }) => status === 200).sees(/served/);
   await until(() => server.output.stderr.includes('too many link connections'), TIMEOUT_MS);
+  const served = readers.filter(({ status }) => status === 200).length;
+  const { text } = await send(`http://${server.address}/metrics`);
+  assert.match(text, `sidelog_link_connections ${served}\n`);
+  assert.match(text, `sidelog_link_connections_refused_total ${300 - served}\n`);
+  assert.match(text, `sidelog_link_requests_total{result="accepted"} ${served}\n`);
 });
 
 test('links need no permission, and do not delay a shutdown', async () => {

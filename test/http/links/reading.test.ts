@@ -72,6 +72,22 @@ test('all invalid links get the same response, whether or not their log exists',
   assert.is((await send(chat.link('7', { expiresAt: new Date(1000) }))).json.code, 'LINK_EXPIRED');
 });
 
+test('only a stream link reads a stream, as inert content, until the stream is deleted', async () => {
+  const url = `http://${server.address}/v1/stream/chat/room/7`;
+  const link = chat.link('room/7', { stream: true });
+  await send(url, 'PUT', '<script>1</script>', { 'content-type': 'text/html' });
+  const read = await send(link);
+  assert.is(read.text, '<script>1</script>');
+  assertInert(Object.fromEntries(read.headers));
+  assertInert((await new Events(`${link}?live=sse&offset=-1`).sees(/script/)).headers);
+  assert.is((await send(`${link}?buffer`)).status, 400);
+  assert.is((await send(chat.link('7', { stream: true }))).status, 409);
+  await send(url, 'DELETE');
+  assert.is((await send(link)).status, 404);
+  assert.equal(valuesOf(await send(chat.link('room/7'))), []);
+  assert.equal((await new Events(`${chat.link('room/7')}?live=sse`).caughtUp()).values, []);
+});
+
 test('the debug log has no link, even one that was sent to the main port', async () => {
   const link = chat.link('7');
   await send(link);
