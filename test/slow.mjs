@@ -169,6 +169,8 @@ export const LONG = [
   'test/features/cron/cronsim',
   'test/features/schedules/proof',
   'test/features/key-index/transfers',
+  'test/features/key-index/follow-cluster',
+  'test/releases/follow-key',
   'test/features/push/cluster',
   'test/features/push/web-servers',
   'test/sim/push',
