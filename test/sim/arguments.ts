@@ -21,6 +21,7 @@ which worlds
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --groups           workers share a log, under faults
+  --fair             tenants share a group with fairness, order by key or a limit per key, under faults
   --mix              all features together, with restores, takeovers, replaced logs and stalls
   --queues           messages of an SQS queue die and are moved back, under faults
   --schedules        apps schedule and cancel records, under faults

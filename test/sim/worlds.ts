@@ -6,6 +6,7 @@ import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
 import { KeyIndexWorld } from './delivery/key-index-world.ts';
 import { KeyWorld } from './delivery/key-world.ts';
+import { FairWorld } from './fair/world.ts';
 import { type Focus, withFocus } from './focus.ts';
 import { MixWorld } from './mix/world.ts';
 import { OperatorWorld } from './operator/world.ts';
@@ -17,6 +18,7 @@ import { World } from './world.ts';
 const KINDS = {
   operator: OperatorWorld,
   groups: GroupWorld,
+  fair: FairWorld,
   queues: QueueWorld,
   schedules: ScheduleWorld,
   cron: CronWorld,

@@ -39,6 +39,8 @@ export class ClaimHistory {
   readonly mayBeDiscarded = new Set<number>();
   mayBePurgedBelow = 0;
   mayHaveTimeout = false;
+  /** A further check of each new claim. */
+  onReceived: (claim: Claim) => void = () => {};
   readonly #feeder: Feeder;
   readonly #byKey: boolean;
   #attemptsMax: number;
@@ -86,6 +88,7 @@ export class ClaimHistory {
     listIn(this.#ofOffset, offset).push(claim);
     this.#rivalsOf(offset).push(claim);
     this.judge(claim);
+    this.onReceived(claim);
   }
 
   /** Call it whenever more is known about a claim. */

@@ -17,20 +17,29 @@ import { type Team, Worker } from './worker.ts';
 
 const LOG = 'jobs';
 
+/** What another simulation changes about this one. */
+export interface GroupVariant {
+  readonly Feeder: typeof Feeder;
+  /** Called for each new group, before its workers start. */
+  prepare(stage: Stage, site: Installation, team: Team): Promise<void>;
+}
+
 export class GroupWorld {
   readonly scheduler;
   readonly #stage: Stage;
   readonly #site: Installation;
   readonly #admin: App;
   readonly #feeder: Feeder;
+  readonly #variant: GroupVariant | undefined;
 
-  constructor(seed: number, lines: ((line: string) => void) | null) {
+  constructor(seed: number, lines: ((line: string) => void) | null, variant?: GroupVariant) {
     const stage = new Stage(seed, lines);
     this.#stage = stage;
     this.scheduler = stage.scheduler;
     this.#site = new Installation(stage, 'n', stage.prng.pick([1, 1, 3, 3, 3, 5]));
     this.#admin = new App(stage, 'admin', this.#site.nodes);
-    this.#feeder = new Feeder(stage, this.#site, LOG);
+    this.#feeder = new (variant?.Feeder ?? Feeder)(stage, this.#site, LOG);
+    this.#variant = variant;
   }
 
   run(): Promise<WorldResult> {
@@ -72,6 +81,7 @@ export class GroupWorld {
     const teams: Team[] = [];
     for (const group of prng.chance(0.3) ? ['mail', 'bill'] : ['mail']) teams.push(await this.#create(group));
     if (prng.chance(0.5)) await this.#dropRead();
+    if (this.#variant) for (const team of teams) await this.#variant.prepare(this.#stage, this.#site, team);
     return teams;
   }
 

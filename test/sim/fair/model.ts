@@ -1,0 +1,205 @@
+// The reference model of one group. It knows the exact state of every job, and checks each claim against the
+// rules of delivery. It has no rows, pages or lanes, and shares no code with the server.
+import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
+import { demand } from '../core/failure.ts';
+
+/** Of this many consecutive picks, one may serve a key that does not have the fewest running jobs. */
+const PICKS_PER_EXCEPTION = 10;
+/** An SQS message lets others go first once it has been received this often. */
+const REPEATED_FROM_ATTEMPT = 3;
+
+export interface Settings {
+  fair: boolean;
+  maxHeldPerKey: number;
+}
+
+export class Job {
+  readonly offset: number;
+  /** Empty if the job has no key. */
+  readonly key: string;
+  state: 'waiting' | 'running' | 'delayed' | 'finished' = 'waiting';
+  outcome: JobOutcome = JobOutcome.NONE;
+  /** The outcome of a running job that was canceled or trimmed, unless its attempt succeeds. */
+  ending: JobOutcome = JobOutcome.NONE;
+  attempts = 0;
+  token: Buffer | null = null;
+  result = '';
+  hasStarted = false;
+  /** False if the job had started at a time when the group ignored keys. It may then count toward no key. */
+  isCounted = true;
+  /** True if a later job started first. */
+  wasSkipped = false;
+  /** True if the job was retried from the dead-letter log, so that trims do not affect it. */
+  isRetried = false;
+  /** True if a lease of the job has expired. */
+  isSuspect = false;
+
+  constructor(offset: number, key: string) {
+    this.offset = offset;
+    this.key = key;
+  }
+
+  finish(outcome: JobOutcome): void {
+    this.state = 'finished';
+    this.outcome = outcome;
+    this.ending = JobOutcome.NONE;
+  }
+
+  cancel(): void {
+    if (this.state === 'running') this.ending = JobOutcome.CANCELED;
+    else this.finish(JobOutcome.CANCELED);
+  }
+
+  /** Ends an attempt that did not succeed. */
+  stop(state: 'waiting' | 'delayed'): void {
+    if (this.ending === JobOutcome.NONE) this.state = state;
+    else this.finish(this.ending);
+  }
+
+  toString(): string {
+    return `job ${this.offset} (key "${this.key}", ${this.state})`;
+  }
+}
+
+export class GroupModel {
+  readonly jobs: Job[] = [];
+  readonly firstOffset: number;
+  readonly byKey: boolean;
+  readonly isQueue: boolean;
+  readonly settings: Settings;
+  /** The leader has had time to read the jobs below this offset. Only those jobs have a right to go first. */
+  knownBelow = 0;
+  #picksSinceException = Infinity;
+
+  constructor(firstOffset: number, kind: { byKey: boolean; isQueue: boolean }, settings: Settings) {
+    this.firstOffset = firstOffset;
+    this.byKey = kind.byKey;
+    this.isQueue = kind.isQueue;
+    this.settings = settings;
+  }
+
+  get nextOffset(): number {
+    return this.firstOffset + this.jobs.length;
+  }
+
+  get unfinished(): Job[] {
+    return this.jobs.filter(({ state }) => state !== 'finished');
+  }
+
+  /** The lowest offset that the group still needs from its log. */
+  get lowestOffset(): number {
+    return this.unfinished.find(({ isRetried }) => !isRetried)?.offset ?? this.nextOffset;
+  }
+
+  get usesKeys(): boolean {
+    return this.byKey || this.settings.fair || this.settings.maxHeldPerKey > 0;
+  }
+
+  inState(state: Job['state']): Job[] {
+    return this.jobs.filter((job) => job.state === state);
+  }
+
+  alter(changes: Partial<Settings>): void {
+    Object.assign(this.settings, changes);
+    if (!this.usesKeys) for (const job of this.jobs) job.isCounted &&= !job.hasStarted;
+    this.forgetReadAhead();
+  }
+
+  forgetReadAhead(): void {
+    this.knownBelow = 0;
+    this.#picksSinceException = Infinity;
+  }
+
+  retry(job: Job): void {
+    job.state = 'waiting';
+    job.outcome = JobOutcome.NONE;
+    job.attempts = 0;
+    job.isRetried = true;
+    job.isCounted = this.usesKeys;
+  }
+
+  /** The jobs that may certainly start, in offset order. */
+  eligible(): Job[] {
+    const running = countByKey(this.inState('running'));
+    const limit = this.byKey ? 1 : this.settings.maxHeldPerKey || Infinity;
+    const seen = new Set<string>();
+    return this.unfinished.filter(({ key, state }) => {
+      const isBlocked = (this.byKey && seen.has(key)) || (running.get(key) ?? 0) >= limit;
+      seen.add(key);
+      return state === 'waiting' && (key === '' || !isBlocked);
+    });
+  }
+
+  /** Checks the jobs of one claim, in the order of the response, and marks them as running. */
+  claimed(jobs: readonly Job[]): void {
+    if (jobs.length === 0) {
+      const [first] = this.eligible();
+      demand(first === undefined, 'idle claim', () => `a claim got nothing, although ${first} may start`);
+    }
+    for (const job of jobs) {
+      demand(job.state === 'waiting', 'done', () => `${job} was delivered`);
+      this.#checkKey(job, this.isQueue ? jobs : []);
+      this.#checkTurn(job);
+      for (const other of this.unfinished)
+        other.wasSkipped ||= other.offset < job.offset && !other.hasStarted;
+      job.state = 'running';
+      job.attempts++;
+      job.hasStarted = true;
+      job.isCounted &&= this.usesKeys;
+    }
+  }
+
+  /** One FIFO receive may take consecutive jobs of a key. `receive` holds the jobs of that receive. */
+  #checkKey(job: Job, receive: readonly Job[]): void {
+    if (job.key === '' || !job.isCounted) return;
+    const others = this.unfinished.filter((other) => other !== job && other.key === job.key);
+    const running = others.filter(({ state, isCounted }) => state === 'running' && isCounted);
+    const limit = this.settings.maxHeldPerKey || Infinity;
+    demand(
+      running.length < limit,
+      'key limit',
+      () => `${job} starts beside ${running}; the limit is ${limit}`,
+    );
+    const blocker = others.find((other) => {
+      if (!this.byKey) return other.offset < job.offset && !other.hasStarted && !job.hasStarted;
+      return other.state === 'running' ? !receive.includes(other) : other.offset < job.offset;
+    });
+    demand(blocker === undefined, 'key order', () => `${job} overtakes ${blocker}`);
+  }
+
+  #checkTurn(job: Job): void {
+    this.#picksSinceException++;
+    const running = countByKey(this.inState('running'));
+    const runningOf = ({ key }: Job): number => running.get(key) ?? 0;
+    const isInFifoBatch = this.byKey && job.key !== '' && runningOf(job) > 0;
+    if (isInFifoBatch || this.#hasOwnRule(job) || this.unfinished.some(({ isCounted }) => !isCounted)) return;
+    const rivals = this.eligible().filter(
+      (other) => other.offset < this.knownBelow && !this.#hasOwnRule(other),
+    );
+    if (!this.settings.fair) {
+      // A retry may go before an earlier job that has not started.
+      const earlier = rivals.find((other) => other.offset < job.offset && (this.byKey || !job.hasStarted));
+      demand(earlier === undefined, 'log order', () => `${job} starts before ${earlier} without fairness`);
+      return;
+    }
+    const quieter = rivals.find((other) => runningOf(other) < runningOf(job));
+    if (quieter === undefined) return;
+    demand(
+      this.#picksSinceException >= PICKS_PER_EXCEPTION,
+      'fairness',
+      () => `${job} starts before ${quieter}, whose key has fewer running jobs`,
+    );
+    this.#picksSinceException = 0;
+  }
+
+  /** Suspect jobs go first, and repeatedly received SQS messages go last. */
+  #hasOwnRule({ isSuspect, attempts }: Job): boolean {
+    return isSuspect || (this.isQueue && attempts >= REPEATED_FROM_ATTEMPT);
+  }
+}
+
+function countByKey(jobs: readonly Job[]): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const { key } of jobs) counts.set(key, (counts.get(key) ?? 0) + 1);
+  return counts;
+}
