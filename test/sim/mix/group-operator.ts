@@ -7,6 +7,7 @@ import * as ops from '../../../src/wire/operations/groups.ts';
 import { JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';
 import { From } from '../../../src/wire/ops.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
+import { fairnessOf } from '../fair/settings.ts';
 import { GroupHistory } from './group-history.ts';
 import { JOBS, type Job, type JobLog } from './job-log.ts';
 import { ignore, type Mix } from './mix.ts';
@@ -21,7 +22,7 @@ export class GroupOperator {
   constructor(mix: Mix, log: JobLog, group: string, changes: GroupChanges) {
     this.#mix = mix;
     this.#log = log;
-    this.#changes = changes;
+    this.#changes = { ...fairnessOf(mix.stage), ...changes };
     this.names = { log: JOBS, group };
     this.history = new GroupHistory(mix, log, group, changes.resultsMs !== undefined);
   }

@@ -14,6 +14,7 @@ import type { Logs } from '../../../src/wire/session/logs.ts';
 import { demand } from '../core/failure.ts';
 import { App } from '../delivery/app.ts';
 import { ADMIN, Installation, Stage } from '../delivery/stage.ts';
+import { fairnessOf } from '../fair/settings.ts';
 import type { WorldResult } from '../world.ts';
 import { Consumer, type Shop } from './consumer.ts';
 import { QueueHistory } from './history.ts';
@@ -79,7 +80,14 @@ export class QueueWorld {
     await this.#admin.create(log);
     await this.#untilDone((logs) => logs.alter({ log }, { dropRead: true }));
     const leaseMs = this.#stage.prng.pick([300, 1_000, 3_000]);
-    const changes = { leaseMs, delayMs: 0, maxDelayMs: 0, isolation: false, ...redrive };
+    const changes = {
+      leaseMs,
+      delayMs: 0,
+      maxDelayMs: 0,
+      isolation: false,
+      ...fairnessOf(this.#stage),
+      ...redrive,
+    };
     const flags = this.#shop.isFifo ? GROUP_BY_KEY : 0;
     const request = { log, group: QUEUE_GROUP, flags, from: From.EARLIEST, value: 0, changes };
     await this.#admin.get(DEFINE_GROUP.op, DEFINE_GROUP.request, request, DEFINE_GROUP.response);

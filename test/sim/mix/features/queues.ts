@@ -11,6 +11,7 @@ import { MOVE_TASKS } from '../../../../src/wire/operations/move-tasks.ts';
 import { From } from '../../../../src/wire/ops.ts';
 import type { Logs } from '../../../../src/wire/session/logs.ts';
 import { demand } from '../../core/failure.ts';
+import { fairnessOf } from '../../fair/settings.ts';
 import type { Feature, Mix } from '../mix.ts';
 import type { Span } from '../timeline.ts';
 
@@ -66,7 +67,14 @@ export class Queues implements Feature {
   }
 
   async #create(log: string, redrive: GroupChanges): Promise<void> {
-    const changes = { leaseMs: 2_000, delayMs: 0, maxDelayMs: 0, isolation: false, ...redrive };
+    const changes = {
+      leaseMs: 2_000,
+      delayMs: 0,
+      maxDelayMs: 0,
+      isolation: false,
+      ...fairnessOf(this.#mix.stage),
+      ...redrive,
+    };
     const request = { ...SOURCE, log, flags: this.#flags, from: From.EARLIEST, value: 0, changes };
     await this.#mix.createLog(log);
     await this.#mix.retry((logs) => logs.invoke(ops.DEFINE_GROUP, request));
