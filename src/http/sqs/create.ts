@@ -10,6 +10,7 @@ import type { LogRef } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { createGroup } from '../groups/calls.ts';
 import { invalid, SqsError } from './errors.ts';
+import { differingFairness } from './fairness.ts';
 import type { Input } from './input.ts';
 import { FIFO_SUFFIX, GROUP, isQueueName, urlOf } from './names.ts';
 import type { Queue } from './queue.ts';
@@ -127,6 +128,8 @@ async function checkSame(call: Call, queue: Queue, wanted: Wanted): Promise<void
     const attribute = label.slice(LABEL_PREFIX.length);
     if (String(present[attribute]) !== value) throw differs(attribute);
   }
+  const fairness = await differingFairness(call, queue, wanted.group);
+  if (fairness !== null) throw differs(fairness);
   await checkRetention(call, queue.ref, wanted);
 }
 

@@ -1,9 +1,11 @@
 // Converts queue attributes to changes of the queue's group and log, and converts their settings back to
 // attributes.
 import type { Call } from '../call.ts';
+import { GROUP_SETTING_TABLE } from '../../wire/group-setting-table.ts';
 import type { GroupChanges } from '../../wire/group-settings.ts';
 import { ATTEMPTS_MAX } from '../../wire/groups.ts';
 import { invalidValue, SqsError, shown, unsupported } from './errors.ts';
+import { FAIR, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';
 import { parseJson, integerOf } from './input.ts';
 import { arnOf, nameIn } from './names.ts';
 import type { Queue } from './queue.ts';
@@ -73,6 +75,11 @@ export function parseAttributes(attributes: ReadonlyMap<string, string>, isFifo:
       changes.retainMs = numberOf(name, value, RETENTION_SECONDS) * 1000;
     } else if (name === 'RedrivePolicy') {
       Object.assign(changes.group, parseRedrivePolicy(value));
+    } else if (name === FAIR) {
+      if (!/^(true|false)$/i.test(value)) throw wrongValue(name, 'expected true or false');
+      changes.group.fair = value.toLowerCase() === 'true';
+    } else if (name === MAX_IN_FLIGHT_PER_GROUP) {
+      changes.group.maxHeldPerKey = numberOf(name, value, GROUP_SETTING_TABLE.maxHeldPerKey);
     } else if (name === 'FifoQueue') {
       if (value.toLowerCase() !== String(isFifo)) throw wrongValue(name, `it is ${isFifo} for this queue`);
     } else if (UNSUPPORTED.has(name)) {

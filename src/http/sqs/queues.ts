@@ -7,6 +7,7 @@ import { ProtocolError } from '../../wire/errors.ts';
 import { defaultDeadLog } from '../../wire/groups.ts';
 import { describeGroup } from '../groups/calls.ts';
 import { missing } from './errors.ts';
+import { FAIR, fairnessAttributes, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';
 import { type Input, integerOf } from './input.ts';
 import { GROUP, logOf, urlOf } from './names.ts';
 import type { Queue } from './queue.ts';
@@ -20,7 +21,7 @@ import {
   unknownAttribute,
 } from './queue-attributes.ts';
 
-type Figures = Record<string, number>;
+type Figures = Record<string, number | boolean>;
 
 const MODIFIED = 'LastModifiedTimestamp';
 
@@ -65,7 +66,11 @@ export async function getQueueAttributes(call: Call, input: Input): Promise<obje
   const isAsked = (name: string): boolean => asked.has('All') || asked.has(name);
   const lookups = LOOKUPS.filter(({ names }) => names.some(isAsked));
   const figures = await Promise.all(lookups.map(({ ask }) => ask(call, queue)));
-  const known = new Map([settingAttributes(call, queue), ...figures].flatMap((part) => Object.entries(part)));
+  if (asked.has(FAIR) || asked.has(MAX_IN_FLIGHT_PER_GROUP))
+    figures.push(await fairnessAttributes(call, queue));
+  const known = new Map<string, unknown>(
+    [settingAttributes(call, queue), ...figures].flatMap((part) => Object.entries(part)),
+  );
   for (const name of asked) {
     if (name !== 'All' && !known.has(name) && !OPTIONAL_ATTRIBUTES.has(name)) throw unknownAttribute(name);
   }
