@@ -15,7 +15,7 @@ import type { Endpoint } from './endpoint.ts';
 import { FailureLog } from './failure-log.ts';
 import { JobMemory, PushMemory } from './memory.ts';
 import { Sender } from './sender.ts';
-import { checkGroup, createMissing } from './setup.ts';
+import { applyFairness, checkGroup, createMissing, type Fairness } from './setup.ts';
 import type { PushState, PushStatus } from './status.ts';
 
 const GROUP_REQUEST_MS = 40_000;
@@ -33,7 +33,8 @@ const WARNINGS = {
   blocked: {
     event: 'push is blocked',
     effect: JOBS_WAIT,
-    remedy: 'create the log and the group, or remove the push from the settings',
+    remedy:
+      'create the log and the group if they are missing, follow the advice in the reason, or remove the push from the settings',
   },
   unreachable: {
     event: 'push is unreachable',
@@ -49,7 +50,7 @@ const WARNINGS = {
   },
 } as const;
 
-export interface PushSettings {
+export interface PushSettings extends Fairness {
   readonly log: string;
   readonly group: string;
   /** The endpoint as status shows it. */
@@ -185,6 +186,7 @@ export class Push {
         // Create the log and the group only once, so that a group that an operator deletes stays deleted.
         await (isCreated ? checkGroup(context, log, group) : createMissing(context, log, group));
         isCreated = true;
+        await applyFairness(context, log, group, this.#settings);
         failures = 0;
         tried();
         await this.#work(context);

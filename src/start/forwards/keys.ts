@@ -39,12 +39,16 @@ const TABLE = {
   stamp: [],
 } as const satisfies Record<string, readonly Trait[]>;
 
-export type ForwardKey = keyof typeof TABLE;
-export type KeyWith<T extends Trait> = {
-  [Key in ForwardKey]: T extends (typeof TABLE)[Key][number] ? Key : never;
-}[ForwardKey];
+/** Pushes share the parser of forwards, and have these further settings. */
+type PushOnlyKey = 'fair' | 'maxHeldPerKey';
+type TableKey = keyof typeof TABLE;
 
-export const FORWARD_KEYS = Object.keys(TABLE) as readonly ForwardKey[];
+export type ForwardKey = TableKey | PushOnlyKey;
+export type KeyWith<T extends Trait> = {
+  [Key in TableKey]: T extends (typeof TABLE)[Key][number] ? Key : never;
+}[TableKey];
+
+export const FORWARD_KEYS = Object.keys(TABLE) as readonly TableKey[];
 
 export function keysWith<T extends Trait>(trait: T): KeyWith<T>[] {
   return FORWARD_KEYS.filter((key): key is KeyWith<T> => (TABLE[key] as readonly Trait[]).includes(trait));

@@ -1,9 +1,10 @@
 // Checks the settings of one push. Throws SettingError, with one line that repeats no value.
 import type { PushSettings } from '../../features/push/push.ts';
+import { GROUP_SETTING_TABLE } from '../../wire/group-setting-table.ts';
 import type { GivenForward } from '../forwards/given.ts';
 import { checkedConnection, type ConnectionOptions, keptHeadersOf, targetOf } from '../forwards/options.ts';
 import type { HttpTarget } from '../forwards/target.ts';
-import { Values } from '../forwards/values.ts';
+import { Values, within } from '../forwards/values.ts';
 
 const PARALLEL_DEFAULT = 8;
 const PARALLEL_MAX = 256;
@@ -21,9 +22,14 @@ export function checkedPush(given: GivenForward): PushOptions {
   const target = targetOf(values) as HttpTarget;
   const [log, group] = given.name.split('/') as [string, string];
   const parallel = values.count('parallel', PARALLEL_MAX) ?? PARALLEL_DEFAULT;
+  const fair = values.has('fair') ? values.flag('fair') : undefined;
+  const { max } = GROUP_SETTING_TABLE.maxHeldPerKey;
+  const maxHeldPerKey = values.read('maxHeldPerKey', `a whole number from 0 (no limit) to ${max}`, (text) =>
+    /^\d+$/.test(text) ? within(Number(text), 0, max) : undefined,
+  );
   return {
     ...checkedConnection(values, target),
-    settings: { log, group, target: target.shown, parallel },
+    settings: { log, group, target: target.shown, parallel, fair, maxHeldPerKey },
     target,
     keptHeaders: keptHeadersOf(values),
   };

@@ -1,5 +1,5 @@
-// How pushes are named in flags, environment variables and the settings file. A push has a subset of a
-// forward's settings, with the same meanings.
+// How pushes are named in flags, environment variables and the settings file. The settings that a push shares
+// with forwards have the same meanings.
 import type { Syntax } from '../forwards/given.ts';
 
 export const PUSH_SYNTAX: Syntax = {
@@ -15,6 +15,8 @@ export const PUSH_SYNTAX: Syntax = {
   keys: [
     'url',
     'parallel',
+    'fair',
+    'maxHeldPerKey',
     'signingKeyFile',
     'tokenFile',
     'headersFile',

@@ -46,6 +46,9 @@ test('a wrong setting gets an error that says what to do, and does not repeat th
     [{ push: [push, push] }, /push jobs\/mail is there twice/],
     [{ 'push-option': 'jobs/mail.parallel=2' }, /add --push jobs\/mail=URL/],
     [{ push, 'push-option': 'jobs/mail.parallel=0' }, /expected a whole number from 1 to 256/],
+    [{ push, 'push-option': 'jobs/mail.fair=maybe' }, /expected true or false/],
+    [{ push, 'push-option': 'jobs/mail.maxHeldPerKey=-1' }, /from 0 \(no limit\) to 10000/],
+    [{ forward: 'a=https://a.example', 'forward-option': 'a.fair=true' }, /unknown setting "fair"/],
     [{ push, 'push-option': 'jobs/mail.deadStatuses=400' }, /unknown setting "deadStatuses"; a push has url/],
     [
       { push, 'push-option': 'jobs/mail.signingKeyFile=/no/such' },
