@@ -11,6 +11,7 @@ import { NONE } from '../../../src/wire/limits.ts';
 import * as ops from '../../../src/wire/operations/cron.ts';
 import * as groups from '../../../src/wire/operations/groups.ts';
 import { Durability, From } from '../../../src/wire/ops.ts';
+import { NO_NOTE } from '../../../src/wire/stream.ts';
 import { cronRequest, encoded } from './requests.ts';
 import { CronNode, DAY, errorOf, HOUR, MINUTE } from './support.ts';
 
@@ -94,6 +95,34 @@ test('skipWhile skips runs while the previous job waits or runs', async () => {
   assert.equal(await node.counts(), { runs: 1, missed: 0, skipped: 2 });
   const settlements = [{ token, action: Settle.DONE, delayMs: NONE, error: '' }];
   await node.invoke(groups.SETTLE, { group: 'g', settlements });
+  await node.advance(1000);
+  assert.equal(await node.counts(), { runs: 2, missed: 0, skipped: 2 });
+});
+
+test('skipWhile skips runs while a fair group has passed over the previous job', async () => {
+  const node = await CronNode.start();
+  const changes = { fair: true, maxHeldPerKey: 1, leaseMs: HOUR };
+  await node.invoke(groups.DEFINE_GROUP, { group: 'g', flags: 0, from: From.EARLIEST, value: 0, changes });
+  const append = (key) => {
+    const batch = buildBatch([{ key, value: 'x' }]);
+    return node.run(node.logs.append({ log: 'jobs' }, { batch, note: NO_NOTE, expectedOffset: NONE }));
+  };
+  const request = { group: 'g', maxRecords: 1, maxBytes: 0, waitMs: 0, leaseMs: 0 };
+  const claim = async () => (await node.invoke(groups.CLAIM, request)).records[0];
+  const finish = ({ token }) => {
+    const settlements = [{ token, action: Settle.DONE, delayMs: NONE, error: '' }];
+    return node.invoke(groups.SETTLE, { group: 'g', settlements });
+  };
+  await append('acme');
+  const blocker = await claim();
+  await node.set({ everyMs: 1000, skipWhile: 'g', record: encoded({ key: 'acme', value: 'report' }) });
+  await node.advance(1000);
+  await append('other');
+  assert.is((await claim()).offset, 2);
+  await node.advance(2000);
+  assert.equal(await node.counts(), { runs: 1, missed: 0, skipped: 2 });
+  await finish(blocker);
+  await finish(await claim());
   await node.advance(1000);
   assert.equal(await node.counts(), { runs: 2, missed: 0, skipped: 2 });
 });
