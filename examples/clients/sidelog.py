@@ -69,7 +69,7 @@ DELETE_LOG, LIST_LOGS, TRIM, ALTER_LOG = 0x12, 0x14, 0x15, 0x16
 SET_KEY_WINDOW, SET_BUDGET, DESCRIBE_BUDGET = 0x29, 0x2D, 0x2E
 RUN_SCHEDULED, LIST_SCHEDULED = 0x26, 0x38
 DELETE_GROUP, INSPECT_GROUPS, PURGE_GROUP = 0x41, 0x52, 0x53
-RETRY_DEAD, LIST_JOBS, DISCARD_DEAD = 0x46, 0x54, 0x57
+RETRY_DEAD, LIST_JOBS, DISCARD_DEAD, FIND_JOBS = 0x46, 0x54, 0x57, 0x5B
 RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's class
 RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
@@ -99,6 +99,7 @@ class Feature(enum.IntFlag):
     ATTEMPTS = 2048
     FOLLOW_KEY = 4096
     FAIR = 8192
+    JOB_SEARCH = 16384
 
 
 @functools.lru_cache(maxsize=None)
@@ -1692,8 +1693,9 @@ def decode_result(result: Result) -> Any:
 # ---- _core/status.py
 
 RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
-ListedState = Literal["waiting", "held", "delayed", "dying", "dead"]
-_LISTED_STATES = {"waiting": 1, "held": 2, "delayed": 3, "dying": 4, "dead": 5}
+ListedState = Literal["waiting", "held", "running", "delayed", "retrying", "dying", "dead"]
+_LISTED_STATES = {"waiting": 1, "held": 2, "running": 2, "delayed": 3, "retrying": 3, "dying": 4, "dead": 5}
+_NOT_REACHED_BIT = 1 << 5
 _PAGE_SIZE_status = 1000
 _TLV_COMPLETION = 0x10
 _STATES_status = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
@@ -1750,6 +1752,20 @@ class JobTarget(NamedTuple):
     pin: bytes
 
 
+class JobFilter(NamedTuple):
+    """The conditions of `list_jobs`. None is no condition, and the server refuses an empty one."""
+
+    key: Text | None = None
+    task: str | None = None
+    error: str | None = None
+
+    def encode(self) -> bytes:
+        encoded = b"\0" if self.key is None else b"\1" + long_bytes(to_bytes("key", self.key))
+        for name, value in (("task", self.task), ("error", self.error), ("cause", None)):
+            encoded += b"\0" if value is None else b"\1" + sized(name, to_bytes(name, value))
+        return encoded
+
+
 def job_target(known: KnownLogs, log: str, group: str, offset: int) -> JobTarget:
     if offset is None:
         raise ValueError(
@@ -1769,12 +1785,17 @@ def describe_job(job: JobTarget) -> Operation[JobStatus]:
     return (yield from send_pinned(request))
 
 
-def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Operation[list[JobStatus]]:
+def list_jobs(
+    log: str, group: str, state: ListedState, only: JobFilter, limit: int | None
+) -> Operation[list[JobStatus]]:
     def parse(fields: Fields) -> tuple[list[JobStatus], int]:
         return [_with_outcome(_parse_job(fields)) for _ in range(fields.number("H"))], fields.number("Q")
 
     if state not in _LISTED_STATES:
         raise ValueError(f"state must be one of {', '.join(_LISTED_STATES)}, not {state!r}")
+    if only != JobFilter():
+        states = 1 << (_LISTED_STATES[state] - 1) | (_NOT_REACHED_BIT if state == "waiting" else 0)
+        return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
     jobs: list[JobStatus] = []
     count_max, cursor = count_limit(limit), 0
     while cursor != NONE and len(jobs) < count_max:
@@ -1784,6 +1805,28 @@ def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Op
         )
         jobs += page
     return jobs
+
+
+def _find_jobs(search: bytes, limit: int | None) -> Operation[list[JobStatus]]:
+    jobs: list[JobStatus] = []
+    count_max, cursor = count_limit(limit), b""
+    while True:
+        paging = long_bytes(cursor) + pack(">BH", 0, min(count_max - len(jobs), _PAGE_SIZE_status))
+        page, cursor = yield Request(
+            FIND_JOBS, search + paging + NO_EXT, _parse_found, Feature.JOB_SEARCH
+        )
+        jobs += page
+        if not cursor or len(jobs) >= count_max:
+            return jobs
+
+
+def _parse_found(fields: Fields) -> tuple[list[JobStatus], bytes]:
+    jobs = []
+    for _ in range(fields.number("H")):
+        jobs.append(_with_outcome(_parse_job(fields)))
+        _flags, _key, _task, _append_time = fields.take(1), fields.sized("I"), fields.text(), fields.take(8)
+    _scanned, _selection = fields.number("I"), fields.sized("I")
+    return jobs, fields.sized("I")
 
 
 def result_in(status: JobStatus) -> Any:
@@ -4599,11 +4642,16 @@ class AsyncClient:
         group: str,
         state: ListedState,
         *,
+        key: Text | None = None,
+        task: str | None = None,
+        error: str | None = None,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> list[JobStatus]:
-        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
-        return await self._run(list_jobs(log, group, state, limit), timeout)
+        """Returns the jobs in one state, or the first `limit`. See `Client.list_jobs`."""
+        return await self._run(
+            list_jobs(log, group, state, JobFilter(key, task, error), limit), timeout
+        )
 
     async def retry_dead(
         self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
@@ -5383,11 +5431,21 @@ class Client:
         group: str,
         state: ListedState,
         *,
+        key: Text | None = None,
+        task: str | None = None,
+        error: str | None = None,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> list[JobStatus]:
-        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
-        return self._run(list_jobs(log, group, state, limit), timeout)
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held".
+
+        `key` and `task` must equal the record's key and its header "task", and `error` must occur in the
+        job's error. These filters need the permission `consume`. With a filter, "waiting" includes the
+        jobs that the group has not reached.
+        """
+        return self._run(
+            list_jobs(log, group, state, JobFilter(key, task, error), limit), timeout
+        )
 
     def retry_dead(
         self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None

@@ -275,11 +275,16 @@ class AsyncClient:
         group: str,
         state: status.ListedState,
         *,
+        key: Text | None = None,
+        task: str | None = None,
+        error: str | None = None,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> list[JobStatus]:
-        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
-        return await self._run(status.list_jobs(log, group, state, limit), timeout)
+        """Returns the jobs in one state, or the first `limit`. See `Client.list_jobs`."""
+        return await self._run(
+            status.list_jobs(log, group, state, status.JobFilter(key, task, error), limit), timeout
+        )
 
     async def retry_dead(
         self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None

@@ -345,11 +345,21 @@ class Client:
         group: str,
         state: status.ListedState,
         *,
+        key: Text | None = None,
+        task: str | None = None,
+        error: str | None = None,
         limit: int | None = None,
         timeout: Duration | None = None,
     ) -> list[JobStatus]:
-        """Returns the jobs in one state, or the first `limit`. A running job has the state "held"."""
-        return self._run(status.list_jobs(log, group, state, limit), timeout)
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held".
+
+        `key` and `task` must equal the record's key and its header "task", and `error` must occur in the
+        job's error. These filters need the permission `consume`. With a filter, "waiting" includes the
+        jobs that the group has not reached.
+        """
+        return self._run(
+            status.list_jobs(log, group, state, status.JobFilter(key, task, error), limit), timeout
+        )
 
     def retry_dead(
         self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None

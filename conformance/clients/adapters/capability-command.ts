@@ -9,7 +9,9 @@ export interface CapabilityCommand {
   settings: { from?: 'earliest' | 'latest'; [name: string]: unknown };
   offset: number;
   id: number;
-  state: 'dead' | 'delayed' | 'held';
+  state: 'dead' | 'delayed' | 'held' | 'waiting';
+  task?: string;
+  error?: string;
   value: string;
   key: string;
   headers?: [string, string][];

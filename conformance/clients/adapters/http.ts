@@ -99,6 +99,17 @@ const COMMANDS: Record<string, (command: Command & { addresses?: string[] }) => 
   list_jobs: async (c) => ({
     offsets: pluck((await send('GET GROUP/jobs', c, { state: c.state })).jobs, 'offset'),
   }),
+  async find_jobs(c) {
+    const { state, key, task, error } = c;
+    const offsets = [];
+    let cursor: unknown;
+    do {
+      const { jobs, next } = await send('GET GROUP/job-search', c, { state, key, task, error, cursor });
+      offsets.push(...pluck(jobs, 'offset'));
+      cursor = next ?? undefined;
+    } while (cursor !== undefined);
+    return { offsets };
+  },
   describe_job: (c) => send('GET JOB', c).then(jobResponse),
   async wait_job(c) {
     for (;;) {

@@ -84,7 +84,7 @@ class Capabilities:
     purge_group = call("purge_group", lambda count: {"count": count})
     retry_dead = call("retry_dead", lambda count: {"count": count})
     discard_dead = call("discard_dead", lambda count: {"count": count})
-    list_jobs = call("list_jobs", lambda jobs: {"offsets": [job.offset for job in jobs]})
+    list_jobs = find_jobs = call("list_jobs", lambda jobs: {"offsets": [job.offset for job in jobs]})
     describe_job = call("describe_job", status_of)
     wait_job = call("wait_for_job", status_of)
     cancel_job = call("cancel_job")

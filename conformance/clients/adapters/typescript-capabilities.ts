@@ -56,6 +56,17 @@ export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCo
     const { jobs } = await groups.listJobs(log, group, { state });
     return { offsets: jobs.map(({ offset }) => offset) };
   },
+  async find_jobs({ groups }, { log, group, state, key, task, error }) {
+    const filter = { state, ...(key && { key }), ...(task && { task }), ...(error && { error }) };
+    const offsets = [];
+    let cursor: string | undefined;
+    do {
+      const { jobs, next } = await groups.findJobs(log, group, { ...filter, cursor });
+      offsets.push(...jobs.map(({ offset }) => offset));
+      cursor = next ?? undefined;
+    } while (cursor !== undefined);
+    return { offsets };
+  },
   describe_job: ({ groups }, { log, group, offset }) =>
     groups.describeJob(log, group, offset).then(jobResponse),
   wait_job: ({ groups }, { log, group, offset }) => groups.waitForJob(log, group, offset).then(jobResponse),

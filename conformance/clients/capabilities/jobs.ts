@@ -118,6 +118,30 @@ export const JOB_CHECKS: Checks = {
     await t.call('list_jobs', { state: 'delayed' }, { offsets: [2] });
   },
 
+  async 'Find jobs by key, task or error'(t) {
+    await t.createJobs([]);
+    await t.admin.produce(t.log, [
+      { key: 'acme', value: 'a' },
+      { key: 'other', value: 'b', headers: [['task', 'mail']] },
+    ]);
+    for (const error of ['Mailbox full', 'timeout']) {
+      const [claim] = await t.admin.claim(t.log, GROUP, { maxWaitMs: 30_000 });
+      await t.admin.settle(t.log, GROUP, { token: claim!.token, action: 'dead', error });
+      await t.admin.groups.waitForJob(t.log, GROUP, claim!.record.offset, { maxWaitMs: 30_000 });
+    }
+    // These jobs need more than one page.
+    const offsets = Array.from({ length: 1_001 }, (_, i) => 2 + i);
+    await t.admin.produce(
+      t.log,
+      offsets.map(() => ({ key: 'acme', value: 'c' })),
+    );
+    await t.call('find_jobs', { state: 'dead', key: 'acme' }, { offsets: [0] });
+    await t.call('find_jobs', { state: 'dead', task: 'mail' }, { offsets: [1] });
+    await t.call('find_jobs', { state: 'dead', error: 'mail' }, { offsets: [0] });
+    await t.call('find_jobs', { state: 'dead', key: 'acme', task: 'mail' }, { offsets: [] });
+    await t.call('find_jobs', { state: 'waiting', key: 'acme' }, { offsets });
+  },
+
   async 'Retry or discard a dead job'(t) {
     await t.createJobs(['1', '2', '3']);
     await failNextJobs(t, 3, 'dead');

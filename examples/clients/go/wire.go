@@ -59,11 +59,12 @@ const (
 	opDescribeJob        uint8 = 0x55
 	opChangeJob          uint8 = 0x56
 	opDiscardDead        uint8 = 0x57
+	opFindJobs           uint8 = 0x5b
 
 	featureGroups, featureJobs, featureSchedules, featureIdempotency = 2, 4, 8, 16
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
 	featureBudget, featureAppendIDCheck, featureAttempts             = 512, 1024, 2048
-	featureFollowKey, featureFair                                    = 4096, 8192
+	featureFollowKey, featureFair, featureJobSearch                  = 4096, 8192, 16384
 
 	flagResponse, flagMore    = 1, 2
 	tlvLogUID, tlvCritical    = 2, 0x8000

@@ -13,11 +13,24 @@ from .errors import Code, Error, Refused, TimedOut
 from .identity import KnownLogs, send_pinned
 from .request import Operation, Request
 from .results import Result, ResultKind, decode_result
-from .wire import NO_EXT, NONE, U64_MAX, Feature, Fields, datetime_of, ranged, text
+from .wire import (
+    NO_EXT,
+    NONE,
+    U64_MAX,
+    Feature,
+    Fields,
+    Text,
+    datetime_of,
+    long_bytes,
+    ranged,
+    text,
+    to_bytes,
+)
 
 RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
-ListedState = Literal["waiting", "held", "delayed", "dying", "dead"]
-_LISTED_STATES = {"waiting": 1, "held": 2, "delayed": 3, "dying": 4, "dead": 5}
+ListedState = Literal["waiting", "held", "running", "delayed", "retrying", "dying", "dead"]
+_LISTED_STATES = {"waiting": 1, "held": 2, "running": 2, "delayed": 3, "retrying": 3, "dying": 4, "dead": 5}
+_NOT_REACHED_BIT = 1 << 5
 _PAGE_SIZE = 1000
 _TLV_COMPLETION = 0x10
 _STATES = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
@@ -74,6 +87,20 @@ class JobTarget(NamedTuple):
     pin: bytes
 
 
+class JobFilter(NamedTuple):
+    """The conditions of `list_jobs`. None is no condition, and the server refuses an empty one."""
+
+    key: Text | None = None
+    task: str | None = None
+    error: str | None = None
+
+    def encode(self) -> bytes:
+        encoded = b"\0" if self.key is None else b"\1" + long_bytes(to_bytes("key", self.key))
+        for name, value in (("task", self.task), ("error", self.error), ("cause", None)):
+            encoded += b"\0" if value is None else b"\1" + wire.sized(name, to_bytes(name, value))
+        return encoded
+
+
 def job_target(known: KnownLogs, log: str, group: str, offset: int) -> JobTarget:
     if offset is None:
         raise ValueError(
@@ -93,12 +120,17 @@ def describe_job(job: JobTarget) -> Operation[JobStatus]:
     return (yield from send_pinned(request))
 
 
-def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Operation[list[JobStatus]]:
+def list_jobs(
+    log: str, group: str, state: ListedState, only: JobFilter, limit: int | None
+) -> Operation[list[JobStatus]]:
     def parse(fields: Fields) -> tuple[list[JobStatus], int]:
         return [_with_outcome(_parse_job(fields)) for _ in range(fields.number("H"))], fields.number("Q")
 
     if state not in _LISTED_STATES:
         raise ValueError(f"state must be one of {', '.join(_LISTED_STATES)}, not {state!r}")
+    if only != JobFilter():
+        states = 1 << (_LISTED_STATES[state] - 1) | (_NOT_REACHED_BIT if state == "waiting" else 0)
+        return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
     jobs: list[JobStatus] = []
     count_max, cursor = wire.count_limit(limit), 0
     while cursor != NONE and len(jobs) < count_max:
@@ -108,6 +140,28 @@ def list_jobs(log: str, group: str, state: ListedState, limit: int | None) -> Op
         )
         jobs += page
     return jobs
+
+
+def _find_jobs(search: bytes, limit: int | None) -> Operation[list[JobStatus]]:
+    jobs: list[JobStatus] = []
+    count_max, cursor = wire.count_limit(limit), b""
+    while True:
+        paging = long_bytes(cursor) + pack(">BH", 0, min(count_max - len(jobs), _PAGE_SIZE))
+        page, cursor = yield Request(
+            wire.FIND_JOBS, search + paging + NO_EXT, _parse_found, Feature.JOB_SEARCH
+        )
+        jobs += page
+        if not cursor or len(jobs) >= count_max:
+            return jobs
+
+
+def _parse_found(fields: Fields) -> tuple[list[JobStatus], bytes]:
+    jobs = []
+    for _ in range(fields.number("H")):
+        jobs.append(_with_outcome(_parse_job(fields)))
+        _flags, _key, _task, _append_time = fields.take(1), fields.sized("I"), fields.text(), fields.take(8)
+    _scanned, _selection = fields.number("I"), fields.sized("I")
+    return jobs, fields.sized("I")
 
 
 def result_in(status: JobStatus) -> Any:

@@ -23,7 +23,7 @@ DELETE_LOG, LIST_LOGS, TRIM, ALTER_LOG = 0x12, 0x14, 0x15, 0x16
 SET_KEY_WINDOW, SET_BUDGET, DESCRIBE_BUDGET = 0x29, 0x2D, 0x2E
 RUN_SCHEDULED, LIST_SCHEDULED = 0x26, 0x38
 DELETE_GROUP, INSPECT_GROUPS, PURGE_GROUP = 0x41, 0x52, 0x53
-RETRY_DEAD, LIST_JOBS, DISCARD_DEAD = 0x46, 0x54, 0x57
+RETRY_DEAD, LIST_JOBS, DISCARD_DEAD, FIND_JOBS = 0x46, 0x54, 0x57, 0x5B
 RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's class
 RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
@@ -53,6 +53,7 @@ class Feature(enum.IntFlag):
     ATTEMPTS = 2048
     FOLLOW_KEY = 4096
     FAIR = 8192
+    JOB_SEARCH = 16384
 
 
 @functools.lru_cache(maxsize=None)

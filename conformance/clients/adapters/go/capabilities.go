@@ -104,6 +104,15 @@ func runJob(c command, answer fields) error {
 		})
 		answer["offsets"] = offsets
 		return err
+	case "find_jobs":
+		offsets := []uint64{}
+		filter := sidelog.JobFilter{State: sidelog.JobState(c.State), Key: orZero(c.Key), Task: c.Task, Error: c.Error}
+		err := client.FindJobs(ctx, c.Log, c.Group, filter, func(offset uint64, _ sidelog.JobStatus) error {
+			offsets = append(offsets, offset)
+			return nil
+		})
+		answer["offsets"] = offsets
+		return err
 	case "describe_job", "wait_job":
 		return jobStatus(c, answer)
 	case "cancel_job":

@@ -32,6 +32,7 @@ type command struct {
 
 	Settings                        settings
 	Prefix, State, Expression, Zone string
+	Task                            string
 	At                              *int64
 	Replace, Last                   bool
 	EveryMs                         *int   `json:"every_ms"`
