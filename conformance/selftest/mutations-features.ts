@@ -42,7 +42,16 @@ function alwaysActive(feature: string): Mutation {
   const offer = (fields: Fields): void => {
     fields.features = (fields.features as bigint) | FEATURE_BITS[feature as Feature];
   };
-  return { request: (frame) => (isOp(frame, 'HELLO') ? editRequest(frame, offer) : null) };
+  return {
+    request: (frame) => (isOp(frame, 'HELLO') ? editRequest(frame, offer) : null),
+    answer(frame, _link, asked) {
+      if (!isOp(frame, 'HELLO') || asked === undefined) return null;
+      const offered = decodeRequest('HELLO', asked.payload).features as bigint;
+      return editOk(frame, (fields) => {
+        fields.features = (fields.features as bigint) & offered;
+      });
+    },
+  };
 }
 
 function keyWaitNeverWakes(): Mutation {
