@@ -45,7 +45,7 @@ import type { AppendStreamResponse } from '../wire/stream.ts';
 import type { Action } from './policy.ts';
 import type { NodeService } from './service.ts';
 
-const READ_TRIES_MAX = 3;
+export const READ_TRIES_MAX = 3;
 
 const NO_PROPERTIES = { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE };
 
@@ -334,7 +334,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
  * catching up. A retry is forwarded, or finds the reopened replica. An OVERLOADED error with a retry delay
  * comes from a quota instead.
  */
-function isDroppedByReplica(error: unknown): boolean {
+export function isDroppedByReplica(error: unknown): boolean {
   if (hasCode(error, ErrorCode.NOT_LEADER)) return true;
   return hasCode(error, ErrorCode.OVERLOADED) && error.retryAfterMs === 0;
 }

@@ -102,6 +102,7 @@ test('a plain server that is probed loads no cluster, TLS, upstream, client, pag
 test('logs over HTTP and metrics load neither the routes of features nor the OpenAPI document', async () => {
   const loaded = await loadedByServer('/v1/logs/default/records', '/metrics', '/status');
   assert.ok(loaded.includes('http/routes.ts'));
+  checkAbsent(loaded, ['http/streams/keyed/', 'features/key-streams/stream']);
   checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...TLS, 'http/live']);
 });
 

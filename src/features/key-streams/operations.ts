@@ -8,7 +8,6 @@ import {
   id16,
   layout,
   layoutWithTail,
-  listOf,
   name,
   oneOf,
   str,
@@ -143,6 +142,8 @@ const readRequest = layout(
     /** The replica must have committed the log up to this offset. NONE asks for a linearizable read. */
     after: u64OrNone,
     renews: flag,
+    /** Delays the read by up to this time, until the key may have a record at or after `after`. */
+    waitMs: u64,
   },
   { logUid: logUidTlv },
 );
@@ -164,10 +165,15 @@ const readResponse = answer({
   isConfirmed: flag,
   /** A waiting reader must read again after this time, to renew the TTL or to see the expiry. */
   recheckMs: u64OrNone,
-  /** One batch per append. Records without a value are not part of the stream's data. */
-  batches: listOf(bytes),
+  /** A forwarded read ignores `waitMs`, because a node allows few open requests to another. */
+  isForwarded: flag,
 });
-export type ReadResponse = Values<typeof readResponse>;
+export type ReadHead = Values<typeof readResponse>;
+
+export interface ReadResponse extends ReadHead {
+  /** Runs of batches, one batch per append. Records without a value are not part of the stream's data. */
+  readonly batches: readonly Buffer[];
+}
 
 export const READ_KEY_STREAM = logOperation({
   op: Op.READ_KEY_STREAM,

@@ -1,4 +1,5 @@
-// One READ_KEY_STREAM on any replica. It starts like a FETCH (serve/starting-read.ts), and never waits for records.
+// One READ_KEY_STREAM on any replica. It starts like a FETCH (serve/starting-read.ts), and may then wait until its
+// key changes. The response may have no records even so.
 //
 // Invariants: the state and the records of a response belong to one committed prefix of the log. An expiry is
 // reported only after the leader has stored it.
@@ -8,20 +9,24 @@ import type { Client, Fetching } from '../../serve/client.ts';
 import { CONFIRM_MS } from '../../serve/fetch.ts';
 import { StartingRead } from '../../serve/starting-read.ts';
 import type { Writer } from '../../wire/bytes.ts';
-import { type ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FetchRequest } from '../../wire/messages.ts';
 import { From, Op } from '../../wire/ops.ts';
 import { noKeyIndex } from '../key-index/errors.ts';
+import type { Found } from './cache.ts';
 import { isExpired, isRenewalDue, recheckMs } from './expiry.ts';
-import { KeyOutcome, READ_KEY_STREAM, ReadFrom, type ReadRequest, type ReadResponse } from './operations.ts';
+import { KeyOutcome, READ_KEY_STREAM, ReadFrom, type ReadHead, type ReadRequest } from './operations.ts';
 import { emptyPage, type Page, readPage } from './page.ts';
+import type { SharedWork } from './shared-work.ts';
 import { type Head, type StreamState, streamOf } from './state.ts';
 import type { StreamLog } from './stream-log.ts';
 
 export interface ReadPorts {
   /** Limits the pages that are being collected, because no budget counts them until they are complete. */
   readonly pageGate: SyncGate;
+  readonly heads: SharedWork<Found<Head>>;
+  readonly pages: SharedWork<Page>;
   /** Asks the leader to store the stream's expiry. Resolves with false if the leader still has the stream. */
   expire(log: StreamLog, key: Buffer, id: number): Promise<boolean>;
   /** Asks the leader to renew the stream's TTL, without waiting for the result. */
@@ -30,11 +35,14 @@ export interface ReadPorts {
 
 export class StreamRead extends StartingRead implements Fetching {
   protected readonly op: Op = Op.READ_KEY_STREAM;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly #log: StreamLog;
   readonly #request: ReadRequest;
   readonly #ports: ReadPorts;
+  readonly #name: string;
   #logEnd = 0;
+  #mayWait: boolean;
+  #unwatch: (() => void) | null = null;
 
   constructor(client: Client, id: number, log: StreamLog, request: ReadRequest, ports: ReadPorts) {
     super(client, log.replica, id, asFetch(request), request.after === NONE);
@@ -42,6 +50,12 @@ export class StreamRead extends StartingRead implements Fetching {
     this.#log = log;
     this.#request = request;
     this.#ports = ports;
+    this.#name = log.nameOf(request.key);
+    this.#mayWait = request.waitMs > 0 && !client.session.isForwarded;
+  }
+
+  override get waiting(): boolean {
+    return this.#unwatch !== null || super.waiting;
   }
 
   hurry(): void {
@@ -59,10 +73,36 @@ export class StreamRead extends StartingRead implements Fetching {
   }
 
   protected serve(): void {
+    if (this.#mayWait && this.#waitForChange()) return;
     this.reading = true;
     this.offset = this.replica.logStart;
     this.#logEnd = this.replica.committedEnd;
     void this.#run();
+  }
+
+  /** Returns false if the read must be served now. */
+  #waitForChange(): boolean {
+    const { client, replica } = this;
+    const { key, after, waitMs } = this.#request;
+    this.#mayWait = false;
+    if (this.final || client.session.draining || !hasKeyIndex(replica.state.modules)) return false;
+    this.#unwatch = this.#log.watch(key, after, this);
+    if (this.#unwatch === null) return false;
+    // The start is determined again after the wait, because the log may be trimmed meanwhile.
+    this.offset = NONE;
+    this.ticket = 0;
+    this.deadlineMs = replica.context.clock.monotonicMs() + waitMs;
+    client.deadlines.add(this);
+    if (replica.group.isCutOff) this.fail(ErrorCode.NO_LEADER);
+    return true;
+  }
+
+  protected override stopWaiting(): void {
+    super.stopWaiting();
+    if (this.#unwatch === null) return;
+    this.#unwatch();
+    this.#unwatch = null;
+    this.client.deadlines.remove(this);
   }
 
   async #run(): Promise<void> {
@@ -86,10 +126,11 @@ export class StreamRead extends StartingRead implements Fetching {
     const log = this.#log;
     const { key, renews } = this.#request;
     const { clock } = this.replica.context;
-    let found = log.cached(log.nameOf(key));
+    let found = log.cached(this.#name);
     while (!log.isCurrent(key, found, this.#logEnd)) {
       const { logStart } = this.replica;
-      found = await log.findHead(key, found, this.#logEnd);
+      const name = `${logStart} ${this.#logEnd} ${this.#name}`;
+      found = await this.#ports.heads.run(name, () => log.findHead(key, found, this.#logEnd));
       if (logStart === this.replica.logStart) break;
       // A trim may have removed all records below the previous end, although the stream has newer ones.
       this.#logEnd = this.replica.committedEnd;
@@ -107,12 +148,16 @@ export class StreamRead extends StartingRead implements Fetching {
     const offset = request.from === ReadFrom.START ? start : request.offset;
     if (request.from === ReadFrom.END || offset === end) return emptyPage(KeyOutcome.OK, end);
     if (offset < start || offset > end) return emptyPage(KeyOutcome.BAD_OFFSET, start);
+    return this.#ports.pages.run(`${offset} ${end} ${this.#name}`, () => this.#searchPage(offset, end));
+  }
+
+  #searchPage(offset: number, end: number): Promise<Page> {
+    const { key, searchFrom: hint } = this.#request;
     const { pageGate } = this.#ports;
-    return this.#log.search(request.key, end, async (search) => {
+    return this.#log.search(key, end, async (search) => {
       await pageGate.enter();
       try {
-        if (this.done) return emptyPage(KeyOutcome.OK, offset);
-        const searchFrom = Math.max(offset, request.searchFrom, this.replica.logStart);
+        const searchFrom = Math.max(offset, hint, this.replica.logStart);
         return await readPage(search, this.replica.uid, { offset, searchFrom, end });
       } finally {
         pageGate.leave();
@@ -122,23 +167,41 @@ export class StreamRead extends StartingRead implements Fetching {
 
   #respond(stream: StreamState | null, page: Page): void {
     const { replica } = this;
-    if (this.done || !this.checkSources()) return;
+    if (this.done || !this.#checkPermission() || !this.checkSources()) return;
     this.drop();
+    const { session } = this.client;
     const { outcome, offset, nextOffset, batches } = page;
     if (batches.length > 0) replica.countRead(batches.reduce((sum, batch) => sum + batch.length, 0));
-    const response: ReadResponse = {
+    const response: ReadHead = {
       outcome,
       stream,
       offset,
       nextOffset,
-      searchedTo: nextOffset === stream?.end ? this.#logEnd : page.searchedTo,
+      searchedTo:
+        nextOffset === stream?.end ? this.#logEnd : Math.max(page.searchedTo, this.#request.searchFrom),
       logUid: replica.uid,
       logEnd: this.#logEnd,
       isConfirmed: this.ticket === 0 ? !replica.isUnconfirmed : replica.group.isInTouch,
       recheckMs: stream === null ? NONE : recheckMs(stream, replica.context.clock, this.#request.renews),
-      batches,
+      isForwarded: session.isForwarded,
     };
-    this.client.session.reply(this.id, this.op, (w) => READ_KEY_STREAM.response.write(w, response));
+    session.replyWithData(
+      this.id,
+      this.op,
+      (w) => READ_KEY_STREAM.response.write(w, response),
+      batches,
+      false,
+    );
+  }
+
+  /** Fails the read and returns false if the client has lost its permission during a wait. */
+  #checkPermission(): boolean {
+    const { policy, session } = this.client;
+    const { log } = this.#request;
+    if (policy.allows(session.identity, 'consume', log)) return true;
+    const message = `"${session.identity.name}" has lost its permission to consume ${log}`;
+    this.fail(ErrorCode.FORBIDDEN, { message });
+    return false;
   }
 }
 

@@ -1,15 +1,23 @@
 // Follows one stream under a key on behalf of a client, through the typed service.
 //
-// A waiting FETCH_KEY only signals that the key has changed. The records always come from READ_KEY_STREAM, which
-// checks the permission, the stream's id and the continuity of its records each time.
+// The records always come from READ_KEY_STREAM, which checks the permission, the stream's id and the continuity of
+// its records each time. On a node without a replica, a waiting FETCH_KEY signals when to read again.
+import { isDroppedByReplica, READ_TRIES_MAX } from '../../serve/caller.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { FETCH_KEY } from '../../wire/operations/keys.ts';
 import type { Logs } from '../../wire/session/logs.ts';
-import { KeyOutcome, READ_KEY_STREAM, ReadFrom, type ReadRequest, type ReadResponse } from './operations.ts';
+import {
+  KeyOutcome,
+  READ_KEY_STREAM,
+  ReadFrom,
+  type ReadHead,
+  type ReadRequest,
+  type ReadResponse,
+} from './operations.ts';
 
 export interface ReaderOptions {
-  readonly logs: Pick<Logs, 'invoke' | 'draining'>;
+  readonly logs: Pick<Logs, 'invoke' | 'invokeWithBatches' | 'draining'>;
   readonly log: string;
   readonly key: Buffer;
   /** Whether reading renews the stream's TTL. */
@@ -26,9 +34,7 @@ export const STREAM_END: StreamPosition = { from: ReadFrom.END, id: 0, offset: 0
 export class StreamReader {
   readonly #options: ReaderOptions;
   /** The previous response, without its batches, so that a waiting reader holds no records. */
-  #last: ReadResponse | null = null;
-  /** The highest committed end of the log that this reader has seen. */
-  #logEnd = NONE;
+  #last: ReadHead | null = null;
 
   constructor(options: ReaderOptions) {
     this.#options = options;
@@ -36,7 +42,7 @@ export class StreamReader {
 
   /** Performs the first read, which is linearizable and does not wait. */
   open(position: StreamPosition): Promise<ReadResponse> {
-    return this.#read(position);
+    return this.#read(position, 0);
   }
 
   /** Reads from `offset`. At the end of an open stream, it waits up to `waitMs` for data or for the close. */
@@ -45,8 +51,11 @@ export class StreamReader {
     const untilMs = monotonicMs() + waitMs;
     const position = { from: ReadFrom.OFFSET, id: this.#last!.stream!.id, offset };
     for (;;) {
-      if (waitMs > 0 && this.#isAtOpenEnd(offset)) await this.#waitForChange(untilMs - monotonicMs());
-      const response = await this.#read(position);
+      const { recheckMs, isForwarded } = this.#last!;
+      const leftMs = this.#isAtOpenEnd(offset) ? Math.max(0, Math.ceil(untilMs - monotonicMs())) : 0;
+      const stepMs = recheckMs === NONE ? leftMs : Math.min(leftMs, recheckMs);
+      if (isForwarded && stepMs > 0) await this.#waitForKey(stepMs);
+      const response = await this.#read(position, isForwarded ? 0 : stepMs);
       if (!this.#isAtOpenEnd(offset) || logs.draining || monotonicMs() >= untilMs) return response;
     }
   }
@@ -56,47 +65,54 @@ export class StreamReader {
     return outcome === KeyOutcome.OK && stream!.end === offset && !stream!.closed;
   }
 
-  async #read(position: StreamPosition): Promise<ReadResponse> {
+  async #read({ from, id, offset }: StreamPosition, waitMs: number, tries = 1): Promise<ReadResponse> {
     const { logs, log, key, renews } = this.#options;
-    for (let { from, id, offset } = position; ; ) {
-      const last = this.#last;
-      const searchFrom = last?.nextOffset === offset ? last.searchedTo : 0;
-      const request = {
-        log,
-        logUid: last?.logUid,
-        key,
-        from,
-        id,
-        offset,
-        searchFrom,
-        after: this.#logEnd,
-        renews,
-      };
-      const response = await logs.invoke(READ_KEY_STREAM, request);
-      this.#last = { ...response, logUid: last?.logUid ?? Buffer.from(response.logUid), batches: [] };
-      this.#logEnd = response.logEnd;
-      const { outcome, batches, stream } = response;
-      if (outcome !== KeyOutcome.OK || batches.length > 0 || response.offset === stream!.end) return response;
-      // The page had only markers.
-      from = ReadFrom.OFFSET;
-      id = stream!.id;
-      offset = response.offset;
+    const searchFrom = this.#last?.nextOffset === offset ? this.#last.searchedTo : 0;
+    const request = {
+      log,
+      logUid: this.#last?.logUid,
+      key,
+      from,
+      id,
+      offset,
+      searchFrom,
+      after: this.#last?.logEnd ?? NONE,
+      renews,
+      waitMs,
+    };
+    let head: ReadHead;
+    let batches: readonly Buffer[];
+    try {
+      [head, batches] = await logs.invokeWithBatches(READ_KEY_STREAM, request);
+    } catch (error) {
+      if (!isDroppedByReplica(error) || tries === READ_TRIES_MAX) throw error;
+      return this.#read({ from, id, offset }, 0, tries + 1);
     }
+    this.#last = head;
+    const { outcome, stream, nextOffset } = head;
+    const hasOnlyMarkers =
+      outcome === KeyOutcome.OK && nextOffset === head.offset && nextOffset < stream!.end;
+    if (hasOnlyMarkers) return this.#read({ from: ReadFrom.OFFSET, id: stream!.id, offset: nextOffset }, 0);
+    return { batches: nextOffset > head.offset ? batches : [], ...head };
   }
 
-  async #waitForChange(waitMs: number): Promise<void> {
+  async #waitForKey(maxWaitMs: number): Promise<void> {
     const { logs, log, key } = this.#options;
-    const { logUid, recheckMs } = this.#last!;
-    const maxWaitMs = Math.max(1, Math.ceil(recheckMs === NONE ? waitMs : Math.min(waitMs, recheckMs)));
-    const from = this.#logEnd;
-    const request = { log, logUid, key, flags: 0, from, after: from, maxRecords: 1, maxBytes: 0, maxWaitMs };
+    const { logUid, logEnd: from } = this.#last!;
     try {
-      this.#logEnd = Math.max(from, (await logs.invoke(FETCH_KEY, request)).committedEnd);
+      await logs.invoke(FETCH_KEY, {
+        log,
+        logUid,
+        key,
+        flags: 0,
+        from,
+        maxRecords: 1,
+        maxBytes: 0,
+        maxWaitMs,
+      });
     } catch (error) {
-      // The next read finds out whether a trim has affected this stream, or uses another replica.
-      if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && !hasCode(error, ErrorCode.NOT_LEADER))
-        throw error;
-      this.#logEnd = NONE;
+      // The next read finds out whether a trim has affected this stream.
+      if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && !isDroppedByReplica(error)) throw error;
     }
   }
 }

@@ -8,6 +8,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { StreamProducer } from '../../wire/stream.ts';
 import { indexNotReady, searchFailure } from '../key-index/errors.ts';
+import type { Watcher } from '../key-index/follow/watchers.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import type { KeyIndex } from '../key-index/key-index.ts';
 import { INDEX_WAIT_MS } from '../key-index/limits.ts';
@@ -79,6 +80,27 @@ export class StreamLog {
     return this.#findNewest(key, known, end, (batch) =>
       isStreamBatch(batch) ? decodeDisplaced(batch) : undefined,
     );
+  }
+
+  /**
+   * Advances `read` when a record that may have the key is committed at or after `from`, or the log is trimmed.
+   * Returns the function that ends the watch, or null if there may be such a record already.
+   */
+  watch(key: Buffer, from: number, read: Watcher['read']): (() => void) | null {
+    const { committedEnd, logStart } = this.replica;
+    const index = this.#indexUpTo(committedEnd);
+    if (index === null || from < logStart) return null;
+    const search = new KeySearch(index, key);
+    const absentEnd = search.absentUntil(from, index.endOffset);
+    if (absentEnd < committedEnd) return null;
+    const watcher = {
+      read,
+      hash: search.hash,
+      from,
+      candidate: absentEnd < index.endOffset ? absentEnd : Infinity,
+    };
+    index.watchers.add(watcher);
+    return () => index.watchers.remove(watcher);
   }
 
   /** Runs `work` once the index covers `end`, and repeats it if a trim or a rebuild of the index interrupts it. */

@@ -10,6 +10,7 @@ import { HeadCache } from './cache.ts';
 import type { ChangeRequest, ChangeResponse, ReadRequest } from './operations.ts';
 import { Action, CHANGE_KEY_STREAM, KeyOutcome } from './operations.ts';
 import { type ReadPorts, StreamRead } from './read.ts';
+import { SharedWork } from './shared-work.ts';
 import { emptyRequest } from './state.ts';
 import { StreamLog } from './stream-log.ts';
 import { StreamWrite } from './write.ts';
@@ -20,6 +21,8 @@ const RENEWALS_AT_ONCE = 4096;
 
 export class KeyStreams implements ReadPorts {
   readonly pageGate: SyncGate = new SyncGate(PAGES_AT_ONCE);
+  readonly heads: ReadPorts['heads'] = new SharedWork();
+  readonly pages: ReadPorts['pages'] = new SharedWork();
   readonly cache: HeadCache;
   readonly #service: NodeService;
   readonly #indexes: KeyIndexes;

@@ -63,7 +63,8 @@ export class StreamWrite {
     if (!hasKeyIndex(replica.overlay.modules)) return this.#refuse(noKeyIndex(replica));
     this.#head ??= this.#log.cached(this.name);
     if (!this.#log.isCurrent(key, this.#head, replica.overlay.nextOffset)) return null;
-    const head = this.#head.value;
+    // Readers will see the stream as absent once a pending trim commits, so a write must not continue it.
+    const head = this.#head.offset < replica.overlay.logStart ? null : this.#head.value;
     const stream = streamOf(head);
     if (stream !== null && isExpired(stream, replica.context.clock)) return this.#expire();
     const last =
@@ -171,8 +172,10 @@ function refusalOfLog(replica: LogReplica): ProtocolError | null {
 }
 
 /** Groups and forwards would treat markers as data, and drop-read would delete streams that are in use. */
-function conflictOf({ overlay: { modules, stream } }: LogReplica): string | null {
+function conflictOf(replica: LogReplica): string | null {
+  const { modules, stream } = replica.overlay;
   if (modules.has(GROUPS) && modules.of(GROUPS).size > 0) return 'a group';
-  if (modules.has(FORWARDS) && !modules.of(FORWARDS).isEmpty) return 'a forward';
+  const hasForward = modules.has(FORWARDS) && !modules.of(FORWARDS).isEmpty;
+  if (hasForward || replica.context.awaitsPosition?.(replica) === true) return 'a forward';
   return stream.rules.dropRead ? 'drop-read' : null;
 }

@@ -74,6 +74,16 @@ export class Exchange implements Session {
     return response.read(payload);
   }
 
+  /** Like `invoke`, for an op whose response is followed by batches. They are not copied. */
+  async invokeWithBatches<Fields, Response>(
+    { op, request, response }: Operation<Fields, Response>,
+    fields: NoInfer<Fields>,
+  ): Promise<[Response, readonly Buffer[]]> {
+    if (this.dead) throw new ProtocolError(ErrorCode.CANCELED);
+    const { payload, data } = await this.ask(op, (w) => request.write(w, fields));
+    return [response.read(payload), data];
+  }
+
   /** Opens a call, which `begin` hands to the service. It ends with an answer, an error or `settle`. */
   protected call<T>(begin: (id: number) => void): Promise<T> {
     return new Promise((resolve, reject) => {

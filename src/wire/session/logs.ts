@@ -201,6 +201,11 @@ export interface Logs {
     operation: Operation<Fields, Response>,
     fields: NoInfer<Fields>,
   ): Promise<Response>;
+  /** Like `invoke`, for an op whose response is followed by runs of batches. They are not copied. */
+  invokeWithBatches<Fields, Response>(
+    operation: Operation<Fields, Response>,
+    fields: NoInfer<Fields>,
+  ): Promise<[Response, readonly Buffer[]]>;
 
   /** Makes current and future reads return without waiting, because the node is shutting down. */
   goAway(): void;

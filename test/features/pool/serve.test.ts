@@ -240,6 +240,10 @@ test('groups, schedules, crons and settings that do not fit are refused in words
   ];
   for (const args of commands)
     assert.match((await run(args, { input: 'x\n' })).stderr, 'is in a pool', args[0]);
+  for (const method of ['PUT', 'GET']) {
+    const response = await fetch(`http://${server.address}/v1/stream/hooks/7`, { method });
+    assert.match(await response.text(), 'is in a pool', method);
+  }
   const plain = await serve();
   await plain.end();
   const starts: [string[], string][] = [
