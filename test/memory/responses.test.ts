@@ -78,11 +78,13 @@ async function checkMemory(server) {
   await until(async () => (await status()).memory.usedBytes.http === 0, 30_000);
 }
 
-async function followEvents(get, api) {
-  const responses = await times(READERS, () => get('/v1/stream/board?offset=-1&live=sse'));
+async function followEvents(get, api, path = '/v1/stream/board?offset=-1&live=sse') {
+  const responses = await times(READERS, () => get(path));
   await api('POST', '/v1/logs/board/records', RECORDS);
   await Promise.all(responses.map((response) => receive(response, 3 * VALUE.length)));
 }
+
+const followKey = (get, api) => followEvents(get, api, '/v1/logs/board/records?key=k&live=sse');
 
 /** Readers of the same records share one encoding, so none of them may get a 503. */
 const poll = (path) => async (get, api) => {
@@ -93,6 +95,11 @@ const poll = (path) => async (get, api) => {
 
 testLoad('server-sent events', followEvents);
 testLoad('server-sent events over TLS', followEvents, https);
+testLoad('followers of one key', followKey);
+testLoad('long polls of one key', async (get, api) => {
+  const path = '/v1/logs/board/records?key=k&wait=60s';
+  await poll(path)(() => retrying(get, path), api);
+});
 testLoad('long polls of a stream', poll('/v1/stream/board?offset=-1&live=long-poll'));
 testLoad('long polls of records over TLS', poll('/v1/logs/board/records?wait=60s'), https);
 
@@ -103,6 +110,16 @@ testLoad('clients that read by key and ignore the response', async (get, api) =>
   const responses = await times(100, () => get('/v1/logs/board/records?key=k'));
   assert.equal([...new Set(responses.map(({ statusCode }) => statusCode))].sort(), [200, 503]);
   for (const response of responses) response.destroy();
+});
+
+testLoad('followers of one key that stop reading', async (get, api) => {
+  const record = { key: 'k', value: { base64: Buffer.alloc(500_000).toString('base64') } };
+  for (let i = 0; i < 4; i++) await api('POST', '/v1/logs/board/records', record);
+  const path = '/v1/logs/board/records?key=k&live=sse';
+  const stalled = await times(100, () => get(path));
+  const paused = await get(path);
+  for (const response of stalled) response.destroy();
+  await receive(paused, 4 * 6 * 500_000);
 });
 
 testLoad("waits for one job's result", async (get, api) => {
@@ -116,15 +133,18 @@ testLoad("waits for one job's result", async (get, api) => {
   await Promise.all([waiting, api('POST', `${group}/settle`, { token, result: VALUE })]);
 });
 
-test('server-sent events from a node without a replica stay within the budget of every node', async () => {
+async function loadWithoutReplica(load) {
   if (!skipUnless(existsSync('/proc/self/status'), 'needs /proc')) return;
   const cluster = await TestCluster.start(3, { args: () => ['--memory-budget', `${BUDGET_MIB}MiB`] });
   const api = apiOf(cluster.nodes[0]);
-  await api('PUT', '/v1/logs/board', { replication: 1 });
+  await api('PUT', '/v1/logs/board', { replication: 1, keyIndex: true });
   const leader = await cluster.leaderOf('board');
   const other = cluster.nodes.find((node) => node !== leader);
-  await followEvents(await readersOf(other.server, http), api);
+  await load(await readersOf(other.server, http), api);
   for (const { server } of [leader, other]) await checkMemory(server);
-});
+}
+
+test('server-sent events from a node without a replica stay within the budget of every node', () => loadWithoutReplica(followEvents));
+test('followers of one key on a node without a replica stay within the budget of every node', () => loadWithoutReplica(followKey));
 
 test.run();

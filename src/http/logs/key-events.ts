@@ -10,6 +10,7 @@ import { U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import { answer, beginAnswer } from '../answer.ts';
 import type { Call } from '../call.ts';
+import { WORK_MS_MAX } from '../deadlines.ts';
 import { errorEvent, eventHeaders, RETRY_FIELD } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import { formatOffset, formatUid } from '../streams/stream-offset.ts';
@@ -20,6 +21,9 @@ import { writeAscii, writeJsonRecord } from './record-writer.ts';
 const HEARTBEAT_MS = 10_000;
 /** How long a reader pauses when the outgoing budget is exhausted. */
 const PAUSE_MS = 250;
+/** A paused reader gets comments, which keep its connection open. */
+const PAUSES_PER_COMMENT = 8;
+const COMMENT = Buffer.from(':\n');
 const EVENT_ID = /^([0-9a-f]{16})_([0-9]{16})$/;
 
 export async function sendKeyEvents(call: Call, target: KeyTarget, query: ReadQuery): Promise<void> {
@@ -71,10 +75,16 @@ class KeyEvents {
   async send(): Promise<void> {
     const call = this.#call;
     do {
-      call.willWait(HEARTBEAT_MS);
+      // After its wait, a read may be queued behind those of the key's other followers.
+      call.willWait(HEARTBEAT_MS + WORK_MS_MAX);
       // The callback keeps the records out of this function, which would hold them while it waits.
       await this.#reader.read(this.#hasCaughtUp ? HEARTBEAT_MS : 0).then((page) => this.#sendPage(page));
-    } while (!call.logs.draining && !call.response.destroyed);
+    } while (this.#isOpen);
+  }
+
+  get #isOpen(): boolean {
+    const { logs, response } = this.#call;
+    return !logs.draining && !response.destroyed && !response.writableEnded;
   }
 
   #sendPage(page: FetchKeyResponse): Promise<void> {
@@ -82,15 +92,25 @@ class KeyEvents {
     const { response } = call;
     call.identifyAgain();
     // A connection timeout may already have ended the response.
-    if (response.writableEnded) return sleep(PAUSE_MS);
+    if (response.writableEnded) return Promise.resolve();
     // The headers follow the first read, so that its error gets a proper status.
     if (!response.headersSent) {
       beginAnswer(response, 200, eventHeaders());
       response.write(RETRY_FIELD);
     }
-    if (!call.hasRoomToSend(sizeOfPage(page))) return sleep(PAUSE_MS * (1 + call.ports.random()));
+    const size = sizeOfPage(page);
+    if (!call.hasRoomToSend(size)) return this.#waitForRoom(size);
     this.#reader.advance(page.nextOffset);
     return call.writeRecords(this.#encode(page));
+  }
+
+  /** The page is dropped meanwhile and read again afterwards, so a paused reader uses no memory or disk. */
+  async #waitForRoom(size: number): Promise<void> {
+    const call = this.#call;
+    for (let pauses = 0; this.#isOpen && !call.hasRoomToSend(size); pauses++) {
+      if (pauses % PAUSES_PER_COMMENT === 0) await call.write([COMMENT]);
+      await sleep(PAUSE_MS * (1 + call.ports.random()));
+    }
   }
 
   #encode(page: FetchKeyResponse): Buffer {
