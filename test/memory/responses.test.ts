@@ -144,7 +144,9 @@ async function loadWithoutReplica(load) {
   for (const { server } of [leader, other]) await checkMemory(server);
 }
 
-test('server-sent events from a node without a replica stay within the budget of every node', () => loadWithoutReplica(followEvents));
-test('followers of one key on a node without a replica stay within the budget of every node', () => loadWithoutReplica(followKey));
+test('server-sent events from a node without a replica stay within the budget of every node', () =>
+  loadWithoutReplica(followEvents));
+test('followers of one key on a node without a replica stay within the budget of every node', () =>
+  loadWithoutReplica(followKey));
 
 test.run();

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from sidelog._links import sign_link
+from sidelog import sign_link
 
 VECTORS = json.loads((Path(__file__).parents[3] / "test/http/links/vectors.json").read_text())
 SECRET = "s" * 32

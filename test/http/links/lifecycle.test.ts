@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert';
 import { serve as serveEmbedded } from '../../../src/embedded.ts';
 import { Release } from '../../deploy/chart.ts';
 import { Prefix } from '../../features/bucket/processes.ts';
+import { TestCluster } from '../../support/cluster.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import {
   endAll,
@@ -160,6 +161,25 @@ test('an open link postpones --exit-when-idle-after', async () => {
   const events = await follow((await createLog(server)).link('7', { validForMs: 6000 })).ended();
   assert.match(events.text, 'LINK_EXPIRED');
   assert.is(await exitOf(server.child), 0);
+});
+
+test('a node without a majority makes an EventSource retry, and hides the cause', async () => {
+  const cluster = await TestCluster.start(3, { args: () => linkFlags() });
+  const [survivor, ...others] = cluster.nodes;
+  const chat = await createLog(survivor.server);
+  await cluster.voters('chat', 3);
+  await send(`http://${survivor.address}/v1/stream/chat/s`, 'PUT', 'a');
+  const urls = [`${chat.link('7')}?live=sse`, `${chat.link('s', { stream: true })}?live=sse&offset=-1`];
+  const open = await Promise.all(urls.map((url) => new Events(url).sees(/event: control/)));
+  await Promise.all(others.map((node) => node.end('SIGKILL')));
+  for (const events of [...open, ...urls.map((url) => new Events(url))]) {
+    const { status, all } = await events.ended();
+    const { message, retriable } = JSON.parse(all.at(-1).data);
+    assert.equal(
+      [status, retriable, message],
+      [200, true, 'the server is temporarily unavailable: try again'],
+    );
+  }
 });
 
 test('a standby tells readers to retry, and serves the same port after it takes over', async () => {

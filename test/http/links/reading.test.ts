@@ -88,6 +88,26 @@ test('only a stream link reads a stream, as inert content, until the stream is d
   assert.equal((await new Events(`${chat.link('room/7')}?live=sse`).caughtUp()).values, []);
 });
 
+test('invalid parameters of a valid link get a client error', async () => {
+  await send(`http://${server.address}/v1/stream/chat/text`, 'PUT', 'a');
+  for (const link of [chat.link('7'), chat.link('text', { stream: true })]) {
+    const events = new Events(`${link}?live=sse${link.includes('/stream/') ? '&offset=-1' : ''}`);
+    const prefix = (await events.caughtUp()).all[0].id.slice(0, 17);
+    for (const value of [
+      '9999999999999999',
+      '9007199254740991',
+      '-2',
+      '%00%ff',
+      'time:2026-99-99T00:00:00Z',
+    ]) {
+      const name = link.includes('/stream/') ? `offset=${prefix}` : 'from=';
+      assert.is((await send(`${link}?${name}${value}`)).status, 400, name + value);
+      const resumed = new Events(origin + events.request.path, { 'last-event-id': prefix + value });
+      assert.is((await resumed.ended()).status, 400, value);
+    }
+  }
+});
+
 test('the debug log has no link, even one that was sent to the main port', async () => {
   const link = chat.link('7');
   await send(link);
