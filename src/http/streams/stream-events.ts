@@ -9,6 +9,8 @@ import type { ReadStart } from '../../wire/session/logs.ts';
 import { answer, beginAnswer } from '../answer.ts';
 import type { Call } from '../call.ts';
 import type { Chunk } from '../chunk.ts';
+import { WORK_MS_MAX } from '../deadlines.ts';
+import { errorEvent } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import type { Headers } from '../http-error.ts';
 import { eventEncoder } from './stream-encoders.ts';
@@ -44,9 +46,7 @@ export async function sendEvents(call: Call, open: StreamOpener): Promise<void> 
     // An EventSource stops permanently on any status other than 200, even on a temporary 503.
     if (!response.headersSent && lastId !== '' && refusal.status === 503) beginEvents(call, false);
     if (!response.headersSent) throw refusal;
-    response.write(
-      `event: error\ndata:${JSON.stringify({ status: refusal.status, ...refusal.toJSON() })}\n\n`,
-    );
+    response.write(errorEvent(call.ports.redact?.(refusal) ?? refusal));
   }
   response.end();
 }
@@ -65,7 +65,8 @@ async function follow(call: Call, stream: OpenStream): Promise<void> {
   let isUpToDate = false;
   do {
     const waitMs = isAtEnd ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0;
-    call.willWait(HEARTBEAT_MS);
+    // After its wait, a read may be queued behind those of the stream's other readers.
+    call.willWait(HEARTBEAT_MS + WORK_MS_MAX);
     const chunk: Chunk | null = await sendNext(call, stream, start, waitMs, isUpToDate);
     if (chunk === null) {
       await sleep(PAUSE_MS * (1 + ports.random()));
