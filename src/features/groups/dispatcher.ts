@@ -142,7 +142,7 @@ export class Dispatcher {
     const { schedule, readFailures } = this;
     const { lanes } = schedule.slots;
     if (lanes === (this.#picker?.lanes ?? null)) return;
-    this.#picker?.readAhead.end();
+    this.#picker?.end();
     this.#picker = null;
     if (lanes === null) return;
     this.#picker = new LanePicker(this.#leader, lanes, {
@@ -218,7 +218,7 @@ export class Dispatcher {
   /** Called when the group is deleted or this node loses leadership. */
   end(): void {
     this.letters.end();
-    this.#picker?.readAhead.end();
+    this.#picker?.end();
     this.#unseen.passOn();
     const claims = [...this.#claims];
     this.#claims.clear();

@@ -2,6 +2,7 @@
 // the claim.
 import { type Row, usesFairness } from '../../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
+import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import type { Claimant } from '../dispatcher.ts';
 import type { JobQueue } from '../job-queue.ts';
 import { type Leader, roomUnder } from '../leader.ts';
@@ -9,12 +10,12 @@ import type { ReadFailures } from '../read-failures.ts';
 import { claimedSizeOf, type Picked, type RecordLookup } from '../records.ts';
 import { Lane } from './lane.ts';
 import { type Candidate, type Lanes, offsetOf } from './lanes.ts';
+import { Prefetcher } from './prefetcher.ts';
 import { ReadAhead } from './read-ahead.ts';
-import { COPIES_SIZE_MAX } from './record-copies.ts';
 
-const READ_SIZE = 64 * 1024;
-/** With fewer lanes, the record cache can keep the current batch of each. */
-const COPY_FROM_LANES = 4;
+/** Up to this many lanes use large reads, because the record cache can keep a chunk for each. */
+const SEQUENTIAL_LANES_MAX = 16;
+const SCATTERED_READ_SIZE = 64 * 1024;
 
 /** The parts of the dispatcher that the picker uses. */
 export interface PickerHost {
@@ -36,12 +37,14 @@ export class LanePicker {
   readonly readAhead: ReadAhead;
   readonly #leader: Leader;
   readonly #host: PickerHost;
+  readonly #prefetcher: Prefetcher;
   #ranOutOfJobs = false;
 
   constructor(leader: Leader, lanes: Lanes, host: PickerHost) {
     this.#leader = leader;
     this.lanes = lanes;
     this.#host = host;
+    this.#prefetcher = new Prefetcher(leader, lanes);
     this.readAhead = new ReadAhead(leader, host.schedule.group, lanes, host.readFailures, host.dispatch);
   }
 
@@ -61,6 +64,11 @@ export class LanePicker {
     this.lanes.resume(this.#leader.nowMs);
     if (this.isEager) this.readAhead.advance();
     this.readAhead.reportMemory();
+  }
+
+  end(): void {
+    this.readAhead.end();
+    this.#prefetcher.end();
   }
 
   /** Picks up to `share` jobs. The further jobs of a key in a FIFO receive do not count against the share. */
@@ -94,6 +102,7 @@ export class LanePicker {
       if (isUnopened) {
         schedule.pickUnopened(candidate);
         unopened.push(job);
+        this.#prefetcher.countJob(record);
       } else {
         schedule.pick(candidate, worker.id);
       }
@@ -110,13 +119,21 @@ export class LanePicker {
       const row = schedule.nextReady;
       return row !== undefined && row.offset < below ? row : schedule.nextRepeated(below);
     }
+    let candidate: Candidate | undefined;
     do {
-      const candidate = this.lanes.next(below);
-      if (candidate !== undefined) return candidate;
+      candidate = this.lanes.next(below);
+      if (candidate !== undefined && !this.#overtakesUnread(candidate)) return candidate;
       if (this.lanes.readTo >= below) return schedule.nextRepeated(below);
     } while (this.readAhead.advance());
     this.#ranOutOfJobs = true;
-    return schedule.nextRepeated(below);
+    return (this.readAhead.isPending ? undefined : candidate) ?? schedule.nextRepeated(below);
+  }
+
+  /** Whether a group that delivers in log order has a lower skipped job that is not in the lanes yet. */
+  #overtakesUnread(candidate: Candidate): boolean {
+    const { fairness, readTo } = this.lanes;
+    if (fairness.fair || offsetOf(candidate) < readTo) return false;
+    return this.#host.schedule.group.nextUnopened(readTo) < offsetOf(candidate);
   }
 
   #follower({ offset, key }: PickedJob, below: number, mayOpen: boolean): Candidate | undefined {
@@ -127,16 +144,20 @@ export class LanePicker {
   }
 
   #firstRecordOf(lane: Lane): RecordLookup {
-    const { records, laneMemory } = this.#leader;
+    const { records } = this.#leader;
     const { lanes } = this;
     const offset = offsetOf(lane);
-    const copied = lane.copies === null ? null : laneMemory.copies.get(lane.copies, offset);
+    const copied = this.#prefetcher.get(offset);
     if (copied !== null) return copied;
-    lane.copies = null;
-    const chunk = records.peekChunk(offset, READ_SIZE);
+    const readSize = lanes.waitingLanes <= SEQUENTIAL_LANES_MAX ? READ_AHEAD_SIZE : SCATTERED_READ_SIZE;
+    const chunk = records.peekChunk(offset, readSize);
     if (chunk === null) {
       const postpone = (againMs: number): void => lanes.postpone(lane.key, againMs);
-      this.#host.read(offset, () => records.loadChunk(offset, READ_SIZE), postpone);
+      const load = (): Promise<unknown> => {
+        this.#prefetcher.countRead();
+        return records.loadChunk(offset, readSize);
+      };
+      this.#host.read(offset, load, postpone);
       return 'later';
     }
     this.#host.readFailures.succeeded(offset);
@@ -144,9 +165,6 @@ export class LanePicker {
     if (record.fault !== '') {
       this.#host.schedule.abandonUnopened(lane, record.fault);
       return 'never';
-    }
-    if (lanes.waitingLanes >= COPY_FROM_LANES) {
-      lane.copies = laneMemory.copies.copy(chunk, lane.unopened!, COPIES_SIZE_MAX / lanes.waitingLanes);
     }
     return record;
   }

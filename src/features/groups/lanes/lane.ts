@@ -1,7 +1,6 @@
 // The unfinished jobs of one key, as far as the leader knows them.
 import type { HeapItem } from '../heap.ts';
 import type { OffsetRanges } from './offset-ranges.ts';
-import type { RecordCopies } from './record-copies.ts';
 
 export class Lane implements HeapItem {
   /** The hash of the key. The jobs without a key share the lane NO_KEY. */
@@ -11,7 +10,6 @@ export class Lane implements HeapItem {
   held = 0;
   /** The jobs that have no row, or null if there are none. */
   unopened: OffsetRanges | null = null;
-  copies: RecordCopies | null = null;
 
   // These fields belong to LaneOrder.
   rank = 0;

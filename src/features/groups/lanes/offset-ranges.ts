@@ -19,7 +19,7 @@ export class OffsetRanges {
   }
 
   get bytes(): number {
-    return this.#bounds.byteLength;
+    return this.#bounds.length * Uint32Array.BYTES_PER_ELEMENT;
   }
 
   /** The lowest offset, or Infinity. */

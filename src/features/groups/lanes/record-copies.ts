@@ -1,107 +1,99 @@
-// Copies of the next records of a lane. When many lanes take turns at distant offsets, their batches do not fit the
-// record cache, and each job would otherwise read a whole batch.
+// Copies of selected records of a log in one buffer, and the node's cache of such buffers.
 import type { Cache } from '../../../node/memory-budget.ts';
-import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
+import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
-import type { OffsetRanges } from './offset-ranges.ts';
 
-/** The lanes of one group share this size. */
-export const COPIES_SIZE_MAX = 8 * 1024 * 1024;
-/** Each record follows its offset, append time and term. */
-const HEADER_SIZE = 24;
-/** The approximate heap size of a RecordCopies. */
-const OVERHEAD_SIZE = 300;
-const EVICTED = Buffer.alloc(0);
+/** Each record follows its append time and term. */
+const HEADER_SIZE = 16;
+/** The offset and the position of a record. */
+const INDEX_SIZE = 12;
+export const COPY_OVERHEAD_SIZE = HEADER_SIZE + INDEX_SIZE;
+const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 
-export interface RecordCopies {
-  body: Buffer;
-  /** The position of the first record that may still be needed. */
-  position: number;
-  wasUsed: boolean;
+export class RecordCopies {
+  readonly bytes: number;
+  wasUsed = true;
+  readonly #body: Buffer;
+  readonly #offsets: Float64Array;
+  readonly #starts: Uint32Array;
+  #count = 0;
+  #usedSize = 0;
+
+  /** `bytes` includes COPY_OVERHEAD_SIZE for each record. */
+  constructor(countMax: number, bytes: number) {
+    this.bytes = bytes;
+    this.#body = Buffer.allocUnsafeSlow(bytes - countMax * INDEX_SIZE);
+    this.#offsets = new Float64Array(countMax);
+    this.#starts = new Uint32Array(countMax);
+  }
+
+  /** Adds a readable record with a higher offset than all others. Returns false if it does not fit. */
+  add(offset: number, record: StoredRecord): boolean {
+    const body = this.#body;
+    const start = this.#usedSize + HEADER_SIZE;
+    if (start + record.end - record.start > body.length) return false;
+    body.writeDoubleLE(record.appendTime, start - HEADER_SIZE);
+    body.writeDoubleLE(record.term, start - HEADER_SIZE / 2);
+    this.#usedSize = start + record.body.copy(body, start, record.start, record.end);
+    this.#offsets[this.#count] = offset;
+    this.#starts[this.#count++] = start;
+    return true;
+  }
+
+  get(offset: number): StoredRecord | null {
+    let low = 0;
+    for (let high = this.#count; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (this.#offsets[middle]! < offset) low = middle + 1;
+      else high = middle;
+    }
+    if (low === this.#count || this.#offsets[low] !== offset) return null;
+    this.wasUsed = true;
+    const body = this.#body;
+    const start = this.#starts[low]!;
+    const appendTime = body.readDoubleLE(start - HEADER_SIZE);
+    const term = body.readDoubleLE(start - HEADER_SIZE / 2);
+    return { appendTime, term, body, start, end: recordEnd(body, start), fault: '' };
+  }
 }
 
-/** The copies of all groups on a node. */
 export class CopyCache implements Cache {
   bytes = 0;
-  readonly bytesMax = 4 * COPIES_SIZE_MAX;
+  readonly bytesMax = CACHE_BYTES_MAX;
   /** The oldest first. */
-  readonly #all = new Set<RecordCopies>();
+  readonly #byOwner = new Map<object, RecordCopies>();
   readonly #onGrowth: () => void;
 
   constructor(onGrowth: () => void) {
     this.#onGrowth = onGrowth;
   }
 
-  /** Copies the records after the first of `offsets` from the chunk of that first one. Returns null for none. */
-  copy(chunk: Chunk, offsets: OffsetRanges, sizeMax: number): RecordCopies | null {
-    const found: { offset: number; record: StoredRecord }[] = [];
-    let size = 0;
-    offsets.visitWhile((offset) => {
-      if (offset === offsets.first) return true;
-      if (offset >= chunk.end) return false;
-      const record = chunk.at(offset);
-      const grown = size + HEADER_SIZE + record.end - record.start;
-      if (record.fault !== '' || grown > sizeMax) return false;
-      size = grown;
-      found.push({ offset, record });
-      return true;
-    });
-    if (size === 0) return null;
-    // A pooled buffer would keep its whole pool in memory.
-    const body = Buffer.allocUnsafeSlow(size);
-    let at = 0;
-    for (const { offset, record } of found) {
-      at = body.writeDoubleLE(offset, at);
-      at = body.writeDoubleLE(record.appendTime, at);
-      at = body.writeDoubleLE(record.term, at);
-      at += record.body.copy(body, at, record.start, record.end);
-    }
-    const copies = { body, position: 0, wasUsed: true };
-    this.#all.add(copies);
-    this.bytes += OVERHEAD_SIZE + size;
-    this.#onGrowth();
-    return copies;
+  get(owner: object): RecordCopies | undefined {
+    return this.#byOwner.get(owner);
   }
 
-  /** Returns a copied record, or null. Discards the records before it, and all copies once the last is returned. */
-  get(copies: RecordCopies, offset: number): StoredRecord | null {
-    const { body } = copies;
-    let at = copies.position;
-    while (at < body.length && body.readDoubleLE(at) < offset) at = recordEnd(body, at + HEADER_SIZE);
-    if (at >= body.length || body.readDoubleLE(at) !== offset) {
-      this.#evict(copies);
-      return null;
-    }
-    const start = at + HEADER_SIZE;
-    const end = recordEnd(body, start);
-    copies.position = at;
-    copies.wasUsed = true;
-    if (end === body.length) this.#evict(copies);
-    return {
-      appendTime: body.readDoubleLE(at + 8),
-      term: body.readDoubleLE(at + 16),
-      body,
-      start,
-      end,
-      fault: '',
-    };
+  set(owner: object, copies: RecordCopies): void {
+    this.delete(owner);
+    this.#byOwner.set(owner, copies);
+    this.bytes += copies.bytes;
+    this.#onGrowth();
+  }
+
+  delete(owner: object): void {
+    this.bytes -= this.get(owner)?.bytes ?? 0;
+    this.#byOwner.delete(owner);
   }
 
   evictOne(): boolean {
-    const [oldest] = this.#all;
-    if (oldest !== undefined) this.#evict(oldest);
+    const [oldest] = this.#byOwner.keys();
+    if (oldest !== undefined) this.delete(oldest);
     return oldest !== undefined;
   }
 
   sweep(): void {
-    for (const copies of this.#all) {
-      if (!copies.wasUsed) this.#evict(copies);
+    for (const [owner, copies] of this.#byOwner) {
+      if (!copies.wasUsed) this.delete(owner);
       copies.wasUsed = false;
     }
-  }
-
-  #evict(copies: RecordCopies): void {
-    if (this.#all.delete(copies)) this.bytes -= OVERHEAD_SIZE + copies.body.length;
-    copies.body = EVICTED;
   }
 }

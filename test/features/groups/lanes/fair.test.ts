@@ -8,6 +8,7 @@ import { Blocked, OPEN_PER_GROUP_MAX } from '../../../../src/wire/groups.ts';
 import { JobOutcome, OUTCOME_RANGES_MAX } from '../../../../src/wire/job-outcomes.ts';
 import { JobAction, OUT_OF_TURN_MAX } from '../../../../src/wire/jobs.ts';
 import { ReadAheadPause } from '../../../../src/wire/lanes.ts';
+import { Prng, testSeed } from '../../../support/prng.ts';
 import { Operator } from '../operator.ts';
 import { AGAIN, DEAD, numbered, offsetsOf, replicaOf, textOf, Worker } from '../support.ts';
 import { Queue } from './support.ts';
@@ -39,6 +40,32 @@ test('a by-key group serves other keys behind more jobs than may wait in rows, a
   await queue.restart();
   await queue.worker.settle(held);
   assert.equal((await queue.claimAll()).map(textOf), ['a:1', 'b:1']);
+});
+
+test('a new leader delivers skipped jobs before a later retry once fairness is off', async () => {
+  const queue = await Queue.start({ fair: true }, ['a:0', 'a:1', 'b:0']);
+  await queue.worker.settle((await queue.worker.claim(2)).slice(1), AGAIN, { delayMs: 0 });
+  await queue.operator.do('alter', { fair: false });
+  await queue.restart();
+  assert.equal((await queue.claimAll()).map(textOf), ['a:1', 'b:0']);
+});
+
+test('lanes whose batches do not fit the cache still fill their claims', async () => {
+  const prng = new Prng(testSeed('prefetching'));
+  const memoryPlan = { processBytes: null, bufferBytes: Infinity, cacheBytes: 2e6 };
+  const queue = await Queue.start({ fair: true }, [], { memoryPlan });
+  // The jobs of the first key separate those of the others, so that each of those needs another batch.
+  const values = numbered(12_000).map((at) => `${at % 10 ? 0 : prng.next(300)}:${at}`.padEnd(600));
+  for (let at = 0; at < values.length; at += 100) await queue.produce(values.slice(at, at + 100));
+  for (let jobs = 0, claims = 0; jobs < 900; claims++) {
+    assert.ok(claims < 100, `${jobs} jobs took 100 claims`);
+    const records = await queue.worker.claim(100);
+    assert.equal(
+      records.map(textOf),
+      records.map(({ offset }) => values[offset]),
+    );
+    jobs += records.length;
+  }
 });
 
 test('a FIFO receive takes consecutive jobs of a key, up to the limit of the key', async () => {

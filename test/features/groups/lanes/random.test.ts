@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { JobOutcome } from '../../../../src/wire/job-outcomes.ts';
 import { JobAction } from '../../../../src/wire/jobs.ts';
 import { Prng, testSeed } from '../../../support/prng.ts';
-import { AGAIN, DEAD, DONE, OK, ok, RELEASE, textOf } from '../support.ts';
+import { AGAIN, DEAD, DONE, OK, ok, RELEASE, replicaOf, textOf } from '../support.ts';
 import { Queue } from './support.ts';
 
 const test = suite('groups/lanes/random');
@@ -104,8 +104,8 @@ class Run {
   }
 
   async trim() {
-    const below = this.prng.next(this.jobs.length + 1);
-    ok(await this.queue.worker.client.trim('jobs', below));
+    ok(await this.queue.worker.client.trim('jobs', this.prng.next(this.jobs.length + 1)));
+    const below = replicaOf(this.queue.world).logStart;
     for (const job of this.inState('waiting', 'held', 'delayed')) {
       if (job.offset >= below || job.isRetried) continue;
       if (job.state === 'held' && job.rowKey !== '') job.ending ??= JobOutcome.LOST;
