@@ -93,6 +93,7 @@ export const SLOW = [
   'test/features/key-index/requests',
   'test/sim/outage',
   'test/sim/pool/bugs',
+  'test/http/sqs/fair',
   'test/http/sqs/nodes',
   'test/http/sqs/rules-one-node',
   'test/workers/cli',
@@ -117,6 +118,7 @@ export const LONG = [
   'test/http/links/lifecycle',
   'test/http/sqs/rules-cluster',
   'test/releases/sqs',
+  'test/releases/fair',
   'conformance/selftest',
   'conformance/test/ending',
   'test/features/bucket/chart',
@@ -180,6 +182,7 @@ export const LONG = [
   'test/tls/chains',
   'test/workers/older-server',
   'test/workers/proof',
+  'test/workers/tenants',
 ];
 
 export function tierOf(path) {

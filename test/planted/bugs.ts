@@ -2,6 +2,7 @@
 // no longer fits fails the build of the simulator, which names it: adapt `find`, so that the bug is still the same.
 import { backupBugs } from './backup-bugs.ts';
 import { bucketBugs } from './bucket-bugs.ts';
+import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { mixBugs } from './mix-bugs.ts';
@@ -17,6 +18,7 @@ import { keyIndexBugs } from './key-index-bugs.ts';
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...groupBugs,
+  ...fairBugs,
   ...queueBugs,
   ...outcomeBugs,
   ...scheduleBugs,

@@ -2,6 +2,7 @@
 
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
+import { FAIR_MUTANTS } from './fair/mutants.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
@@ -138,6 +139,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('mix', 'result-dropped-after-4-s', 'a stall of 4 s drops the result of a successful job'),
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
+  ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),
 ];
