@@ -14,6 +14,7 @@ import { ChunkCache } from './cache.ts';
 import type { OpenFiles } from './files.ts';
 import { LocalFollow } from './follow/local.ts';
 import { type RemoteContext, RemoteFollow } from './follow/remote.ts';
+import { RemoteQueue } from './follow/remote-queue.ts';
 import { KeyWait, type WaitContext } from './follow/wait.ts';
 import { indexFolderOf, KeyIndex, type SharedResources } from './key-index.ts';
 import { INDEX_LIMITS, type IndexLimits } from './limits.ts';
@@ -23,7 +24,6 @@ import type { KeyIndexStats } from './stats.ts';
 /** The number of logs that are read from disk at once, and the bytes of one such read. */
 const SCANS_AT_ONCE = 2;
 const SCAN_SIZE = 1024 * 1024;
-const REMOTE_READS_AT_ONCE = 128;
 
 export class KeyIndexes implements SharedResources {
   readonly limits: IndexLimits;
@@ -35,7 +35,7 @@ export class KeyIndexes implements SharedResources {
   readonly mergeGate = new SyncGate(1);
   readonly #node: Node;
   readonly #waits: WaitContext;
-  readonly #remote: RemoteContext = { tails: new Map(), gate: new SyncGate(REMOTE_READS_AT_ONCE) };
+  readonly #remote: RemoteContext = { tails: new Map(), queue: new RemoteQueue() };
   readonly #indexes = new Map<LogReplica, KeyIndex>();
   /** The open replicas whose index is disabled, and whose files are deleted or being deleted. */
   readonly #cleaned = new WeakSet<LogReplica>();

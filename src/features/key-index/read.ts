@@ -113,15 +113,16 @@ export class KeyRead extends StartingRead implements Fetching {
     } else if (index === null || replica.context.clock.monotonicMs() >= this.#indexDeadlineMs) {
       this.#refuse(indexNotReady(replica, index));
     } else {
-      this.#waitForIndex(index);
+      this.waitForIndex(index);
     }
   }
 
-  #waitForIndex(index: KeyIndex): void {
+  /** With `holdsBackClient`, the connection stops reading requests while many reads wait here. */
+  protected waitForIndex(index: KeyIndex, holdsBackClient = true): void {
     this.#setReading(true);
-    this.client.unsettled();
+    if (holdsBackClient) this.client.unsettled();
     void index.changed.wait().then(() => {
-      this.client.settled();
+      if (holdsBackClient) this.client.settled();
       this.#setReading(false);
       this.advance();
     });

@@ -1,6 +1,7 @@
 // A FETCH_KEY that waits, on one simulated node.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Writer } from '../../../src/wire/bytes.ts';
 import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE, type FetchKeyRequest } from '../../../src/wire/keys.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
@@ -99,6 +100,20 @@ test('a wait continues while the index is rebuilt', async () => {
   assert.is(await result(), 'waiting');
   await node.produce([[{ key: 'k1', value: 'v' }]]);
   assert.is(await result(), '40 to 41');
+});
+
+test('followers that wait for the index do not block their connection', async () => {
+  const node = await KeyedNode.start({ tableRowsMax: 16, memoryBytes: 4_096 });
+  node.world.disk.failNext('write', 'ENOSPC', /\.run/, Infinity);
+  await node.produce(cycling(100, 30, 'v'.repeat(50_000)));
+  const client = await node.world.connect();
+  const w = new Writer();
+  const limits = { maxRecords: 0, maxBytes: 0, maxWaitMs: 60_000 };
+  FETCH_KEY.request.write(w, { log: LOG, key: Buffer.from('a'), flags: 0, from: 0, ...limits });
+  for (let i = 0; i < 1_500; i++) client.send(Op.FETCH_KEY, w.view());
+  const id = client.sendFetch(LOG, { maxBytes: 1 });
+  for (let turn = 0; turn < 20; turn++) await node.world.settle();
+  assert.is(client.fetched(id)?.code, 'OK');
 });
 
 test('LAST, an offset beyond the end, and too many long keys are refused', async () => {

@@ -13,10 +13,13 @@ export async function countReads({ address }: ClusterNode): Promise<number> {
 /** `holder` has the only replica. There are more followers than a node allows open requests to another. */
 export async function checkRemoteFollowers(client: Client, log: string, holder: ClusterNode): Promise<void> {
   const keys = Array.from({ length: 1_500 }, (_, i) => `k${i}`);
+  // Each follower then learns the uid from its first response.
+  client.forget(log);
   const followers = keys.map((key) => client.followKey(log, key));
   const startedMs = performance.now();
   const values = Promise.all(followers.map(async (follower) => String((await follower.next()).value!.value)));
-  await until(async () => (await countReads(holder)) >= keys.length, 60_000);
+  values.catch(() => {});
+  await until(() => followers.every(({ logUid }) => logUid !== null), 60_000);
   for (let i = 0; i < 30; i++) {
     await client.produce(log, { key: 'other', value: 'v' });
     await sleep(30);
@@ -25,9 +28,17 @@ export async function checkRemoteFollowers(client: Client, log: string, holder: 
   const waitCount = 1 + Math.ceil((performance.now() - startedMs) / 10_000);
   assert.ok(readCount <= keys.length * waitCount * 3, `idle followers caused ${readCount} reads`);
 
+  const caughtUp = () => until(() => followers.every(({ nextOffset }) => nextOffset === 30), 60_000);
+  // Release 0.5 refuses every trimmed offset, including that of a request that is on its way.
+  if (!(await holder.ask(async ({ server }) => server!.features.followKey))) await caughtUp();
   await client.logs.trim(log, 30);
-  await Promise.race([values, until(() => followers.every(({ nextOffset }) => nextOffset === 30), 60_000)]);
+  await Promise.race([values, caughtUp()]);
   await holder.end('SIGKILL');
+  // The followers now retry in vain, which must not block the connection.
+  for (let i = 0; i < 8; i++) {
+    await sleep(1_000);
+    await client.ping();
+  }
   await holder.start();
   await client.produce(
     log,

@@ -60,6 +60,15 @@ export class LocalFollow extends KeyRead {
     this.#wait.end();
   }
 
+  /** Waits for a leader or for the index do not count as in flight, so they cannot block the connection. */
+  protected override wait(bytes: number): void {
+    if (this.#wait.admit(this)) super.wait(bytes);
+  }
+
+  protected override waitForIndex(index: KeyIndex): void {
+    if (this.#wait.admit(this)) super.waitForIndex(index, false);
+  }
+
   protected override writeRequest(w: Writer): void {
     const { request, leftMs } = this.#wait;
     const maxWaitMs = this.final ? 1 : Math.max(1, leftMs);

@@ -2,28 +2,24 @@
 // (remote-tail.ts), and the other node gets only requests that it responds to immediately.
 //
 // Invariant: the key has no record from the request's `from` up to `#cursor`.
-import type { SyncGate } from '../../../segment/gates.ts';
 import { Errand, type Fetching } from '../../../serve/client.ts';
 import type { NodeService } from '../../../serve/service.ts';
 import { NOT_QUEUED, type Waiting } from '../../../serve/tasks.ts';
-import { type ErrorCode, type ErrorOptions, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, type ErrorOptions, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { FETCH_KEY_LINEARIZABLE, type FetchKeyResponse } from '../../../wire/keys.ts';
 import { FETCH_KEY } from '../../../wire/operations/keys.ts';
+import type { QueuedRead, RemoteQueue } from './remote-queue.ts';
 import { RemoteTail, type TailWatcher } from './remote-tail.ts';
 import type { KeyWait } from './wait.ts';
-
-/** A request to the other node counts as this fraction of a disk read, which allows 16 per connection. */
-const READ_SHARE = 1 / 8;
 
 /** What the remote reads of one node share. */
 export interface RemoteContext {
   /** By log uid. */
   readonly tails: Map<string, RemoteTail>;
-  /** Limits the open requests to other nodes, so that forwarded appends always find room. */
-  readonly gate: SyncGate;
+  readonly queue: RemoteQueue;
 }
 
-export class RemoteFollow implements Fetching, Waiting {
+export class RemoteFollow implements Fetching, QueuedRead, Waiting {
   bucket = NOT_QUEUED;
   waiting = false;
   readonly #service: NodeService;
@@ -49,16 +45,11 @@ export class RemoteFollow implements Fetching, Waiting {
   }
 
   advance(): void {
-    const { client } = this.#wait;
-    if (this.#isDone) return;
+    const { client, request } = this.#wait;
+    if (this.#isDone || !this.#wait.admit(this)) return;
     this.waiting = false;
     client.deadlines.remove(this);
-    if (!client.mayRead) {
-      client.postpone(this);
-      return;
-    }
-    const reading = this.#context.gate.run(() => this.#read());
-    client.whileBusy(reading, () => {}, READ_SHARE);
+    this.#context.queue.add(request.log, this);
   }
 
   hurry(): void {
@@ -77,18 +68,20 @@ export class RemoteFollow implements Fetching, Waiting {
   }
 
   drop(): void {
-    const { client, id } = this.#wait;
+    const { client, id, request } = this.#wait;
     this.#isDone = true;
     this.waiting = false;
     this.#unwatch();
     this.#wait.end();
+    this.#context.queue.remove(request.log, this);
     client.deadlines.remove(this);
     client.fetches.delete(id);
   }
 
-  async #read(): Promise<void> {
+  async send(): Promise<void> {
     if (this.#isDone) return;
     const { client, request } = this.#wait;
+    if (!client.session.wantsData) return client.postpone(this);
     const watcher = this.#watcher;
     if (watcher !== null && watcher.from <= this.#cursor) {
       this.#cursor = Math.max(this.#cursor, Math.min(watcher.candidate, watcher.tail.offset));
@@ -100,7 +93,10 @@ export class RemoteFollow implements Fetching, Waiting {
       if (!this.#isDone) this.#finish(page);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.fail(error.status as ErrorCode, optionsOf(error));
+      const code = error.status as ErrorCode;
+      const isUnavailable = code === ErrorCode.NO_LEADER || code === ErrorCode.TIMEOUT;
+      this.fail(code, optionsOf(error));
+      if (isUnavailable) this.#context.queue.failAll(request.log, code, optionsOf(error));
     } finally {
       errand.end();
     }
@@ -114,7 +110,7 @@ export class RemoteFollow implements Fetching, Waiting {
       const response = { ...page, logUid: request.logUid === undefined ? this.#logUid : undefined };
       this.drop();
       client.session.reply(id, FETCH_KEY.op, (w) => FETCH_KEY.response.write(w, response));
-    } else if (this.#wait.admit(this)) {
+    } else {
       if (this.#watcher?.candidate !== Infinity) this.#watch(page.logStart);
       // If the tail was ahead of the response, another request must cover the records between them.
       this.waiting = this.#watcher!.from <= this.#cursor;
