@@ -30,7 +30,7 @@ const READ_SHARE = 0.25;
 export class KeyRead extends StartingRead implements Fetching {
   protected readonly op: Op = Op.FETCH_KEY;
   readonly #request: FetchKeyRequest;
-  readonly #indexOf: () => KeyIndex | null;
+  protected readonly indexOf: () => KeyIndex | null;
   #indexDeadlineMs: number;
   #deadlineMs: number;
   /** The committed end when the read was first served, so that it does not chase a growing log. */
@@ -46,7 +46,7 @@ export class KeyRead extends StartingRead implements Fetching {
     super(client, replica, id, asFetch(request), (request.flags & wire.FETCH_KEY_LINEARIZABLE) !== 0);
     const nowMs = replica.context.clock.monotonicMs();
     this.#request = request;
-    this.#indexOf = indexOf;
+    this.indexOf = indexOf;
     this.offset = Math.max(0, request.from);
     this.#deadlineMs = nowMs + CONFIRM_MS;
     this.#indexDeadlineMs = nowMs + INDEX_WAIT_MS;
@@ -100,7 +100,7 @@ export class KeyRead extends StartingRead implements Fetching {
       const damage = missingRecords(replica.log.nextOffset, this.#end, 'the end of the log is missing');
       this.#refuse(searchFailure(replica, damage));
     } else {
-      this.#searchWhenReady(this.#indexOf());
+      this.#searchWhenReady(this.indexOf());
     }
   }
 

@@ -78,6 +78,16 @@ test('a trimmed offset is served only if the key had no trimmed record after it'
   assert.is(await node.read('k15', { from: NONE, maxWaitMs: 1 }), 'OFFSET_OUT_OF_RANGE');
 });
 
+test('a request that arrives just after a trim of the whole log is served from the table', async () => {
+  const node = await KeyedNode.start({});
+  await node.produce(cycling(10, 10));
+  await trim(node, 10);
+  for (let second = 0; second < 10; second++) await node.world.advance(1_000);
+  assert.is(node.replica().log.firstOffset, 10);
+  assert.is(await node.read('k5', { from: 6, maxWaitMs: 1 }), ' to 10');
+  assert.is(await node.read('k5', { from: 5, maxWaitMs: 1 }), 'OFFSET_OUT_OF_RANGE');
+});
+
 test('disabling the index and deleting the log fail the wait', async () => {
   const node = await KeyedNode.start();
   const first = await follow(node, 'a');

@@ -2,6 +2,7 @@
 //
 // Invariant: the key has no record from the request's `from` up to `#cursor`. The cursor moves past the records of
 // other keys, so a trim of those does not fail the read.
+import { hasKeyIndex } from '../../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import type { Writer } from '../../../wire/bytes.ts';
 import { ErrorCode } from '../../../wire/errors.ts';
@@ -48,11 +49,20 @@ export class LocalFollow extends KeyRead {
       this.#cursor = Math.max(this.#cursor, absentEnd);
       this.restart();
     }
-    // Trimmed records can be searched until their segment is deleted. `finish` fails if the key is among them.
     const isWholeHistory = this.#wait.request.from === NONE && this.#cursor === 0;
+    if (!isWholeHistory && this.#cursor < logStart) this.#skipTrimmed();
+    // Trimmed records can be searched until their segment is deleted. `finish` fails if the key is among them.
     const maySearchTrimmed = !isWholeHistory && this.#cursor >= log.firstOffset;
     this.offset = maySearchTrimmed ? Math.max(this.#cursor, logStart) : this.#cursor;
     super.advance();
+  }
+
+  /** The newest rows outlive their segments, so memory can often prove that only other keys were trimmed. */
+  #skipTrimmed(): void {
+    const { state, logStart } = this.replica;
+    const index = hasKeyIndex(state.modules) ? this.indexOf() : null;
+    if (index?.parts == null) return;
+    this.#cursor = new KeySearch(index, this.#wait.request.key).absentUntil(this.#cursor, logStart);
   }
 
   override drop(): void {
