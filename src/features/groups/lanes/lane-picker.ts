@@ -79,6 +79,8 @@ export class LanePicker {
   ): Picked[] {
     const { schedule } = this.#host;
     const { group } = schedule;
+    // No lane has a canceled job, so no pick would move the group past the ones at the end of the log.
+    schedule.skipCanceled();
     const picked: PickedJob[] = [];
     const unopened: PickedJob[] = [];
     let rowsLeft = roomUnder(this.#leader.inFlightLimit(group));

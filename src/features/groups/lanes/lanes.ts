@@ -21,6 +21,7 @@ export const SKIPPED_PAGES_MAX = 10_000;
 export const DELAYED_PER_KEY_MAX = 1_000;
 /** The approximate heap size of a lane that has unopened jobs. */
 const LANE_OVERHEAD_SIZE = 400;
+const NEARBY_JOBS = 1_024;
 
 /** A job that may start: a row, or the first unopened job of a lane. */
 export type Candidate = Row | Lane;
@@ -50,7 +51,8 @@ export class Lanes {
   readonly #throttled = new Set<Lane>();
   #reservesForIsolated = false;
   #clearedBelow = 0;
-  #lastCanceled: Lane | null = null;
+  /** The keys of the unopened jobs near the last canceled one, by offset. */
+  readonly #nearbyKeys = new Map<number, number>();
 
   constructor(group: GroupRows) {
     this.#group = group;
@@ -100,12 +102,10 @@ export class Lanes {
     return ReadAheadPause.NONE;
   }
 
-  /** Removes an unopened job. Its key is unknown, but consecutive cancellations tend to have the same one. */
+  /** Removes an unopened job. */
   cancel(offset: number): void {
     if (offset >= this.readTo) return;
-    const hasJob = (lane: Lane | null): boolean => lane?.unopened?.has(offset) === true;
-    const lane = hasJob(this.#lastCanceled) ? this.#lastCanceled! : [...this.all()].find(hasJob)!;
-    this.#lastCanceled = lane;
+    const lane = this.get(this.#keyOf(offset))!;
     this.#account(lane, -1);
     lane.unopened!.delete(offset);
     this.#account(lane, 1);
@@ -189,6 +189,21 @@ export class Lanes {
     if (this.#reservesForIsolated) return;
     this.#reservesForIsolated = true;
     for (const key of this.isolated.keys()) this.#update(this.get(key)!);
+  }
+
+  /** Finds an unopened job by searching all lanes. One search serves the next jobs of a bulk cancellation too. */
+  #keyOf(offset: number): number {
+    const keys = this.#nearbyKeys;
+    if (keys.has(offset)) return keys.get(offset)!;
+    keys.clear();
+    for (const { key, unopened } of this.all()) {
+      unopened?.visitFrom(offset, (other) => {
+        const isNearby = other < offset + NEARBY_JOBS;
+        if (isNearby) keys.set(other, key);
+        return isNearby;
+      });
+    }
+    return keys.get(offset)!;
   }
 
   #newQueue(): KeyedQueue {

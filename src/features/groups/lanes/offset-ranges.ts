@@ -54,11 +54,6 @@ export class OffsetRanges {
     if (this.size > 0 && bounds.length > 4 * (this.#tail - this.#head + CAPACITY_MIN)) this.#reallocate();
   }
 
-  has(offset: number): boolean {
-    if (offset < this.first) return false;
-    return offset - this.#base < this.#bounds[this.#positionOf(offset) + 1]!;
-  }
-
   /** The set must contain the offset. */
   delete(offset: number): void {
     if (offset === this.first) {
@@ -78,16 +73,17 @@ export class OffsetRanges {
     this.size--;
   }
 
-  /** Visits the offsets in ascending order until `visit` returns false. */
-  visitWhile(visit: (offset: number) => boolean): void {
-    for (let at = this.#head; at < this.#tail; at += 2) {
-      for (let relative = this.#bounds[at]!; relative < this.#bounds[at + 1]!; relative++) {
+  /** Visits the offsets from `from` on, in ascending order, until `visit` returns false. */
+  visitFrom(from: number, visit: (offset: number) => boolean): void {
+    for (let at = this.#positionOf(from); at < this.#tail; at += 2) {
+      const start = Math.max(this.#bounds[at]!, from - this.#base);
+      for (let relative = start; relative < this.#bounds[at + 1]!; relative++) {
         if (!visit(this.#base + relative)) return;
       }
     }
   }
 
-  /** Returns the position of the last range that starts at or below `offset`. */
+  /** Returns the position of the last range that starts at or below `offset`, or else of the first range. */
   #positionOf(offset: number): number {
     let low = this.#head / 2;
     for (let high = this.#tail / 2 - 1; low < high; ) {

@@ -111,7 +111,7 @@ function nextOffsets(lanes: Lanes, countMax: number): Float64Array {
   const offsets: number[] = [];
   for (const [at, { unopened }] of waiting.entries()) {
     const end = offsets.length + Math.floor((countMax - offsets.length) / (waiting.length - at));
-    unopened!.visitWhile((offset) => offsets.push(offset) < end);
+    unopened!.visitFrom(0, (offset) => offsets.push(offset) < end);
   }
   return new Float64Array(offsets).sort();
 }

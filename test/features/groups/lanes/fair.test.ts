@@ -68,6 +68,13 @@ test('lanes whose batches do not fit the cache still fill their claims', async (
   }
 });
 
+test('canceled jobs at the end of the log do not hold back the lowest offset', async () => {
+  const queue = await Queue.start({ fair: true }, numbered(3, 'a:'));
+  await cancelAll(queue, [1, 2]);
+  await queue.worker.settle(await queue.claimAll());
+  assert.is((await queue.describe()).lowestOffset, 3);
+});
+
 test('a FIFO receive takes consecutive jobs of a key, up to the limit of the key', async () => {
   const values = ['a:0', 'b:0', 'a:1', 'a:2', 'a:3', 'b:1'];
   const queue = await Queue.start({ byKey: true, maxHeldPerKey: 3 }, values, { group: 'sqs' });

@@ -90,9 +90,9 @@ test('offset ranges match a sorted array, and refuse an offset beyond 32 bits fr
     model.splice(0, prng.next(model.length));
     ranges.deleteBelow(model[0]);
     const visited = [];
-    ranges.visitWhile((offset) => visited.push(offset) > 0);
-    assert.equal([visited, ranges.size], [model, model.length]);
-    for (const offset of model) assert.is(ranges.has(offset + 1), model.includes(offset + 1));
+    const from = model[prng.next(model.length)] - prng.next(2);
+    ranges.visitFrom(from, (offset) => visited.push(offset) > 0);
+    assert.equal([visited, ranges.size], [model.filter((offset) => offset >= from), model.length]);
   }
 });
 
