@@ -16,6 +16,7 @@ const PAGES = [
   'docs/protocol-budget.md',
   'docs/protocol-follow-key.md',
   'docs/protocol-fair.md',
+  'docs/protocol-job-search.md',
   'docs/protocol-clients.md',
 ];
 

@@ -17,6 +17,7 @@ import { idempotenceCases } from './idempotence.ts';
 import { idleCases, stopCases } from './idle.ts';
 import { outcomeCases } from './outcomes.ts';
 import { jobCases } from './jobs.ts';
+import { jobSearchCases } from './job-search.ts';
 import { leaseCases } from './leases.ts';
 import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
@@ -45,7 +46,7 @@ export const allCases: readonly Case[] = [
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases, ...jobCases, ...outcomeCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases, ...budgetCases,
-  ...followKeyCases, ...fairCases,
+  ...followKeyCases, ...fairCases, ...jobSearchCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

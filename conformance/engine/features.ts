@@ -25,6 +25,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   'follow-key': ['DESCRIBE_KEY_INDEX', {}],
   fair: ['ALTER_GROUP', { group: 'g', ext: [{ type: CRITICAL | 17, value: Buffer.of(1) }] }],
   budget: ['DESCRIBE_BUDGET', {}],
+  'job-search': ['FIND_JOBS', { group: 'g', states: 1 }],
 };
 const NO_LOG = 'no-such-log-anywhere';
 

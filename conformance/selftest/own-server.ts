@@ -46,7 +46,7 @@ interface State {
 /** Declared, so that a mutant which answers wrongly is not taken for one that offers less. */
 const ALL_FEATURES = {
   idempotence: true, conditional: true, streaming: true, http: true, trash: true, tls: true, 'transfer-leader': true, 'remove-node': true, peers: false,
-  origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true,
+  origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true, 'job-search': true,
 };
 /** Of a guarded server: its clients, one of whom may do nothing. */
 export const TOKENS = { token: `sl_0123456789ab_${'a'.repeat(43)}`, guest_token: `sl_0123456789ac_${'b'.repeat(43)}` };

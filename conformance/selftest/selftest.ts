@@ -170,7 +170,7 @@ async function tryNulls({ mode, found, seed, log }: SelftestOptions): Promise<vo
       schema: 'sidelog-target/1', name: server.name, endpoints: [{ host: '127.0.0.1', port }],
       features: {
         idempotence: true, conditional: true, streaming: true, http: true, trash: true, 'transfer-leader': true,
-        'remove-node': true, peers: false, origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true,
+        'remove-node': true, peers: false, origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true, 'job-search': true,
       },
     }, process.cwd(), new NoHooks());
     const report = await runOn(target, mode === 'quick' ? allCases.filter(isQuick) : allCases, { scale: NULL_SCALE, seed, jobs: 24 });

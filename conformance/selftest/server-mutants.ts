@@ -7,6 +7,7 @@ import type { Patch } from '../../test/planted/plant.ts';
 import { originMutants } from './mutants-origins.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { cronMutants } from './mutants-cron.ts';
+import { jobSearchMutants } from './mutants-job-search.ts';
 import { scheduleMutants } from './mutants-schedules.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
@@ -19,6 +20,7 @@ export interface Fault extends Patch {
 
 export const patches: readonly Fault[] = [
   ...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants, ...keyMutants, ...scheduleMutants, ...cronMutants,
+  ...jobSearchMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */

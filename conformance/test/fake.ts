@@ -25,7 +25,7 @@ export function targetAt(port: number): Target {
     schema: 'sidelog-target/1', name: 'a mock', endpoints: [{ host: '127.0.0.1', port }],
     features: {
       idempotence: true, conditional: true, streaming: true, http: false, trash: false, 'transfer-leader': false,
-      'remove-node': false, origin: false, groups: false, jobs: false, outcomes: false, idempotency: false, schedules: false, cron: false, 'schedule-ids': false, budget: false, 'append-id-check': false, 'follow-key': false, fair: false,
+      'remove-node': false, origin: false, groups: false, jobs: false, outcomes: false, idempotency: false, schedules: false, cron: false, 'schedule-ids': false, budget: false, 'append-id-check': false, 'follow-key': false, fair: false, 'job-search': false,
     },
   }, process.cwd(), new NoHooks());
 }

@@ -64,6 +64,8 @@ CHANGES = (f"lease_ms:?u32^100-43200000 max_attempts:?u16^1-10000 delay_ms:?u32^
 CRON = ("name:str expression:str every_ms:u64 zone:str skip_while:str next_due:u64 last_due:u64n last_offset:u64n "
         "runs:u64 missed:u64 skipped:u64 late_ms:u64 blocked:str record:bytes")
 ONE_JOB = OF_GROUP + "offset:u64 letter_offset:u64n "
+SEARCH = OF_GROUP + "states:u8^1-63 key:?bytes task:?str error:?str cause:?str cursor:bytes "
+SEARCH_PAGE = "scanned:u32 selection:bytes next:bytes ext:ext()"
 JOB = "offset:u64 state:u8 attempts:u16 left_ms:u32 blocks:u32 worker:str time:u64 letter_offset:u64n reason:str error:str"
 
 # op name: (number, request layout, response layout)
@@ -155,6 +157,11 @@ LAYOUTS = {
                   f"jobs:[{JOB.replace(' ', ',')}] next:u64n ext:ext()"),
     "DESCRIBE_JOB": (85, ONE_JOB + UID, JOB + " ext:ext()"),
     "CHANGE_JOB": (86, ONE_JOB + "action:u8=1,2,3,4 " + UID, "ext:ext()"),
+    "FIND_JOBS": (91, SEARCH + "order:u8=0,1 limit:u16~1-1000 " + UID,
+                  f"jobs:[{JOB.replace(' ', ',')},flags:u8,key:bytes,task:str,append_time:u64] " + SEARCH_PAGE),
+    "SUMMARIZE_JOBS": (92, SEARCH + UID, "count:u32 causes:[cause:str,count:u32] " + SEARCH_PAGE),
+    "CHANGE_JOBS": (93, OF_GROUP + "action:u8=1,2,3,4 selection:bytes " + UID,
+                    "changed:u32 skipped:u32 left:u32 rest:bytes blocked:str ext:ext()"),
     "DISCARD_DEAD": (87, OF_GROUP + "max_records:u32 " + UID, "discarded:u32 left:u64 ext:ext()"),
 }
 OP_NAME = {number: name for name, (number, _, _) in LAYOUTS.items()}

@@ -2,6 +2,7 @@
 // not have its layout byte for byte is a DecodeError that names the field. Shares no code with any
 // server or client under test.
 import { COMPLETION_FIELDS, FAIRNESS_FIELDS, JOB_FIELDS, LABEL_CHANGE_FIELDS, LABEL_FIELDS, LANE_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
+import { CAUSE_FIELDS, FOUND_JOB_FIELDS } from './job-search-layouts.ts';
 import {
   CLAIMED_FIELDS, ERROR_FIELDS, GROUP_FIELDS, LOG_FIELDS, NODE_FIELDS, NONE, OPEN_FIELDS, POSITION_FIELDS,
   CONDITION_FIELDS, KEYED_FIELDS, CRON_FIELDS, DETAILS_FIELDS, REPLICA_FIELDS, SCHEDULED_FIELDS, SETTLEMENT_FIELDS, TOKEN_SIZE, U64_MAX, layoutOf,
@@ -23,7 +24,7 @@ const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   logs: LOG_FIELDS, nodes: NODE_FIELDS, replicas: REPLICA_FIELDS, positions: POSITION_FIELDS,
   groups: GROUP_FIELDS, open: OPEN_FIELDS, claimed: CLAIMED_FIELDS, settlements: SETTLEMENT_FIELDS,
   details: DETAILS_FIELDS, workers: WORKER_FIELDS, labels: LABEL_FIELDS, 'label-changes': LABEL_CHANGE_FIELDS,
-  jobs: JOB_FIELDS, completions: COMPLETION_FIELDS,
+  jobs: JOB_FIELDS, found: FOUND_JOB_FIELDS, causes: CAUSE_FIELDS, completions: COMPLETION_FIELDS,
   conditions: CONDITION_FIELDS,
   fairness: FAIRNESS_FIELDS, lanes: LANE_FIELDS,
   keyed: KEYED_FIELDS,

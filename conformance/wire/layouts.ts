@@ -3,21 +3,22 @@
 // that no layout is written twice. Knows nothing of sockets or of what a field means.
 import { CHANGE_FIELDS, COMPLETION_FIELDS, INSPECTED_FIELDS, JOB_FIELDS } from './job-layouts.ts';
 import type { LABEL_CHANGE_FIELDS, LABEL_FIELDS, WORKER_FIELDS } from './job-layouts.ts';
+import { type CAUSE_FIELDS, type FOUND_JOB_FIELDS, SEARCH_FIELDS, SEARCH_PAGE_FIELDS } from './job-search-layouts.ts';
 
 export type Scalar = 'u8' | 'u16' | 'u32' | 'u64' | 'u64n' | 'id16' | 'str' | 'bytes' | 'reserved' | 'token';
 /** `u64n` is "u64 or NONE"; `batch` and `batches` run to the end of the frame; `strings` is a list of str. */
 export type FieldType =
   | Scalar | 'strings' | 'tokens' | 'outcomes' | 'ids' | 'ext' | 'batch' | 'batches'
   | 'logs' | 'nodes' | 'replicas' | 'positions' | 'groups' | 'open' | 'claimed' | 'settlements' | 'completions' | 'fairness' | 'lanes' | 'scheduled' | 'crons'
-  | 'details' | 'workers' | 'labels' | 'label-changes' | 'jobs' | 'conditions' | 'keyed' | Optional;
-export type Optional = `${'u8' | 'u16' | 'u32' | 'str' | 'label-changes'}?`;
+  | 'details' | 'workers' | 'labels' | 'label-changes' | 'jobs' | 'found' | 'causes' | 'conditions' | 'keyed' | Optional;
+export type Optional = `${'u8' | 'u16' | 'u32' | 'str' | 'bytes' | 'label-changes'}?`;
 export type Field = readonly [name: string, type: FieldType];
 export type Profile =
   | 'core' | 'tls' | 'idempotence' | 'conditional' | 'streaming' | 'durability' | 'http' | 'peer-refusal' | 'auth' | 'cluster'
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, 'follow-key': 4096n, fair: 8192n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, 'follow-key': 4096n, fair: 8192n, 'job-search': 16384n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
@@ -307,6 +308,19 @@ export const LAYOUTS = {
     request: [LOG, GROUP, ['state', 'u8'], ['from', 'u64'], ['limit', 'u16'], EXT],
     response: [['jobs', 'jobs'], ['next', 'u64n'], EXT],
   },
+  FIND_JOBS: {
+    op: 0x5b, profile: 'job-search', tlvs: UID,
+    request: [LOG, GROUP, ...SEARCH_FIELDS, ['order', 'u8'], ['limit', 'u16'], EXT],
+    response: [['jobs', 'found'], ...SEARCH_PAGE_FIELDS, EXT],
+  },
+  SUMMARIZE_JOBS: {
+    op: 0x5c, profile: 'job-search', tlvs: UID, request: [LOG, GROUP, ...SEARCH_FIELDS, EXT],
+    response: [['count', 'u32'], ['causes', 'causes'], ...SEARCH_PAGE_FIELDS, EXT],
+  },
+  CHANGE_JOBS: {
+    op: 0x5d, profile: 'job-search', tlvs: UID, request: [LOG, GROUP, ['action', 'u8'], ['selection', 'bytes'], EXT],
+    response: [['changed', 'u32'], ['skipped', 'u32'], ['left', 'u32'], ['rest', 'bytes'], ['blocked', 'str'], EXT],
+  },
   DESCRIBE_JOB: {
     op: 0x55, profile: 'jobs', tlvs: UID, request: [LOG, GROUP, ['offset', 'u64'], ['letter_offset', 'u64n'], EXT],
     response: [...JOB_FIELDS, EXT],
@@ -369,6 +383,8 @@ type ValueOf<T> =
   : T extends 'label-changes' ? FieldsOf<typeof LABEL_CHANGE_FIELDS>[]
   : T extends 'completions' ? FieldsOf<typeof COMPLETION_FIELDS>[]
   : T extends 'jobs' ? FieldsOf<typeof JOB_FIELDS>[]
+  : T extends 'found' ? FieldsOf<typeof FOUND_JOB_FIELDS>[]
+  : T extends 'causes' ? FieldsOf<typeof CAUSE_FIELDS>[]
   : T extends `${infer Given}?` ? ValueOf<Given> | null
   : never;
 

@@ -9,6 +9,7 @@ from .cron import rows_cron
 from .schedule_ids import rows_schedule_ids
 from .schedules import rows_schedules
 from .jobs import rows_jobs
+from .job_search import rows_job_search
 from .outcomes import rows_outcomes
 from .rows import (
     CLUSTER, GREASE, MIB, NODE_ID, OLD_UID, UID, UID_ANSWER, UID_ASK, error, request, response, t_field,
@@ -186,3 +187,4 @@ def rows_frames():
     yield from rows_cron()
     yield from rows_schedule_ids()
     yield from rows_budget()
+    yield from rows_job_search()

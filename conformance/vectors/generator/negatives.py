@@ -1,7 +1,7 @@
 """negatives.json: prefaces and frames that are refused, ignored or end the connection."""
 from .encode import NONE, RESPONSE, blob, tlv, u16, u32, u64, u8
 from .rows import MARKS, MIB, UID, edited
-from . import budget, cron, features, idempotency, jobs, keys, outcomes, schedule_ids, schedules
+from . import budget, cron, features, idempotency, job_search, jobs, keys, outcomes, schedule_ids, schedules
 from .frames import rows_frames
 
 INVALID, FEATURE = "INVALID_ARGUMENT", "UNSUPPORTED_FEATURE"
@@ -112,7 +112,7 @@ PLAIN = {
 
 def bad_payloads(n):
     """Mechanical ones: every field cut, every u64 out of range, one byte too many."""
-    for op, base in {**PLAIN, **features.PLAIN, **idempotency.PLAIN, **jobs.PLAIN, **keys.PLAIN, **outcomes.PLAIN, **schedules.PLAIN, **cron.PLAIN, **schedule_ids.PLAIN, **budget.PLAIN}.items():
+    for op, base in {**PLAIN, **features.PLAIN, **idempotency.PLAIN, **jobs.PLAIN, **keys.PLAIN, **outcomes.PLAIN, **schedules.PLAIN, **cron.PLAIN, **schedule_ids.PLAIN, **budget.PLAIN, **job_search.PLAIN}.items():
         # An error answer to HELLO ends the connection, whatever its code.
         more = {"state": "preface", "fatal": True} if op == "hello" else {}
         if op not in PLAIN:
@@ -250,6 +250,7 @@ def rows_negatives():
     for part in (bad_prefaces, bad_headers, bad_payloads, bad_values, bad_exts, bad_answers,
                  features.bad_feature_values, idempotency.bad_key_values, keys.bad_index_values, jobs.bad_job_values,
                  outcomes.bad_outcome_values, schedules.bad_schedule_values,
-                 cron.bad_cron_values, schedule_ids.bad_schedule_id_values, budget.bad_budget_values):
+                 cron.bad_cron_values, schedule_ids.bad_schedule_id_values, budget.bad_budget_values,
+                 job_search.bad_job_search_values):
         part(n)
     return n.rows
