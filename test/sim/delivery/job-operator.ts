@@ -4,6 +4,7 @@ import type { Reader } from '../../../src/wire/bytes.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { alterGroupRequest, type GroupChanges } from '../../../src/wire/group-settings.ts';
 import { retryDeadRequest, retryDeadResponse } from '../../../src/wire/groups.ts';
+import * as search from '../../../src/wire/job-search/messages.ts';
 import * as jobs from '../../../src/wire/jobs.ts';
 import { JobAction, JobState } from '../../../src/wire/jobs.ts';
 import type { Layout } from '../../../src/wire/layout.ts';
@@ -11,6 +12,7 @@ import { NONE, TIMEOUT_MS_DEFAULT } from '../../../src/wire/limits.ts';
 import { emptyResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import type { Prng } from '../../support/prng.ts';
+import { Violation } from '../core/failure.ts';
 import { App } from './app.ts';
 import type { Installation, Stage } from './stage.ts';
 import type { Team } from './worker.ts';
@@ -25,6 +27,8 @@ export class JobOperator {
   readonly #purges: boolean;
   /** All dead jobs that it has ever seen. */
   readonly #dead: jobs.JobInfo[] = [];
+  /** Earlier search results, with the number of dead jobs that each may still change. */
+  readonly #pages: (search.FindJobsResponse & { deadLeft: number })[] = [];
   /** A change has had no answer, and may still arrive. */
   #isInDoubt = false;
 
@@ -45,7 +49,8 @@ export class JobOperator {
       const choice = prng.next(100);
       if (choice < 10) await this.#alter();
       else if (choice < 55) await this.#changeOpenJob();
-      else if (choice < 92) await this.#changeDeadJob();
+      else if (choice < 80) await this.#changeDeadJob();
+      else if (choice < 92) await this.#changeSelection();
       else if (choice < 99) await this.#retryOldest();
       else if (this.#purges) await this.#purge();
     }
@@ -100,6 +105,43 @@ export class JobOperator {
     if (action === JobAction.DISCARD) history.mayBeDiscarded.add(offset);
     const isDone = await this.#changeJob({ offset, letterOffset: prng.pick([letterOffset, NONE]), action });
     if (isDone && action === JobAction.DISCARD) history.ended(offset, this.#stage.nowMs);
+  }
+
+  async #changeSelection(): Promise<void> {
+    const { history } = this.#team;
+    await this.#search();
+    if (this.#pages.length === 0) return;
+    const page = this.#prng.pick(this.#pages.slice(-4));
+    const action = this.#prng.pick([JobAction.RETRY, JobAction.RETRY, JobAction.DISCARD, JobAction.CANCEL]);
+    for (const { offset, state } of page.jobs) {
+      if (action === JobAction.DISCARD && state === JobState.DEAD) history.mayBeDiscarded.add(offset);
+      if (action === JobAction.CANCEL && state !== JobState.DEAD) history.mayBeCanceled.add(offset);
+    }
+    const fields = { action, selection: page.selection };
+    const result = await this.#change(
+      Op.CHANGE_JOBS,
+      search.changeJobsRequest,
+      fields,
+      search.changeJobsResponse,
+    );
+    if (result !== null && action !== JobAction.CANCEL) page.deadLeft -= result.changed;
+    if (page.deadLeft < 0) throw new Violation('accounted', 'a selection handled a dead job twice');
+  }
+
+  async #search(): Promise<void> {
+    const { log, group } = this.#team;
+    const order = this.#prng.pick(Object.values(search.JobOrder));
+    const request = { log, group, states: search.ALL_STATES, cursor: Buffer.alloc(0), order, limit: 3 };
+    const outcome = await this.#app.call(
+      Op.FIND_JOBS,
+      search.findJobsRequest,
+      request,
+      search.findJobsResponse,
+    );
+    if (!outcome.ok) return this.#app.recover(Op.FIND_JOBS, outcome);
+    const page = outcome.value;
+    const deadLeft = page.jobs.filter(({ state }) => state === JobState.DEAD).length;
+    if (page.jobs.length > 0) this.#pages.push({ ...page, selection: Buffer.from(page.selection), deadLeft });
   }
 
   async #retryOldest(): Promise<void> {
