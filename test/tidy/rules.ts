@@ -102,6 +102,7 @@ export const SENTENCE_READERS: readonly { file: string; code?: string; why: stri
   { file: 'http/server.ts', code: 'Parse Error', why: "shortens the HTTP parser's message" },
   { file: 'cli/bench/command.ts', code: 'const reason', why: "shortens the system's message" },
   { file: 'cli/groups/program.ts', code: 'said', why: "the output of the user's program" },
+  { file: 'features/groups/search/cause.ts', why: "groups the errors of the user's jobs" },
   { file: 'start/start-checks.ts', code: 'Max open files', why: "the kernel's table of limits" },
   { file: 'start/forwards/secret-files.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
   { file: 'cli/certs.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },

@@ -16,7 +16,7 @@ const STATE = `(${described.SEARCHED_STATE_NAMES.join('|')})`;
 
 function condition(description: string, sizeMax = FILTER_TEXT_SIZE_MAX): Field<string> {
   return {
-    schema: { type: 'string', minLength: 1, maxLength: sizeMax, description },
+    schema: { type: 'string', minLength: 1, description },
     expected: `1 to ${sizeMax} bytes of text`,
     read: (value) =>
       typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= sizeMax ? value : undefined,
