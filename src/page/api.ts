@@ -26,8 +26,11 @@ export class Failure {
   readonly message: string;
   /** The HTTP status, or 0 if the server did not respond. */
   readonly status: number;
+  /** The name of the protocol's error code, or ''. */
+  readonly code: string;
 
-  constructor(message: string, status: number) {
+  constructor(message: string, status: number, code = '') {
+    this.code = code;
     this.message = message;
     this.status = status;
   }
@@ -54,8 +57,13 @@ export async function request<Result extends object>(
       body,
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
-    if (!response.ok) return new Failure(String((await response.json()).message), response.status);
-    return parse((await response.text()) || '{}');
+    if (response.ok) return parse((await response.text()) || '{}');
+    const { message, code } = await response.json().catch(() => ({}));
+    return new Failure(
+      String(message ?? `The request failed with status ${response.status}.`),
+      response.status,
+      code,
+    );
   } catch {
     return new Failure('The server did not respond.', 0);
   }

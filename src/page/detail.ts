@@ -20,10 +20,14 @@ interface FullRecord {
   readonly value: Encoded | null;
 }
 
+/** Set if the record is shown as a job, whose page already has its key and times. */
+export type RecordRole = 'job' | 'dead job';
+
 interface Opened {
   readonly log: string;
   readonly logUid: string | undefined;
   readonly offset: number;
+  readonly role: RecordRole | undefined;
   /** The record, or a placeholder such as a loading or error message. */
   content: FullRecord | Child[];
   bytes: Uint8Array<ArrayBuffer>;
@@ -37,13 +41,14 @@ export function showDetail(
   log: string,
   logUid: string | undefined,
   record: Pick<RecordView, 'offset' | 'size'>,
+  role?: RecordRole,
 ): void {
   if (opened?.log === log && opened.logUid === logUid && opened.offset === record.offset) {
     if (!byId('detail').firstChild) draw();
     return;
   }
   const ask = [small('This record is large. '), button('load', `Load ${size(record.size)}`)];
-  opened = { log, logUid, offset: record.offset, content: ask, bytes: new Uint8Array() };
+  opened = { log, logUid, offset: record.offset, role, content: ask, bytes: new Uint8Array() };
   if (record.size <= AUTOLOAD_SIZE_MAX) void load(opened);
   else draw();
 }
@@ -90,7 +95,7 @@ function draw(): void {
   if (opened === null || document.getElementById('detail') === null) return;
   const { content } = opened;
   if (Array.isArray(content)) show('detail', element('div', {}, ...content.map(copyOf)));
-  else show('detail', valuePane(opened, content), factsPane(content));
+  else show('detail', valuePane(opened, content), factsPane(content, opened.role));
 }
 
 const copyOf = (child: Child): Child => (typeof child === 'string' ? child : child.cloneNode(true));
@@ -108,14 +113,23 @@ function valuePane({ bytes, view: chosen }: Opened, { value }: FullRecord): Elem
   return element('div', {}, bar, render(bytes, view));
 }
 
-function factsPane({ appendTime, clientTime, key, headers = [] }: FullRecord): Element {
+/** Omits the headers that a dead letter adds, the last of which is `dead-record`. */
+function ownHeaders({ headers = [] }: FullRecord, role?: RecordRole): NonNullable<FullRecord['headers']> {
+  return role === 'dead job'
+    ? headers.slice(headers.findIndex(([name]) => name === 'dead-record') + 1)
+    : headers;
+}
+
+function factsPane(record: FullRecord, role?: RecordRole): Element {
+  const { appendTime, clientTime, key } = record;
+  const headers = ownHeaders(record, role);
   const pairs: [Child, Child][] = [['Appended', isoTime(appendTime)]];
   if (clientTime !== undefined) pairs.push(['Client time', isoTime(clientTime)]);
   pairs.push(['Key', key === undefined ? small('none') : field(key)]);
   const shown = headers.slice(0, HEADERS_SHOWN).map(([name, value]) => [field(name), field(value)] as const);
   const some = headers.length > shown.length ? ` (${shown.length} of ${number(headers.length)})` : '';
   const title = element('h3', {}, headers.length > 0 ? `Headers${some}` : 'No headers');
-  return element('div', {}, facts(pairs), title, facts(shown));
+  return element('div', {}, role === undefined ? facts(pairs) : '', title, facts(shown));
 }
 
 function field(encoded: Encoded): Element {

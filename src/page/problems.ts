@@ -1,9 +1,9 @@
 // Shows the problems, the notes, and the overall health badge in the header.
 import { problemOfBucket } from './bucket.ts';
 import { badge, type Child, element, heading, show } from './dom.ts';
-import { counted, duration, visible } from './format.ts';
+import { counted, duration, sum, visible } from './format.ts';
 import { isStopped, problemOfPush, stoppedPushOf } from './pushes.ts';
-import { linkTo, queueLabel } from './route.ts';
+import { linkTo, queueLabel, type Route } from './route.ts';
 import { problemOfSchedule } from './schedules.ts';
 import type { ForwardView, GroupView, Snapshot } from './sight.ts';
 
@@ -52,7 +52,25 @@ export function showProblems(snapshot: Snapshot): void {
   add(notes, status.node, status.clockSuspect && clockNote);
   show('problems', ...section('Problems', problems), ...section('Notes', notes));
   const isGood = problems.size === 0 && isWell !== false;
-  show('state', isGood ? badge('good', 'Healthy') : badge('warn', 'Needs attention'));
+  const alerts = [...(isGood ? [] : [badge('warn', 'Needs attention')]), ...deadLinks(snapshot)];
+  show('state', ...(alerts.length > 0 ? alerts : [badge('good', 'Healthy')]));
+}
+
+/** Each link opens the list of dead jobs or dead letters, or the overview if there are several lists. */
+function deadLinks({ groups, forwards }: Snapshot): Element[] {
+  const link = (noun: string, owner: string, lists: (readonly [count: number, Route])[]): Element[] => {
+    const filled = lists.filter(([count]) => count > 0);
+    const total = counted(sum(filled.map(([count]) => count)), noun);
+    if (filled.length <= 1) return filled.map(([, route]) => linkTo(route, badge('bad', total)));
+    return [linkTo({ log: '' }, badge('bad', `${total} in ${counted(filled.length, owner)}`))];
+  };
+  const jobs = groups.map(
+    ({ log, group, deadWaiting, dying }) => [deadWaiting + dying, { log, group, state: 'dead' }] as const,
+  );
+  const letters = forwards.map(
+    ({ log, name, deadWaiting }) => [deadWaiting, { log, forward: name }] as const,
+  );
+  return [...link('dead job', 'queue', jobs), ...link('dead letter', 'forward', letters)];
 }
 
 function queueLink({ log, group }: Pick<GroupView, 'log' | 'group'>): Element {

@@ -3,7 +3,7 @@ import { badge, type Mood, numberColumn, stacked, textColumn } from './dom.ts';
 import { number, UNKNOWN, visible } from './format.ts';
 import { errorSummary } from './jobs/list.ts';
 import { showSection } from './readers.ts';
-import { linkTo, logLink, queueName } from './route.ts';
+import { linkTo } from './route.ts';
 import type { PushView, Snapshot } from './sight.ts';
 
 const MOODS: Readonly<Record<PushView['state'], Mood>> = {
@@ -44,7 +44,7 @@ export function showPushes(id: string, pushes: readonly PushView[]): void {
   const rows = pushes.map((push) => {
     const { log, group, target, state, lastError } = push;
     return [
-      stacked(linkTo({ log, group }, queueName(push)), logLink(log), target && ` → ${visible(target)}`),
+      stacked(linkTo({ log, group }, log), `group ${group}`, target && ` → ${visible(target)}`),
       badge(MOODS[state], state),
       lastError === '' ? UNKNOWN : errorSummary(lastError),
       ...[push.openRequests, push.done, push.failed + push.dead].map(number),

@@ -3,9 +3,10 @@ import { topOf, trend } from './chart.ts';
 import { badge, type Cell, type Child, element, numberColumn, stacked, textColumn } from './dom.ts';
 import { counted, number, size, UNKNOWN } from './format.ts';
 import { levels, statisticsOf } from './history.ts';
+import { showQueueChoice } from './jobs/search/filter.ts';
 import { stoppedPushOf } from './pushes.ts';
 import { ageOf, countLink, lostOf, newerThan, ofLog, showSection, trendColumn } from './readers.ts';
-import { linkTo, logLink, queueName, type Route, SQS_GROUP } from './route.ts';
+import { linkTo, logLink, type Route, SQS_GROUP } from './route.ts';
 import type { GroupView, Snapshot } from './sight.ts';
 
 const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead', 'Oldest', 'Done', 'Lost'];
@@ -41,6 +42,7 @@ export function showQueues(snapshot: Snapshot, log: string): void {
     const cells = group.isStale ? HEADS.map(() => UNKNOWN) : [...countsOf(snapshot, group), ...totals];
     return [nameOf(snapshot, group), trend(backlogs[i]!, top), ...cells];
   });
+  showQueueChoice(groups);
   showSection('groups', 'Queues', columns, rows);
 }
 
@@ -60,8 +62,8 @@ function countsOf(snapshot: Snapshot, view: GroupView): Cell[] {
 
 function nameOf(snapshot: Snapshot, view: GroupView): Child[] {
   const { log, group } = view;
-  const source = group === SQS_GROUP ? ['SQS queue · ', logLink(log, 'log')] : [logLink(log)];
-  const name = stacked(linkTo({ log, group }, queueName(view)), ...source, ...badgesOf(snapshot, view));
+  const source = [group === SQS_GROUP ? 'SQS queue' : `group ${group}`, ' · ', logLink(log, 'log')];
+  const name = stacked(linkTo({ log, group }, log), ...source, ...badgesOf(snapshot, view));
   return [...name, ...helpersOf(snapshot, view)];
 }
 

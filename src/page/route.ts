@@ -5,7 +5,18 @@ import { type Child, element } from './dom.ts';
 import { day, visible } from './format.ts';
 import { CONTEXT_LENGTH } from './sight.ts';
 
-export interface Route {
+/** Selects jobs of a queue. The fields are also the parameters of the API's job search. */
+export interface Filter {
+  /** Without a group, the screen lists the log's records that have this key. */
+  readonly key?: string | undefined;
+  readonly keyBase64?: string | undefined;
+  readonly task?: string | undefined;
+  readonly error?: string | undefined;
+  /** An error as the summary shows it. */
+  readonly cause?: string | undefined;
+}
+
+export interface Route extends Filter {
   /** The log name, or '' for the overview. */
   readonly log: string;
   /** The page ends before this offset. Without it and without `time`, the page follows the log. */
@@ -20,17 +31,15 @@ export interface Route {
   /** The state whose jobs are listed, and where the page of the list begins. */
   readonly state?: string | undefined;
   readonly from?: number | undefined;
-  /** Where the page of scheduled records begins. */
+  /** Where the page of found jobs or scheduled records begins. */
   readonly cursor?: string | undefined;
-  /** If set, the screen lists the log's records that have this key. */
-  readonly key?: string | undefined;
 }
 
 /** Names from a link are untrusted and become segments of request paths, so `..` must not match. */
 const NAME = /^[\w-][\w.-]*$/;
 
 export function currentRoute(): Route {
-  const [log = '', query] = location.hash.slice(2).split('?');
+  const [log = '', query] = location.hash.slice(2).split(/\?(.*)/s);
   const parameters = new URLSearchParams(query);
   const whole = (name: string): number | undefined => {
     const text = parameters.get(name) ?? '';
@@ -42,25 +51,34 @@ export function currentRoute(): Route {
   };
   const jobs = { group: name('group'), forward: name('forward'), state: name('state'), from: whole('from') };
   const text = (key: string): string | undefined => (NAME.test(log) && parameters.get(key)) || undefined;
-  const search = { key: text('key'), cursor: text('cursor') };
+  const keys = { key: text('key'), keyBase64: text('keyBase64') };
+  const search = {
+    ...keys,
+    task: text('task'),
+    error: text('error'),
+    cause: text('cause'),
+    cursor: text('cursor'),
+  };
   return { log, ...jobs, ...search, before: whole('before'), time: whole('time'), open: whole('open') };
 }
+
+export function filterOf({ key, keyBase64, task, error, cause }: Filter): Filter {
+  return { key, keyBase64, task, error, cause };
+}
+
+export const isFiltered = (route: Route): boolean => Object.values(filterOf(route)).some(Boolean);
 
 /** The group that makes a log an SQS queue. */
 export const SQS_GROUP = 'sqs';
 
-/** An SQS queue has the name of its log. Any other queue has the name of its group. */
-export function queueName({ log, group }: { log: string; group: string }): string {
-  return group === SQS_GROUP ? log : group;
-}
-
+/** A queue has the name of its log. The group distinguishes the queues of one log. */
 export function queueLabel({ log, group }: { log: string; group: string }): string {
-  return group === SQS_GROUP ? `queue ${log}` : `queue ${group} of ${log}`;
+  return group === SQS_GROUP ? `queue ${log}` : `queue ${log} (${group})`;
 }
 
 /** The title of the queue, forward, key search or schedule that the route shows, or '' for other screens. */
 export function subjectOf({ log, group, forward, key, state }: Route): string {
-  if (group !== undefined) return queueName({ log, group });
+  if (group !== undefined) return group === SQS_GROUP ? log : group;
   if (forward !== undefined) return forward;
   if (key !== undefined) return `key ${visible(key)}`;
   return state === 'scheduled' || state === 'recurring' ? 'schedule' : '';
@@ -68,7 +86,8 @@ export function subjectOf({ log, group, forward, key, state }: Route): string {
 
 export function queryOf(values: Record<string, string | number | undefined>): string {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
-  return new URLSearchParams(given.map(([name, value]) => [name, `${value}`])).toString();
+  const parameters = new URLSearchParams(given.map(([name, value]) => [name, `${value}`]));
+  return parameters.toString().replaceAll('+', '%20');
 }
 
 export function hrefOf({ log, ...place }: Route): string {

@@ -53,7 +53,8 @@ export function showSnapshot(): void {
   const subject = subjectOf(route);
   const { node, version } = sight.status;
   const isSqs = route.group === SQS_GROUP;
-  document.title = [subject, isSqs ? '' : log, 'sidelog', node].filter((part) => part !== '').join(' · ');
+  const names = route.group ? [log, isSqs ? '' : subject] : [subject, log];
+  document.title = [...names, 'sidelog', node].filter((part) => part !== '').join(' · ');
   const place = subject && !isSqs ? [logLink(log), small(' / '), subject] : [log];
   show('title', ...(log ? [logLink('', 'sidelog'), small(' / '), ...place] : ['sidelog']));
   show('node', `${node} · ${version}`);

@@ -69,6 +69,7 @@ test("the dashboard goes back from the server's time", async () => {
   try {
     await browser.open(`http://${server.address}/#/default`);
     await browser.sees('#range', /2 of 2 records/);
+    await browser.sees('#problems', /^$/);
     await browser.enter('where', '5m');
     await browser.sees('.open', /^\s?0 /);
   } finally {

@@ -93,7 +93,7 @@ export class Browser {
   /** Clicks the link or button with this text, once it is there. */
   async click(text: string): Promise<void> {
     const all = `[...document.querySelectorAll('a[href], button')]`;
-    const found = `${all}.find((one) => one.innerText === ${JSON.stringify(text)})`;
+    const found = `${all}.find((one) => one.checkVisibility() && one.innerText === ${JSON.stringify(text)})`;
     await until(() => this.evaluate(`((one) => (one?.click(), one !== undefined))(${found})`), PATIENCE_MS);
   }
 

@@ -22,6 +22,7 @@ const servers: Server[] = [];
 test.before(async () => {
   if (hasBrowser) browser = await Browser.start();
 });
+test.before.each(() => browser?.screen(1200, 700, 'light'));
 test.after.each(endAll);
 test.after(async () => {
   for (const server of servers) server.close().closeAllConnections();
@@ -86,28 +87,25 @@ inBrowser('tells why a job died, raises the attempts, and retries just that job'
   const { address } = await serve();
   const api = await withJobs(address, [{}, DEAD, DEAD, null]);
   await browser.open(`http://${address}/`);
-  await browser.sees('#groups', /mail default Helper logs 1 0 1 0 0 0 2 .* 1 0$/);
+  await browser.sees('#groups', /default group mail · log Helper logs 1 0 1 0 0 0 2 .* 1 0$/);
   await browser.click('2');
-  await browser.sees('#job-tabs', /^Waiting 0 Running 1 Retrying 0 Scheduled 0 Recurring 0 Dead 2 /);
-  await browser.sees(
-    '#job-list',
-    / 1 [\d:]+ 1 job-1 Traceback: · SMTPError: <img src=x onerror=alert\(1\)> \\u202e /,
-  );
+  await browser.sees('#job-tabs', /^Waiting 0 Running 1 Retrying 0 Scheduled 0 Recurring 0 Dead 2$/);
+  await browser.sees('#job-list', / 1 – – [\d:]+ 1 job-1 SMTPError: <img src=x onerror=alert\(1\)> \\u202e /);
   await browser.sees('#workers', /web-1 \S+ 1 /);
-  await browser.evaluate('document.querySelector(".job code").click()');
-  await browser.sees(
-    '#job',
-    /^Job 1 Dead .* File "send.py", line 3 .* Record 0 of default.mail.dead .* job-1 /,
-  );
+  await browser.evaluate('document.querySelector(".job:last-child code").click()');
+  await browser.sees('#job', /^Job 1 Dead .* File "send.py", line 3 .* Payload .* job-1 /);
 
+  await browser.click('Close');
+  await browser.sees('main', /Retry all/);
   await press('Change the attempt limit');
   await browser.enter('amount', '1000000');
   await browser.sees('#outcome', /maxAttempts/);
   await press('Change the attempt limit');
   await browser.enter('amount', '5');
   await browser.sees('#job-settings', /Attempts 5 /);
-  await confirm('Retry job 1 in queue mail of default?', /Job 1 is back in the queue/);
-  await browser.sees('#job-tabs', /^Waiting 1 Running 1 .* Dead 1 /);
+  await confirm('Retry job 1 in queue default (mail)?', /Job 1 is back in the queue/);
+  await browser.sees('#job-tabs', /^Waiting 1 Running 1 .* Dead 1$/);
+  await browser.enter('job-offset', '1');
   await browser.sees('#job', /^Job 1 Waiting .* 0 of 5 /);
   const { records } = await api('POST', '/claim?limit=10');
   assert.equal(
@@ -117,6 +115,7 @@ inBrowser('tells why a job died, raises the attempts, and retries just that job'
 
   await api('POST', '/settle', { token: records[0].token });
   await browser.sees('#job', /^Job 1 Finished .* Outcome done /);
+  await browser.click('Close');
   await browser.sees('#tiles', /Done per second 2 in total /);
   const peak = '100 - document.querySelectorAll("#tiles .line")[2].getBBox().y';
   await until(() => browser.evaluate(`${peak} > 5 && ${peak} < 100.1`), PATIENCE_MS);
@@ -131,9 +130,9 @@ inBrowser('runs, cancels, discards and pauses, pages through jobs, and fits a ph
   const later = { action: 'again', delayMs: 300_000, error: 'busy' };
   const api = await withJobs(address, [later, later, null, ...Array(23).fill(DEAD)]);
   await browser.open(`http://${address}/#/default?group=mail&state=held`);
-  await browser.sees('#job-list', / 2 web-1 [\d:]+ \d+ min.* 1 of 2 /);
+  await browser.sees('#job-list', / 2 – – web-1 [\d:]+ \d+ min.* 1 of 2 /);
   await browser.click('Retrying 2');
-  await browser.sees('#job-list', / 0 \d min.* 1 of 2 job-0 busy /);
+  await browser.sees('#job-list', / 0 – – \d min.* 1 of 2 job-0 busy /);
   await confirm('Run job 0 ', /Job 0 is ready to run/);
   await confirm('Cancel job 1 ', /Job 1 was canceled/);
   await browser.sees('#job-list', /No jobs are retrying/);
@@ -149,8 +148,8 @@ inBrowser('runs, cancels, discards and pauses, pages through jobs, and fits a ph
 
   await browser.click('Dead 23');
   await browser.click('Next ›');
-  await browser.sees('#job-list', /Last error 23 .* 25 /);
-  await confirm('Discard job 24 ', /Job 24 was discarded/);
+  await browser.sees('#job-list', /Last error 5 .* 3 /);
+  await confirm('Discard job 3 ', /Job 3 was discarded/);
   await browser.enter('job-offset', '4');
   await browser.sees('#job', /^Job 4 Dead .* job-4 /);
   await browser.screen(360, 700, 'light');
@@ -158,8 +157,11 @@ inBrowser('runs, cancels, discards and pauses, pages through jobs, and fits a ph
     .filter((one) => one.scrollWidth > Math.min(360, one.clientWidth)).map((one) => one.id)`;
   assert.equal(await browser.evaluate(tooWide), []);
   await browser.screen(1000, 700, 'light');
+  await browser.click('Close');
+  await browser.sees('main', /Retry all/);
   await browser.enter('job-offset', '99');
   await browser.sees('#job', /has no offset 99/);
+  await browser.click('Close');
 
   // A job that dies while the question is open was not asked about.
   await press('Discard 22 dead jobs');
@@ -218,7 +220,6 @@ inBrowser("acts with the viewer's permissions, and asks for a token that may do 
   await browser.enter('token', guest);
   await browser.sees('#job', /^Job 0 Dead .* "guest" has no permission/);
   await browser.sees('main', /^(?!.*(SMTPError|job-0))/);
-  await browser.sees('#job-list', / hidden .* requires the consume permission/);
   await confirm('Retry job 0 ', /"guest" has no permission/);
   await browser.enter('token', reader);
   await browser.sees('#job', /SMTPError.* job-0 /);
@@ -228,7 +229,7 @@ inBrowser("acts with the viewer's permissions, and asks for a token that may do 
   await browser.send('Input.insertText', { text: 'half' });
   const askedCount = browser.requests.length;
   await until(() => browser.requests.length > askedCount + 3, PATIENCE_MS);
-  await browser.sees('#job-list', /job-0 .*SMTPError/);
+  await browser.sees('#job', /SMTPError.* job-0 /);
   await browser.enter('token', admin);
   await confirm('Retry job 0 ', /back in the queue/);
 });
@@ -245,7 +246,7 @@ inBrowser('lists the dead letters of a forward, and sends or discards each', asy
   await run(['produce', 'default', '--to', address], { input: 'a\nb\nc\n' });
   await browser.open(`http://${address}/`);
   await browser.sees('#forwards', / 0 3 0 0$/);
-  await browser.evaluate('document.querySelector("#forwards a").click()');
+  await browser.click('3 dead letters');
   await browser.sees('#job-list', / 0 [\d:]+ refused 400 <b>no such field<\/b> .* 2 /);
   await browser.evaluate('document.querySelectorAll(".job a")[1].click()');
   await browser.sees('#job', /^Dead letter of record 1 .* Download b /);
@@ -265,17 +266,17 @@ inBrowser('jobs that wait with no worker are a problem in the dashboard, status 
   await api('PUT', '', {});
   await run(['produce', 'default', '--to', address], { input: 'a\n' });
   await browser.open(`http://${address}/`);
-  await browser.sees('#problems', /queue mail of default: jobs have waited \d\d s without a worker/);
+  await browser.sees('#problems', /queue default \(mail\): jobs have waited \d\d s without a worker/);
   await browser.sees('#state', /Needs attention/);
   const metrics = await (await fetch(`http://${address}/metrics`)).text();
   assert.match(metrics, /^sidelog_group_unattended_seconds\{log="default",group="mail"\} \d\d/m);
   if (skipUnless(hasTerminal, 'the words of sidelog status: there is no script')) {
     assert.match((await onTerminal(['status', '--to', address])).screen, /group mail of default: NO WORKER/);
   }
-  await browser.click('queue mail of default');
+  await browser.click('queue default (mail)');
   await browser.sees('#subject', /No worker/);
   await browser.click('Waiting 1');
-  await browser.sees('#job-list', / 0 0 of 10 a /);
+  await browser.sees('#job-list', / 0 – – 0 of 10 a /);
   await api('POST', '/claim');
   await browser.sees('#state', /Healthy/);
 });
@@ -300,7 +301,12 @@ inBrowser('lists waiting, scheduled and recurring jobs with payloads, and runs o
     'default',
     Array.from({ length: 22 }, (_, i) => ({ value: `${MARKUP}${i}` })),
   );
-  for (const value of ['soon', 'never']) await client.schedule('default', { value }, { afterMs: 7_200_000 });
+  for (const value of ['soon', 'never'])
+    await client.schedule(
+      'default',
+      { key: 'acme', headers: [['task', 'remind']], value },
+      { afterMs: 7_200_000 },
+    );
   await client.cron.set('default', 'report', { value: 'yearly' }, { expression: '0 9 1 1 *' });
   await client.logs.create('plain');
   await client.cron.set('plain', 'tick', { value: 'tock' }, { expression: '0 9 1 1 *' });
@@ -309,17 +315,17 @@ inBrowser('lists waiting, scheduled and recurring jobs with payloads, and runs o
   await browser.sees('#groups', /Lost default SQS queue · log .*Helper logs 22 22 0 0 2 1 0 /);
   await browser.click('22');
   await browser.sees('#subject', /^SQS queue default /);
-  await browser.sees('#job-list', /Payload 0 0 of 10 <img src=x onerror=alert\(1\)>0 Cancel 1 /);
+  await browser.sees('#job-list', /Payload 0 – – 0 of 10 <img src=x onerror=alert\(1\)>0 Cancel 1 /);
   await browser.click('Next ›');
   await confirm('Cancel job 20 in queue default?', /was canceled/);
-  await browser.sees('#job-list', /Payload 21 0 of 10 <[^>]+>21 Cancel First/);
+  await browser.sees('#job-list', /Payload 21 – – 0 of 10 <[^>]+>21 Cancel First/);
   await browser.click('Scheduled 2');
-  await browser.sees('#job-list', /in (2 h|1 h 5\d min) soon .* never /);
+  await browser.sees('#job-list', /acme remind in (2 h|1 h 5\d min) soon .* never /);
   await confirm('Run scheduled job', /is due now/);
   await browser.sees('#job-list', /^(?!.*soon).* never /);
   await confirm('Cancel scheduled job', /was canceled/);
   await browser.click('Recurring 1');
-  await browser.sees('#job-list', /report 0 9 1 1 \* \(UTC\) in .* yearly /);
+  await browser.sees('#job-list', /report – – 0 9 1 1 \* \(UTC\) in .* yearly /);
   await confirm('Run cron report', /was appended/);
   await confirm('Delete cron report', /was deleted/);
   await browser.sees('#job-tabs', /^Waiting 23 Running 0 Retrying 0 Scheduled 0 Recurring 0 Dead 0$/);
@@ -343,12 +349,12 @@ inBrowser('shows an exact result, folds helper logs, and reports an unreachable 
   await browser.open(`http://${address}/#/default?group=mail&open=0`);
   await browser.sees(
     '#job',
-    /Outcome done .* Attempts 1 Started .* Finished .* Result \{ "id": 12345678901234567890, "html": "<img src=x /,
+    /Enqueued .* Started .* Finished .* Duration .* Attempts 1 Outcome done .* Result \{ "id": 12345678901234567890, "html": "<img src=x /,
   );
   await browser.click('sidelog');
-  await browser.sees('#pushes', /send hooks → http:\S+ \w+ /);
+  await browser.sees('#pushes', /hooks group send → http:\S+ \w+ /);
   await call(address, 'POST', 'hooks/records', { value: 'job' });
-  await browser.sees('#problems', /queue send of hooks: the push cannot reach its endpoint/);
+  await browser.sees('#problems', /queue hooks \(send\): the push cannot reach its endpoint/);
   await browser.sees('#overview', /^\s?Logs 2 \(and \d helper logs? under Queues\) (?!.*results)/);
   await browser.evaluate('document.querySelector("summary").click()');
   // The list stays expanded while the table is updated.
@@ -357,12 +363,13 @@ inBrowser('shows an exact result, folds helper logs, and reports an unreachable 
   assert.equal(browser.faults, []);
 });
 
-inBrowser('searches by key, and names the setting if the log has no key index', async () => {
+inBrowser('searches by key, also after a trim and without a key index', async () => {
   const { address } = await serve();
   const key = `a+b &?#${MARKUP}`;
   await call(address, 'PUT', 'orders', { keyIndex: true });
   const records = Array.from({ length: 42 }, (_, i) => ({ key: i % 2 ? 'other' : key, value: `v${i}` }));
-  await call(address, 'POST', 'orders/records', records);
+  await call(address, 'POST', 'orders/records', records.slice(0, 38));
+  await call(address, 'POST', 'orders/records', records.slice(38));
   await browser.open(`http://${address}/#/orders`);
   await browser.sees('#settings', /Key index on/);
   await browser.enter('key', key);
@@ -373,8 +380,17 @@ inBrowser('searches by key, and names the setting if the log has no key index', 
   await browser.sees('#detail', /v40 .* Key a\+b /);
   await browser.enter('other-key', 'none');
   await browser.sees('#job-list', /No record has this key/);
-  await browser.open(`http://${address}/#/default?key=a`);
-  await browser.sees('#job-list', /no key index: enable the setting keyIndex/);
+  await run(['log', 'trim', 'orders', '38', '--to', address]);
+  for (const [keyIndex, from] of [
+    [true, ''],
+    [true, '&from=2'],
+    [false, ''],
+  ]) {
+    await call(address, 'PATCH', 'orders', { keyIndex });
+    await browser.open('about:blank');
+    await browser.open(`http://${address}/#/orders?key=other${from}`);
+    await browser.sees('#job-list', /Value 39 [\d:]+ v39 41 [\d:]+ v41 .* before offset 38\./);
+  }
   assert.equal(browser.faults, []);
 });
 

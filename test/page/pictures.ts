@@ -20,7 +20,8 @@ const browser = await Browser.start();
 function order(id: number) {
   const items = [{ sku: `A-${100 + (id % 37)}`, count: 1 + (id % 3) }];
   const value = JSON.stringify({ id, state: id % 5 ? 'paid' : 'refunded', cents: (id * 731) % 9000, items });
-  return { key: `user-${id % 97}`, headers: [['region', id % 3 ? 'eu-west' : 'us-east']], value };
+  const headers = [['task', id % 5 ? 'invoice' : 'refund'], ['region', id % 3 ? 'eu-west' : 'us-east']];
+  return { key: `user-${id % 2 ? 7 : id % 97}`, headers, value };
 }
 
 /** Appends about `count` records five times a second; the reader catches up now and then. */
@@ -36,7 +37,8 @@ async function load(log: string, reader: string, count: number): Promise<never> 
 
 async function invoice({ offset }: { offset: number }): Promise<void> {
   await sleep(60);
-  if (offset % 4001 === 2000) throw new Error('the customer has no billing address');
+  if (offset % 211 === 0) throw new Error(`order ${offset} has no billing address`);
+  if (offset % 701 === 1) throw new Error('the card was declined');
   if (Math.random() < 0.02) throw new Error('the tax service did not respond');
 }
 
@@ -51,7 +53,7 @@ async function take(name: string, scheme: 'light' | 'dark', width: number, heigh
 
 await until(() => client.logs.describe('clicks').catch(() => null), 60_000);
 await client.logs.create('orders');
-await client.groups.create('orders', 'invoices', { deadLog: 'orders.dead', maxAttempts: 3 });
+await client.groups.create('orders', 'invoices', { deadLog: 'orders.dead', maxAttempts: 3, fair: true });
 await client.logs.create('emails');
 await client.groups.create('emails', 'sqs');
 void client.work('emails', 'sqs', () => sleep(10));
@@ -73,9 +75,18 @@ await browser.sees('#records', /user-/);
 await browser.evaluate('document.querySelectorAll(".record a")[2].click()');
 await browser.sees('#detail', /region/);
 await take('page-dark', 'dark', 1120, 940);
-await browser.open(`http://${address}/#/orders?group=invoices&state=dead&open=2000`);
+await browser.open(`http://${address}/#/orders?group=invoices&state=dead`);
 await browser.screen(1120, 600, 'light');
 await sleep(62_000);
-await take('page-group', 'light', 1120);
+await take('page-group', 'light', 1120, 800);
+await browser.evaluate('document.querySelector(".job a").click()');
+await browser.sees('#job', /region/);
+await take('page-job', 'light', 1120);
+for (const [key, length] of [['acme', 5000], ['globex', 1400], ['initech', 600]]) {
+  await client.produce('orders', Array.from({ length }, (_, id) => ({ ...order(id), key })));
+}
+await browser.open(`http://${address}/#/orders?group=invoices`);
+await browser.sees('#job-ranking', /initech/);
+await take('page-tenants', 'dark', 1120, 760);
 await browser.close();
 process.exit(0);

@@ -139,7 +139,7 @@ inBrowser(
     try {
       await browser.open(`http://${follower.address}/`);
       await browser.sees('#forwards', /out out → http:\S+ retrying 3 .* s 2 1 0 0$/);
-      await browser.sees('#groups', /mail out Helper logs 4 2 1 1 0 0 1 .* s 1 0$/);
+      await browser.sees('#groups', /out group mail · log Helper logs 4 2 1 1 0 0 1 .* s 1 0$/);
       await browser.sees('#problems', /forward out: delivery failed .* 3 records unsent: .*503/);
       // Whichever node leads the schedule, one of these two does not.
       for (const { address } of [cluster.nodes.find((one) => one !== follower), follower]) {
@@ -147,11 +147,11 @@ inBrowser(
         await browser.sees('#schedules', /default 1 1 in 1 h 5\d min$/);
         await browser.sees('#overview', /^\s?Logs 3 \(and 1 helper log (?!.*schedule)/);
       }
-      await browser.sees('#groups', /mail out Helper logs 4 /);
+      await browser.sees('#groups', /out group mail · log Helper logs 4 /);
       await browser.sees('#forwards', /retrying 3 /);
       for (const node of cluster.nodes) if (node !== follower) await node.end('SIGKILL');
       await browser.sees('#forwards', /unknown( –){6}$/);
-      await browser.sees('#groups', /mail out Helper logs( –){10}$/);
+      await browser.sees('#groups', /out group mail · log Helper logs( –){10}$/);
       assert.equal(browser.faults, []);
     } finally {
       await browser.close();

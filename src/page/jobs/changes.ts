@@ -5,6 +5,7 @@
 import { askForToken, Failure, request } from '../api.ts';
 import { badge, byId, element, inputOf, show } from '../dom.ts';
 import { number, visible } from '../format.ts';
+import type { BulkResult } from './responses.ts';
 
 const SUCCESS_SHOWN_MS = 8000;
 
@@ -22,6 +23,8 @@ export interface Change {
   readonly path: string;
   readonly method?: 'PATCH' | 'DELETE';
   readonly body?: object;
+  /** If true, one request is sent for each selection that was offered when the dialog opened. */
+  readonly usesSelections?: boolean;
   /** A numeric field of the body that the viewer enters in the dialog. */
   readonly field?: { readonly name: string; readonly label: string; readonly value: number };
   /** The message shown on success. */
@@ -33,13 +36,22 @@ export interface Change {
   readonly counts?: Readonly<Record<string, string>>;
 }
 
-let pending: Change | null = null;
+type Counts = Record<string, number>;
+type PendingChange = Change & { readonly selections: readonly string[] };
+
+let pending: PendingChange | null = null;
+let offeredSelections: readonly string[] = [];
 let outcomeTimer: number | undefined;
 
 const dialog = (): HTMLDialogElement => byId('confirm') as HTMLDialogElement;
 
 export function changeButton(text: string, change: Change): Element {
   return element('button', { 'data-change': JSON.stringify(change), title: change.question }, text);
+}
+
+/** Call this while drawing the buttons that use the selections, which are too large for an attribute. */
+export function offerSelections(selections: readonly string[]): void {
+  offeredSelections = selections;
 }
 
 /** `onChanged` is called after each request, also a failed one. */
@@ -65,7 +77,7 @@ export function clearOutcome(): void {
 
 function ask(change: Change): void {
   const { question, effect, verb, isFinal, field } = change;
-  pending = change;
+  pending = { ...change, selections: [...offeredSelections] };
   clearOutcome();
   show('question', question);
   show('effect', effect);
@@ -82,21 +94,47 @@ function ask(change: Change): void {
   if (field !== undefined) amount.select();
 }
 
-async function send({ path, method, body, field, done, counts = {} }: Change, amount: number): Promise<void> {
+function describeCounts({ counts = {} }: Change, result: Counts): string {
+  const nonzero = Object.entries(counts).filter(([name]) => result[name]);
+  return nonzero.map(([name, words]) => `${number(result[name]!)} ${words}`).join(', ');
+}
+
+/** Stops at the first failure, whose message then says how many jobs were changed. */
+async function sendSelections(change: PendingChange): Promise<Counts | Failure> {
+  const total = { changed: 0, skipped: 0 };
+  const stopped = ({ message, status }: Pick<Failure, 'message' | 'status'>): Failure => {
+    const progress = describeCounts(change, total);
+    return new Failure(progress ? `Stopped after ${progress}: ${message}` : message, status);
+  };
+  const selections = [...change.selections];
+  while (selections.length > 0) {
+    const result = await request<BulkResult>(change.path, 'POST', { selection: selections.shift() });
+    if (result instanceof Failure) return stopped(result);
+    total.changed += result.changed;
+    total.skipped += result.skipped;
+    if (result.blocked !== null) return stopped({ message: result.blocked, status: 200 });
+    if (result.rest !== null) selections.unshift(result.rest);
+    show('outcome', `${describeCounts(change, total)} so far. Keep this page open.`);
+  }
+  return total;
+}
+
+async function send(change: PendingChange, amount: number): Promise<void> {
+  const { path, method = 'POST', body, field, done } = change;
   show('outcome', 'Waiting for the server…');
   const json = field === undefined ? body : { ...body, [field.name]: amount };
-  const result = await request<Record<string, number>>(path, method ?? 'POST', json);
+  const result = await (change.usesSelections ? sendSelections(change) : request<Counts>(path, method, json));
   clearOutcome();
   if (result instanceof Failure) {
-    const warning = result.status === 0 ? ' The change may still have been applied.' : '';
+    // An error without a code may come from a proxy that gave up waiting.
+    const isUnknown = result.status === 0 || (result.status >= 500 && result.code === '');
+    const warning = isUnknown ? ' The change may still have been applied.' : '';
     show('outcome', badge('bad', visible(result.message) + warning));
     if (result.needsToken) askForToken(true);
     if (result.needsToken) inputOf('token').focus();
     return;
   }
-  const reported = Object.entries(counts).flatMap(([name, words]) => {
-    return result[name] ? `${number(result[name])} ${words}` : [];
-  });
-  show('outcome', badge('good', reported.length > 0 ? `${done}: ${reported.join(', ')}.` : `${done}.`));
+  const reported = describeCounts(change, result);
+  show('outcome', badge('good', reported.length > 0 ? `${done}: ${reported}.` : `${done}.`));
   outcomeTimer = setTimeout(clearOutcome, SUCCESS_SHOWN_MS);
 }

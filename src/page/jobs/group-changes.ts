@@ -1,6 +1,8 @@
 // The actions that a viewer can take on a group and its jobs, and the text of their confirmation dialogs.
 import { counted, number } from '../format.ts';
 import { queueLabel } from '../route.ts';
+import type { Encoded } from '../value.ts';
+import { shortText } from './previews.ts';
 import type { Group, Job } from './responses.ts';
 import { type Change, changeButton } from './changes.ts';
 
@@ -10,7 +12,8 @@ type JobChange = Pick<Change, 'verb' | 'effect' | 'isFinal'> & {
   readonly done: string;
 };
 
-const DISCARD_EFFECT = 'A discarded job stays in the dead-letter log, but cannot be retried.';
+export const RETRY_ALL_EFFECT = 'The jobs return to the queue, and their attempt counts are reset.';
+export const DISCARD_EFFECT = 'A discarded job stays in the dead-letter log, but cannot be retried.';
 
 /** The actions on a job, keyed by the last segment of the request path. */
 const JOB_CHANGES: Readonly<Record<string, JobChange>> = {
@@ -50,13 +53,14 @@ export function pathOf({ log, group }: Pick<Group, 'log' | 'group'>): string {
   return `logs/${encodeURIComponent(log)}/groups/${encodeURIComponent(group)}`;
 }
 
-export function jobButtons(group: Group, { offset, state, letterOffset }: Job): Element[] {
+export function jobButtons(group: Group, { offset, state, letterOffset }: Job, key?: Encoded): Element[] {
+  const owner = typeof key === 'string' ? ` with key "${shortText(key)}"` : '';
   const hint = state === 'dead' && letterOffset !== null ? `?letterOffset=${letterOffset}` : '';
   const allowed = Object.entries(JOB_CHANGES).filter(([, { states }]) => states.includes(state));
   return allowed.map(([action, { text, states: _, done, ...words }]) => {
     return changeButton(text, {
       ...words,
-      question: `${words.verb} ${number(offset)} in ${queueLabel(group)}?`,
+      question: `${words.verb} ${number(offset)}${owner} in ${queueLabel(group)}?`,
       path: `${pathOf(group)}/jobs/${offset}/${action}${hint}`,
       done: `Job ${number(offset)} ${done}`,
     });
@@ -74,7 +78,7 @@ export function allDeadButtons(group: Group): Element[] {
   return [
     changeButton('Retry all', {
       question: `Retry ${jobs} in ${queueLabel(group)}?`,
-      effect: 'The jobs return to the queue, and their attempt counts are reset.',
+      effect: RETRY_ALL_EFFECT,
       verb: `Retry ${jobs}`,
       path: pathFor('retry'),
       done: 'Done',

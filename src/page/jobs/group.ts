@@ -1,37 +1,38 @@
 // The screen of one queue: its state, charts, workers and settings. Its jobs are drawn by group-jobs.ts.
 import { Failure, request } from '../api.ts';
 import { type Tile, tile } from '../chart.ts';
-import { badge, type Child, element, facts, heading, numberColumn, row, show, small } from '../dom.ts';
+import { badge, byId, type Child, element, facts, heading, numberColumn, row, show, small } from '../dom.ts';
 import { stacked, table, textColumn } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
 import { latest } from '../history.ts';
 import { pushesOf, showPushes, stoppedPushOf } from '../pushes.ts';
-import { logLink, queryOf, queueName, type Route, SQS_GROUP } from '../route.ts';
-import { allDeadButtons, groupButtons, pathOf } from './group-changes.ts';
-import { jobList, placeOf, showJob, tabOf } from './group-jobs.ts';
-import { LISTED_STATES, loadJobs } from './job-pages.ts';
-import { type List, showList, tabBar, toolbar } from './list.ts';
+import { isFiltered, logLink, queryOf, type Route, SQS_GROUP } from '../route.ts';
+import { offerSelections } from './changes.ts';
+import { groupButtons, pathOf } from './group-changes.ts';
+import { placeOf, tabOf } from './group-jobs.ts';
+import { showJob } from './job.ts';
+import { LISTED_STATES } from './job-pages.ts';
+import { showList, showOpened, tabBar, toolbar } from './list.ts';
 import { requestStatus } from './outcome.ts';
 import { Previews } from './previews.ts';
-import type { Group, Job, JobStatus } from './responses.ts';
+import type { Group, Job } from './responses.ts';
 import { Samples } from './samples.ts';
 import { ScheduleScreen } from './schedule.ts';
+import { JobListing, type Listing } from './search/listing.ts';
 import type { Loaded, Subject } from './subject.ts';
 
+const READ_AHEAD_PAUSED =
+  'The queue has too many keys or jobs to sort them all, so later jobs wait in log order.';
 const WORKER_COLUMNS = [textColumn('Worker'), numberColumn('Running'), numberColumn('Last seen')];
-
-interface Listing {
-  readonly state: string;
-  readonly list: List | Failure;
-  readonly jobs: readonly Job[];
-  readonly isDenied: boolean;
-}
 
 export class GroupScreen implements Subject {
   readonly #path: string;
   readonly #samples = new Samples<Group>();
   readonly #schedule = new ScheduleScreen();
   #previews = new Previews();
+  #listing = new JobListing();
+  /** The jobs shown last. Their letter offsets save the server a search when one of them is opened. */
+  #knownJobs: readonly Job[] = [];
 
   constructor(log: string, group: string) {
     this.#path = pathOf({ log, group });
@@ -43,47 +44,61 @@ export class GroupScreen implements Subject {
     if (group instanceof Failure) {
       // The log may have been deleted, and a new log would reuse its offsets.
       this.#previews = new Previews();
+      this.reset();
       return group;
     }
+    return route.open === undefined ? this.#loadList(route, group) : this.#loadJob(route, group, route.open);
+  }
+
+  reset(): void {
+    this.#listing = new JobListing();
+  }
+
+  async #loadList(route: Route, group: Group): Promise<Loaded> {
     const isSchedule = route.state === 'scheduled' || route.state === 'recurring';
-    const [schedule, listing] = await Promise.all([
+    const [schedule, found] = await Promise.all([
       this.#schedule.loadTabs(route),
-      isSchedule ? null : this.#list(route, group),
+      isSchedule ? null : this.#listing.load(route, group, this.#previews),
     ]);
-    const { state, list, jobs, isDenied } = listing ?? { ...schedule, state: route.state!, jobs: [] };
-    const job = await this.#openJob(route, jobs);
+    const listing: Listing = found ?? {
+      state: route.state!,
+      list: schedule.list!,
+      isDenied: schedule.isDenied,
+    };
+    const { state, list, isDenied, isPartial = false } = listing;
+    this.#knownJobs = listing.jobs ?? [];
     const draw = (): void => {
       showHead(group);
       show('tiles', ...tilesOf(group, this.#samples).map(tile));
       const tabs = LISTED_STATES.map((one) => tabOf(group, one)).toSpliced(-1, 0, ...schedule.tabs);
-      const buttons = state === 'dead' && !(list instanceof Failure) ? allDeadButtons(group) : [];
-      show('job-tabs', tabBar(route, state, tabs), ...buttons);
-      showList(route, list!);
-      showJob(route, group, job);
+      if (isFiltered(route))
+        tabs.unshift({ state: 'all', name: 'All', count: group.backlog + group.deadWaiting });
+      show('job-tabs', tabBar(route, state, tabs));
+      byId('job-controls').hidden = isSchedule;
+      show('job-actions', ...(listing.actions ?? []));
+      offerSelections(listing.selections ?? []);
+      show('job-ranking', ...(listing.ranking ?? []));
+      showList(route, list);
+      showOpened(route);
       showPushes('queue-pushes', pushesOf(latest()!, group));
       showWorkers(group);
       show('job-settings', heading('Settings'), facts(settingsOf(group)));
     };
-    return { draw, failure: list instanceof Failure ? list : null, isDenied };
+    return { draw, failure: list instanceof Failure ? list : null, isDenied, isPartial };
   }
 
-  async #list(route: Route, group: Group): Promise<Listing> {
-    const state = LISTED_STATES.find((one) => one === route.state) ?? 'waiting';
-    const page = await loadJobs(group, state, route.from);
-    if (page instanceof Failure) return { state, list: page, jobs: [], isDenied: false };
-    const payloads = await this.#previews.load(page.jobs.map((job) => placeOf(group, job)));
-    return {
-      state,
-      list: jobList(group, state, page, payloads),
-      jobs: page.jobs,
-      isDenied: payloads.isDenied,
+  async #loadJob(route: Route, group: Group, offset: number): Promise<Loaded> {
+    const letterOffset = this.#knownJobs.find((job) => job.offset === offset)?.letterOffset ?? undefined;
+    const job = await requestStatus(`${this.#path}/jobs/${offset}?${queryOf({ letterOffset })}`);
+    this.#knownJobs = job instanceof Failure ? [] : [job];
+    const { records, isDenied } = await this.#previews.load(
+      this.#knownJobs.map((one) => placeOf(group, one)),
+    );
+    const draw = (): void => {
+      showHead(group);
+      showJob(route, group, job, records[0]);
     };
-  }
-
-  async #openJob({ open }: Route, listed: readonly Job[]): Promise<JobStatus | Failure | null> {
-    if (open === undefined) return null;
-    const letterOffset = listed.find(({ offset }) => offset === open)?.letterOffset ?? undefined;
-    return requestStatus(`${this.#path}/jobs/${open}?${queryOf({ letterOffset })}`);
+    return { draw, failure: job instanceof Failure ? job : null, isDenied };
   }
 }
 
@@ -97,9 +112,11 @@ function stateOf(group: Group): Element {
 }
 
 function showHead(group: Group): void {
-  const name = heading(`${group.group === SQS_GROUP ? 'SQS queue' : 'Queue'} ${queueName(group)}`);
-  const title = [name, stateOf(group), toolbar(...groupButtons(group))];
+  const name = heading(`${group.group === SQS_GROUP ? 'SQS queue' : 'Queue'} ${group.log}`);
+  const groupName = group.group === SQS_GROUP ? '' : small(`group ${group.group}`);
+  const title = [name, groupName, stateOf(group), toolbar(...groupButtons(group))];
   const reason = group.blocked === null ? [] : [element('p', {}, visible(group.blocked))];
+  if (group.readAheadPaused !== null) reason.push(element('p', {}, badge('warn', READ_AHEAD_PAUSED)));
   show('subject', element('div', { class: 'bar' }, ...title), ...reason);
 }
 
@@ -127,7 +144,7 @@ function tilesOf({ done, dead, lost }: Group, samples: Samples<Group>): Tile[] {
       title: 'Retries per second',
       series: samples.rates(({ redeliveries }) => redeliveries),
       format: number,
-      note: small(`${number(dead)} dead in total`),
+      note: small(`${number(dead)} died`),
     },
   ];
 }
@@ -154,7 +171,7 @@ function showWorkers({ log, group, workers, workerCount }: Group): void {
 }
 
 function settingsOf(group: Group): [Child, Child][] {
-  const { delayMs, maxDelayMs, rateLimit, ratePerMs, timeoutMs, maxHeld } = group;
+  const { delayMs, maxDelayMs, rateLimit, ratePerMs, timeoutMs, maxHeld, maxHeldPerKey } = group;
   const labels = Object.entries(group.labels).map(([name, value]): [Child, Child] => [
     element('code', {}, visible(name)),
     element('code', {}, visible(value)),
@@ -165,6 +182,8 @@ function settingsOf(group: Group): [Child, Child][] {
     ['Lease', duration(group.leaseMs)],
     ['Timeout', timeoutMs > 0 ? duration(timeoutMs) : 'none'],
     ['Concurrency', maxHeld > 0 ? `at most ${number(maxHeld)}` : 'unlimited'],
+    ['Concurrency per key', maxHeldPerKey > 0 ? `at most ${number(maxHeldPerKey)}` : 'unlimited'],
+    ['Fairness', group.fair ? 'on' : 'off'],
     [
       'Rate limit',
       rateLimit > 0 ? `${counted(rateLimit, 'attempt')} per ${duration(ratePerMs)}` : 'unlimited',

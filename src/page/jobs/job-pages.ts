@@ -1,4 +1,5 @@
-// Fetches one page of a queue's jobs. A page contains every job that the count on its tab includes.
+// The counts on a queue's tabs, and the plain list of jobs for viewers who cannot use the search. A list
+// contains every job that the count on its tab includes.
 import { Failure, logPath, request } from '../api.ts';
 import { queryOf } from '../route.ts';
 import { pathOf } from './group-changes.ts';
@@ -53,7 +54,9 @@ async function addUnread(group: Group, { jobs }: JobPage, from: number): Promise
   const end = Math.min(log.committedEnd, start + LIST_LENGTH - jobs.length);
   const offsets = Array.from({ length: end - start }, (_, i) => start + i);
   // A job can be canceled before the group reads it. Only the job's own status shows that.
-  const mayHaveCanceled = group.canceled > 0 && unreadCount(group) < log.committedEnd - group.nextOffset;
+  // The unread count of a group with lanes includes skipped jobs, so it cannot rule that out.
+  const mayHaveGaps = group.laneCount > 0 || unreadCount(group) < log.committedEnd - group.nextOffset;
+  const mayHaveCanceled = group.canceled > 0 && mayHaveGaps;
   const statuses = await Promise.all(
     offsets.map((offset) =>
       mayHaveCanceled ? request<Job>(`${pathOf(group)}/jobs/${offset}`) : { ...UNREAD_JOB, offset },

@@ -1,9 +1,9 @@
 // The list view, and the view of the open item, shared by all screens that show a list.
 import { Failure } from '../api.ts';
-import { closeDetail, showDetail } from '../detail.ts';
+import { closeDetail, type RecordRole, showDetail } from '../detail.ts';
 import { byId, type Cell, type Child, type Column, element, row, show, small, table } from '../dom.ts';
 import { isoTime, moment, number, UNKNOWN, visible } from '../format.ts';
-import { hrefOf, type Route } from '../route.ts';
+import { filterOf, hrefOf, type Route } from '../route.ts';
 
 export const LIST_LENGTH = 20;
 
@@ -27,6 +27,8 @@ export interface List {
   /** Where the next page begins, or null on the last page. */
   readonly next: PageStart | null;
   readonly whenEmpty: string;
+  /** Set while the search for this page continues. */
+  readonly progress?: string | undefined;
   readonly footnote?: readonly Child[];
 }
 
@@ -34,6 +36,7 @@ export interface List {
 export interface RecordPlace {
   readonly log: string;
   readonly offset: number;
+  readonly role?: RecordRole;
 }
 
 let shownPlace = '';
@@ -45,11 +48,13 @@ export function timeOf(ms: number | null): Child {
 }
 
 /**
- * Puts an error on one line. Omits indented lines, which in most languages are the frames of a stack trace.
+ * Puts an error on one line. Omits indented lines, which in most languages are the frames of a stack trace,
+ * and the heading of a Python traceback.
  */
 export function errorSummary(error: string): Element {
-  const lines = error.split('\n').filter((line) => /^\S/.test(line));
-  return error === '' ? small(UNKNOWN) : element('code', {}, visible(lines.join(' · ') || error));
+  const lines = error.split('\n').filter((line) => /^(?!Traceback\b.*:$)\S/.test(line));
+  const text = visible(lines.join(' · ') || error);
+  return error === '' ? small(UNKNOWN) : element('code', { title: text }, text);
 }
 
 export function errorInFull(title: string, error: string): Element[] {
@@ -59,7 +64,7 @@ export function errorInFull(title: string, error: string): Element[] {
 
 export function showList(route: Route, list: List | Failure): void {
   if (list instanceof Failure) {
-    show('job-list', emptyText(list.message));
+    show('job-list', emptyText(list.message), ...pagerOf(route, null));
     return;
   }
   const columns: Column[] = [...list.columns, { head: '', kind: 'number' }];
@@ -67,18 +72,19 @@ export function showList(route: Route, list: List | Failure): void {
     if (id === undefined) return row(columns, [label, ...cells, [...buttons]], { class: 'job' });
     const isOpen = id === route.open;
     const href = hrefOf({ ...route, open: isOpen ? undefined : id });
-    const link = element('a', { href, 'aria-expanded': `${isOpen}` }, label);
+    const link = element('a', { href, 'data-id': `${id}`, 'aria-expanded': `${isOpen}` }, label);
     return row(columns, [link, ...cells, [...buttons]], { class: isOpen ? 'job open' : 'job' });
   });
   const isOnlyPage = list.next === null && isFirstPage(route);
-  const empty = emptyText(isOnlyPage ? list.whenEmpty : 'This page is empty.');
-  const footer = element('div', { class: 'bar' }, small(...(list.footnote ?? [])), ...pagerOf(route, list));
+  const empty = emptyText(list.progress ?? (isOnlyPage ? list.whenEmpty : 'This page is empty.'));
+  const notes = list.progress !== undefined && rows.length > 0 ? [list.progress] : (list.footnote ?? []);
+  const footer = element('div', { class: 'bar' }, small(...notes), ...pagerOf(route, list.next));
   show('job-list', rows.length > 0 ? table(columns, rows) : empty, footer);
 }
 
 const isFirstPage = ({ from, cursor }: Route): boolean => !from && !cursor;
 
-function pagerOf(route: Route, { next }: List): Element[] {
+function pagerOf(route: Route, next: PageStart | null): Element[] {
   const link = (text: string, isOn: boolean, start: PageStart | null): Element => {
     const href = isOn
       ? hrefOf({ ...route, from: undefined, cursor: undefined, open: undefined, ...start })
@@ -98,10 +104,11 @@ export interface Tab {
   readonly count: number | null;
 }
 
-export function tabBar({ log, group }: Route, chosen: string, tabs: readonly Tab[]): Element {
+export function tabBar(route: Route, chosen: string, tabs: readonly Tab[]): Element {
+  const { log, group } = route;
   const links = tabs.map(({ state, name, count }) => {
     const mood = state === 'dead' && count ? 'bad' : undefined;
-    const href = hrefOf({ log, group, state });
+    const href = hrefOf({ log, group, state, ...filterOf(route) });
     const attributes = { class: 'button', href, 'aria-current': `${state === chosen}` };
     return element(
       'a',
@@ -127,11 +134,13 @@ export function showOpened(route: Route, children: readonly Child[] = [], place?
     byId('job-record').replaceChildren();
     if (place !== undefined) {
       const title = element('h3', {}, `Record ${number(place.offset)} of ${place.log}`);
-      show('job-record', title, element('div', { id: 'detail' }));
+      show('job-record', place.role === undefined ? title : '', element('div', { id: 'detail' }));
     }
   }
-  if (place !== undefined) showDetail(place.log, undefined, { offset: place.offset, size: 0 });
-  if (!section.hidden && (hasChanged || wasHidden)) section.scrollIntoView({ block: 'nearest' });
+  if (place !== undefined) showDetail(place.log, undefined, { offset: place.offset, size: 0 }, place.role);
+  const isBelowList = route.group === undefined;
+  if (isBelowList && !section.hidden && (hasChanged || wasHidden))
+    section.scrollIntoView({ block: 'nearest' });
 }
 
 /** The title bar of the open item. */

@@ -13,6 +13,10 @@ export interface Group extends GroupStatistics {
   readonly deadLog: string;
   readonly paused: boolean;
   readonly maxHeld: number;
+  readonly maxHeldPerKey: number;
+  readonly fair: boolean;
+  readonly lanes: readonly Lane[];
+  readonly readAheadPaused: string | null;
   readonly rateLimit: number;
   readonly ratePerMs: number;
   readonly timeoutMs: number;
@@ -53,13 +57,51 @@ export interface JobStatus extends Job {
   readonly resultJson?: string | undefined;
 }
 
+export interface JobKey {
+  readonly key: string | null;
+  readonly keyBase64?: string;
+  readonly keyTruncated?: boolean;
+}
+
+export interface Lane extends JobKey {
+  readonly waiting: number;
+  readonly running: number;
+}
+
+export type FoundJob = Job & JobKey;
+
+export interface SearchPage {
+  readonly jobs: readonly FoundJob[];
+  readonly scanned: number;
+  readonly next: string | null;
+}
+
+export interface SummaryPage {
+  readonly count: number;
+  readonly causes: readonly { readonly cause: string; readonly count: number }[];
+  readonly selection: string | null;
+  readonly next: string | null;
+}
+
+export interface BulkResult {
+  readonly changed: number;
+  readonly skipped: number;
+  /** The selection of the jobs that the request did not reach. */
+  readonly rest: string | null;
+  readonly blocked: string | null;
+}
+
 export interface Content {
+  readonly key?: Encoded;
+  readonly headers?: readonly (readonly [string, Encoded])[];
   readonly value: Encoded | null;
 }
 
 export interface RecordList {
   readonly records: readonly (Content & { readonly offset: number; readonly appendTime: number })[];
   readonly nextOffset: number;
+  readonly logStart: number;
+  readonly committedEnd: number;
   readonly upToDate: boolean;
 }
 

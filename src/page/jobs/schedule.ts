@@ -18,14 +18,15 @@ import { queryOf, type Route } from '../route.ts';
 import { dueIn } from '../schedules.ts';
 import { changeButton } from './changes.ts';
 import { LIST_LENGTH, type List, pageFrom, showList, type Tab, tabBar } from './list.ts';
-import { NO_PERMISSION, PayloadAccess, previewOf } from './previews.ts';
-import type { Cron, ScheduledPage } from './responses.ts';
+import { headerOf, NO_PERMISSION, PayloadAccess, previewOf } from './previews.ts';
+import type { Content, Cron, ScheduledPage } from './responses.ts';
+import { labelOf } from './search/filter.ts';
 import type { Loaded, Subject } from './subject.ts';
 
 const PAYLOAD: Column = { head: 'Payload', kind: 'wide' };
-const SCHEDULED_COLUMNS = [...['ID', 'Due'].map(textColumn), PAYLOAD];
+const SCHEDULED_COLUMNS = [...['ID', 'Key', 'Task', 'Due'].map(textColumn), PAYLOAD];
 const CRON_COLUMNS = [
-  ...['Cron', 'Schedule', 'Next run'].map(textColumn),
+  ...['Cron', 'Key', 'Task', 'Schedule', 'Next run'].map(textColumn),
   ...['Runs', 'Missed', 'Skipped'].map(numberColumn),
   PAYLOAD,
 ];
@@ -82,10 +83,13 @@ export class ScheduleScreen implements Subject {
 
 const dueTime = (ms: number): Child => element('time', { title: isoTime(ms) }, dueIn(ms, latest()!));
 
+const keyAndTask = (record?: Content): Child[] =>
+  [record?.key, record && headerOf(record, 'task')].map(labelOf);
+
 function scheduledList(log: string, { records, cursor, blocked }: ScheduledPage, isDenied: boolean): List {
   const items = records.map((record) => ({
     label: `${record.id}`,
-    cells: [dueTime(record.due), previewOf(record)],
+    cells: [...keyAndTask(record), dueTime(record.due), previewOf(record)],
     buttons: scheduledButtons(log, record.id),
   }));
   return {
@@ -126,6 +130,7 @@ function cronList(log: string, { crons }: CronList, isDenied: boolean, from = 0)
   const items = crons.slice(from, end).map((cron) => ({
     label: cron.name,
     cells: [
+      ...keyAndTask(cron.record),
       cron.everyMs === null ? `${cron.expression} (${cron.zone})` : `every ${duration(cron.everyMs)}`,
       cron.blocked === null ? dueTime(cron.nextDue) : badge('bad', 'blocked'),
       ...[cron.runs, cron.missed, cron.skipped].map(number),

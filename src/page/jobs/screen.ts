@@ -10,6 +10,7 @@ import { GroupScreen } from './group.ts';
 import { KeyScreen } from './key-search.ts';
 import { emptyText, showOpened } from './list.ts';
 import { ScheduleScreen } from './schedule.ts';
+import { offerFilters, showFilter } from './search/filter.ts';
 import type { Subject } from './subject.ts';
 
 /** Data older than this is dimmed. */
@@ -20,6 +21,8 @@ const DENIED_PAUSE_MS = 5000;
 let shown: { key: string; subject: Subject } | null = null;
 /** The latest request. Responses to earlier requests are dropped. */
 let pending = { href: '', atMs: 0, dueMs: 0 };
+/** The offset of the job whose page is shown. */
+let openJob: number | undefined;
 
 const main = (): HTMLElement => document.querySelector('main')!;
 
@@ -29,17 +32,19 @@ const main = (): HTMLElement => document.querySelector('main')!;
  */
 export function showJobScreen(route: Route): boolean {
   const { log, group, forward } = route;
-  const key = subjectOf(route) && hrefOf({ log, group, forward, key: route.key });
+  const key = subjectOf(route) && hrefOf({ log, group, forward, key: group ? undefined : route.key });
   if (key !== (shown?.key ?? '')) {
     shown = key === '' ? null : { key, subject: screenOf(route) };
     pending = { href: '', atMs: 0, dueMs: 0 };
     clearOutcome();
     clear(route, 'Loading…');
     byId('job-find').hidden = !group;
+    byId('job-controls').hidden = true;
     byId('key-change').hidden = !(shown?.subject instanceof KeyScreen);
     inputOf('other-key').value = route.key ?? '';
     scrollTo(0, 0);
   }
+  showFilter(route);
   main().classList.toggle('jobs', shown !== null);
   if (shown !== null) void refresh(shown.subject, route);
   return shown !== null;
@@ -54,14 +59,25 @@ function screenOf({ log, group, forward, key }: Route): Subject {
 /** Refreshes immediately. Called after a change is made or the token is replaced. */
 export function refreshJobScreen(): void {
   pending.dueMs = 0;
+  shown?.subject.reset?.();
   if (shown !== null) showJobScreen(currentRoute());
 }
 
 function clear(route: Route, reason: string): void {
-  for (const id of ['tiles', 'job-tabs', 'job-list', 'queue-pushes', 'workers', 'job-settings']) show(id);
+  for (const id of [
+    'tiles',
+    'job-tabs',
+    'job-ranking',
+    'job-list',
+    'queue-pushes',
+    'workers',
+    'job-settings',
+  ])
+    show(id);
   show('subject', emptyText(reason));
   byId('jobs').hidden = true;
-  main().classList.remove('late');
+  main().classList.remove('late', 'one-job');
+  openJob = undefined;
   showOpened(route);
 }
 
@@ -74,6 +90,8 @@ async function refresh(subject: Subject, route: Route): Promise<void> {
     return;
   }
   const current = { href, atMs: nowMs, dueMs: Number.POSITIVE_INFINITY };
+  // The buttons of the previous filter must not stay beside the new one.
+  if (href !== pending.href) show('job-actions');
   pending = current;
   const loaded = await subject.load(route);
   if (pending !== current) return;
@@ -85,10 +103,26 @@ async function refresh(subject: Subject, route: Route): Promise<void> {
   byId('jobs').hidden = false;
   main().classList.remove('late');
   loaded.draw();
+  switchJobPage(route.group === undefined ? undefined : route.open);
+  if (loaded.isPartial && !document.hidden) void refresh(subject, route);
+}
+
+/** A job's page replaces the list. The keyboard focus moves to the page, and later back to the job's row. */
+function switchJobPage(offset: number | undefined): void {
+  if (offset === openJob) return;
+  main().classList.toggle('one-job', offset !== undefined);
+  if (offset === undefined) {
+    byId('job-list').querySelector<HTMLElement>(`[data-id="${openJob}"]`)?.focus();
+  } else {
+    byId('job').focus();
+    scrollTo(0, 0);
+  }
+  openJob = offset;
 }
 
 export function startJobScreen(): void {
   offerChanges(refreshJobScreen);
+  offerFilters(refreshJobScreen);
   byId('job-find').onsubmit = (event) => {
     event.preventDefault();
     location.hash = hrefOf({

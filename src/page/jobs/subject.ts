@@ -9,6 +9,8 @@ export interface Subject {
    * arrive.
    */
   load(route: Route): Promise<Loaded | Failure>;
+  /** Discards cached results, because the viewer has made a change or entered another token. */
+  reset?(): void;
 }
 
 export interface Loaded {
@@ -17,4 +19,6 @@ export interface Loaded {
   readonly failure: Failure | null;
   /** True if the screen hides payloads that another token might be allowed to read. */
   readonly isDenied?: boolean;
+  /** True while a search is incomplete. The screen then loads again immediately. */
+  readonly isPartial?: boolean;
 }
