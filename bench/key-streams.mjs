@@ -147,11 +147,8 @@ async function millionCase() {
 async function followAll(node, paths) {
   const readers = [];
   await forEach(node, paths.length, async (_, number) => {
-    const [response] = await once(
-      get(`http://${node.address}${paths[number]}?offset=-1&live=sse`),
-      'response',
-    );
-    readers.push(checkEvents(response));
+    const url = `http://${node.address}${paths[number]}?live=sse`;
+    readers.push(checkEvents(url, await openEvents(url, '-1')));
   });
   const before = cpuMicroseconds(node);
   for (let left = APPENDS; left > 0; left--) {
@@ -162,9 +159,20 @@ async function followAll(node, paths) {
   return (cpuMicroseconds(node) - before) / (APPENDS * paths.length);
 }
 
-async function checkEvents(response) {
+async function openEvents(url, offset) {
+  const [response] = await once(get(`${url}&offset=${offset}`), 'response');
+  if (response.statusCode !== 200) throw new Error(`a reader got the status ${response.statusCode}`);
+  return response;
+}
+
+async function checkEvents(url, response) {
   let text = '';
   for await (const chunk of response) text += chunk;
+  // The server ends each response after a minute.
+  while (!text.includes('streamClosed')) {
+    const offset = [...text.matchAll(/^id: (.*)$/gm)].at(-1)[1];
+    for await (const chunk of await openEvents(url, offset)) text += chunk;
+  }
   const count = text.split(VALUE).length - 1;
   if (count !== 1 + APPENDS) throw new Error(`a reader got ${count} records: ${text.slice(-200)}`);
 }
