@@ -13,11 +13,12 @@ import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, hasCode, optionsOf, ProtocolError } from '../wire/errors.ts';
 import * as keys from '../wire/idempotency.ts';
 import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo, PositionInfo } from '../wire/messages.ts';
+import type { Operation } from '../wire/operation.ts';
 import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { APPEND_ORIGIN, SENDERS } from '../wire/operations/origins.ts';
@@ -48,6 +49,15 @@ import type { NodeService } from './service.ts';
 export const READ_TRIES_MAX = 3;
 
 const NO_PROPERTIES = { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE };
+
+/** Executes an op on a log that this node leads, for a caller that has `permission` and no quota. */
+export interface DirectHandler {
+  readonly permission: Action;
+  /** Returns false if the op's ordinary handler must run instead. */
+  accepts(replica: LogReplica): boolean;
+  /** Throws or rejects with ProtocolError. */
+  run(replica: LogReplica, fields: LogRef, deadlineMs: number): Promise<unknown>;
+}
 
 export class Caller extends Exchange implements Logs {
   readonly #service: NodeService;
@@ -206,6 +216,37 @@ export class Caller extends Exchange implements Logs {
 
   async appendOrigin({ log, logUid }: LogRef, append: OriginAppend): Promise<AppendOriginResponse> {
     return this.invoke(APPEND_ORIGIN, { ...append, log, logUid });
+  }
+
+  override invoke<Fields, Response>(
+    operation: Operation<Fields, Response>,
+    fields: NoInfer<Fields>,
+  ): Promise<Response> {
+    const direct = this.#invokeDirectly(operation.op, fields as LogRef) as Promise<Response> | null;
+    return direct ?? super.invoke(operation, fields);
+  }
+
+  /** Returns null if the request must go through the handlers. */
+  #invokeDirectly(op: Op, fields: LogRef): Promise<unknown> | null {
+    const service = this.#service;
+    const direct = service.directHandlers.get(op);
+    if (direct === undefined || this.identity.isServer === true) return null;
+    const replica = this.#leaderHere(fields, op, direct.permission);
+    if (replica === null || !direct.accepts(replica)) return null;
+    const { counters } = service.parts.context;
+    counters.request(op);
+    return this.call((id) => {
+      const fail = (error: unknown): void => {
+        if (!(error instanceof ProtocolError)) throw error;
+        counters.error(error.status as ErrorCode);
+        this.error(id, op, error.status as ErrorCode, optionsOf(error));
+      };
+      try {
+        direct.run(replica, fields, service.deadline()).then((response) => this.settle(id, response), fail);
+      } catch (error) {
+        fail(error);
+      }
+    });
   }
 
   streamAck(id: number, answer: AppendStreamResponse): void {

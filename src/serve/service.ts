@@ -22,7 +22,7 @@ import type { Identity, Service, Session } from '../wire/session/ports.ts';
 import { ADMIN } from './admin.ts';
 import type { ClusterView } from './admin.ts';
 import { BUDGET_HANDLERS } from './budget.ts';
-import { Caller } from './caller.ts';
+import { Caller, type DirectHandler } from './caller.ts';
 import { Client, Errand, LogUse } from './client.ts';
 import type { Held } from './client.ts';
 import { Forwarder } from './forward.ts';
@@ -82,6 +82,8 @@ export class NodeService implements Service, LogService {
   /** Requests for other nodes, and from them. */
   readonly forwarder = new Forwarder(this);
   readonly guests = new Guests(this);
+  /** The ops of features that the typed service can execute without encoding them. */
+  readonly directHandlers = new Map<Op, DirectHandler>();
   readonly #handlers = { ...HANDLERS };
   readonly #closeListeners: ((client: Client) => void)[] = [];
   readonly #view = new ProduceView();

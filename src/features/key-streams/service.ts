@@ -5,7 +5,7 @@ import { handler } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { sourcesOf } from '../../serve/sources.ts';
 import type { KeyIndexService } from '../key-index/service.ts';
-import { CHANGE_KEY_STREAM, READ_KEY_STREAM } from './operations.ts';
+import { CHANGE_KEY_STREAM, type ChangeRequest, READ_KEY_STREAM } from './operations.ts';
 import type { KeyStreams } from './streams.ts';
 
 export class KeyStreamService {
@@ -17,6 +17,12 @@ export class KeyStreamService {
   constructor(service: NodeService, keyIndex: KeyIndexService) {
     this.#service = service;
     this.#keyIndex = keyIndex;
+    service.directHandlers.set(CHANGE_KEY_STREAM.op, {
+      permission: 'produce',
+      // The code is loaded only after a request has passed the check of the active version.
+      accepts: (replica) => this.streams !== null && sourcesOf(replica).length === 0,
+      run: (replica, fields: ChangeRequest, deadlineMs) => this.streams!.change(replica, fields, deadlineMs),
+    });
     service.addHandlers({
       ...handler(CHANGE_KEY_STREAM, async ({ client, op, id, fields }, replica, deadlineMs) => {
         // A response reveals whether a key exists, and the keys of dead letters belong to their sources.

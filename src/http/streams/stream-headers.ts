@@ -14,9 +14,17 @@ export const SECONDS_MAX = 1e12;
 /** RFC 3339 §5.6. */
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
 
+/** A property lookup with a newly built string is several times slower, so each name is converted once. */
+const LOWERCASE_NAMES = new Map<string, string>();
+
+function headerOf(headers: IncomingHttpHeaders, name: string): string | string[] | undefined {
+  if (!LOWERCASE_NAMES.has(name)) LOWERCASE_NAMES.set(name, name.toLowerCase());
+  return headers[LOWERCASE_NAMES.get(name)!];
+}
+
 /** '' = there is none. */
 function text(headers: IncomingHttpHeaders, name: string): string {
-  const value = headers[name.toLowerCase()];
+  const value = headerOf(headers, name);
   if (value === undefined) return '';
   if (typeof value !== 'string' || Buffer.byteLength(value) > STREAM_TEXT_SIZE_MAX) throw new HttpError(400, `${name} has at most ${STREAM_TEXT_SIZE_MAX} bytes`);
   return value;
@@ -25,7 +33,7 @@ function text(headers: IncomingHttpHeaders, name: string): string {
 /** A whole number as the protocol writes them; NONE = there is none. */
 function count(headers: IncomingHttpHeaders, name: string, max = Number.MAX_SAFE_INTEGER): number {
   const value = text(headers, name);
-  if (headers[name.toLowerCase()] === undefined) return NONE;
+  if (value === '' && headerOf(headers, name) === undefined) return NONE;
   if (!COUNT.test(value) || Number(value) > max) throw new HttpError(400, `${name} is not accepted; expected a whole number from 0 to ${max}`);
   return Number(value);
 }
