@@ -176,6 +176,7 @@ export const LONG = [
   'test/features/cron/cronsim',
   'test/features/schedules/proof',
   'test/features/key-index/transfers',
+  'test/features/key-streams/operating',
   'test/features/key-index/follow-cluster',
   'test/releases/follow-key',
   'test/features/push/cluster',

@@ -14,6 +14,7 @@ import { cronBugs } from './cron-bugs.ts';
 import { scheduleBugs } from './schedule-bugs.ts';
 import { keyBugs } from './key-bugs.ts';
 import { keyIndexBugs } from './key-index-bugs.ts';
+import { keyStreamBugs } from './key-stream-bugs.ts';
 
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
@@ -25,6 +26,7 @@ export const bugs: readonly Patch[] = [
   ...cronBugs,
   ...keyBugs,
   ...keyIndexBugs,
+  ...keyStreamBugs,
   ...bucketBugs,
   ...forwardBugs,
   ...backupBugs,

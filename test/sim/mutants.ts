@@ -3,6 +3,7 @@
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
+import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
@@ -140,6 +141,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
+  ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),
 ];

@@ -8,6 +8,7 @@ import { KeyIndexWorld } from './delivery/key-index-world.ts';
 import { KeyWorld } from './delivery/key-world.ts';
 import { FairWorld } from './fair/world.ts';
 import { type Focus, withFocus } from './focus.ts';
+import { KeyStreamWorld } from './key-streams/world.ts';
 import { MixWorld } from './mix/world.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
@@ -25,6 +26,7 @@ const KINDS = {
   forwards: ForwardWorld,
   keys: KeyWorld,
   'key-index': KeyIndexWorld,
+  'key-streams': KeyStreamWorld,
   bucket: BucketWorld,
   rollouts: RolloutWorld,
   mix: MixWorld,

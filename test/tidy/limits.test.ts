@@ -72,6 +72,7 @@ const CONSTANTS = [
   ['Wait of a long poll', 'http/streams/stream-routes.ts', 'LONG_POLL_MS'],
   ['Duration of an event stream', 'http/streams/stream-events.ts', 'EVENTS_MS'],
   ['Content type', 'wire/stream.ts', 'STREAM_TEXT_SIZE_MAX'],
+  ['Key of a stream under a key', 'http/streams/keyed/request.ts', 'STREAM_KEY_SIZE_MAX'],
   ['Viewers of the dashboard', 'http/live.ts', 'VIEWERS_MAX'],
   ['Connections to `--metrics-listen`', 'http/probe-port.ts', 'CONNECTIONS_MAX'],
   ['Positions in', 'http/node-metrics.ts', 'LAGS_MAX'],

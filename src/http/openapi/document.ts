@@ -184,6 +184,7 @@ export function openApiDocument(): object {
       version: '1',
       description:
         'Logs, records and positions. The same logs are Durable Streams at /v1/stream/{log}. ' +
+        'A log with a key index also holds one stream per key, at /v1/stream/{log}/{key}. ' +
         'To generate a client, use /v1/openapi-codegen.json.',
     },
     servers: [{ url: '/' }],
