@@ -18,7 +18,8 @@ test.after(async () => {
   await endAll();
 });
 
-for (const settings of [{ fair: true, maxHeldPerKey: 1 }, { byKey: true }]) {
+for (const limit of [{ maxHeldPerKey: 1 }, { byKey: true }]) {
+  const settings = { fair: true, ...limit };
   const name = JSON.stringify(settings);
 
   /** Job 0 is running, 1 to 3 are skipped, and 4 is dead. */
