@@ -142,7 +142,7 @@ async function drainBullmq({ server }, jobs) {
 async function compareRates(jobs) {
   const fair = { server: await startNode(processes), settings: { fair: true } };
   const sides = [
-    { label: 'plain', server: await startNode(processes) },
+    { label: 'plain', server: fair.server },
     { ...fair, label: 'fair, 1 tenant', tenants: 1 },
   ];
   for (const tenants of [300, 10_000]) {
@@ -151,6 +151,8 @@ async function compareRates(jobs) {
     }
   }
   if (values.against !== undefined) {
+    // The shared server has run more jobs, so only two separate servers are equally warm.
+    sides.push({ label: 'plain, own server', server: await startNode(processes) });
     sides.push({
       label: 'plain, other build',
       server: await startNode(processes, { build: values.against }),
