@@ -146,6 +146,8 @@ const CONSTANTS = [
   ['Labels of a group', 'wire/group-settings.ts', 'LABELS_SIZE_MAX'],
   ['Rate of a group', 'wire/group-setting-table.ts', 'RATE_LIMIT_MAX'],
   ['Dead letters of a group that are', 'wire/jobs.ts', 'LETTERS_OUT_OF_TURN_MAX'],
+  ['Keys with waiting jobs', 'features/groups/lanes/lanes.ts', 'WAITING_LANES_MAX'],
+  ['Waiting jobs that a group', 'features/groups/lanes/lanes.ts', 'WAITING_JOBS_MAX'],
   ['Ranges of unsuccessful jobs', 'wire/job-outcomes.ts', 'OUTCOME_RANGES_MAX'],
   ['Result of a job', 'wire/job-outcomes.ts', 'RESULT_SIZE_MAX'],
   ['Jobs on one page', 'wire/jobs.ts', 'JOBS_LISTED_MAX'],
