@@ -70,7 +70,7 @@ export function shareDescriptors(settings: Settings, logger: Logger): Descriptor
       filesMax: () => Infinity,
     };
   }
-  const shares = divideDescriptors(openFilesLimit, open, maxConnections, linksMax);
+  const shares = divideDescriptors(openFilesLimit, open, maxConnections, linksMax, maxLogs);
   const { connections, openLogs } = shares;
   if (connections < maxConnections) {
     logger.log('warn', 'fewer connections than --max-connections', { connections, openFilesLimit });
@@ -98,8 +98,11 @@ export function divideDescriptors(
   open: number,
   clientsMax: number,
   linksMax = 0,
+  logsMax = 0,
 ): DescriptorShares {
-  const connectionsMax = clientsMax + linksMax;
+  // The link port must not reduce the number of open logs, unless the ports would be left with very little.
+  const besideLogs = Math.max(clientsMax, Math.floor(limit / 4), limit - BESIDE_LOGS - PER_LOG * logsMax);
+  const connectionsMax = Math.min(clientsMax + linksMax, besideLogs);
   const usable = limit - open - Math.min(UNCOUNTED_MAX, Math.floor(limit / 10));
   let connections = Math.min(connectionsMax, Math.max(Math.floor(limit / 4), limit - KEPT_FROM_CONNECTIONS));
   let openLogs = Math.floor((limit - connections - BESIDE_LOGS) / PER_LOG);

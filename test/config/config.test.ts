@@ -42,6 +42,7 @@ const COMPANIONS: Partial<Record<keyof Settings, Record<string, string | string[
   clusterCa: { 'tls-cert': 'c', 'tls-key': 'k' },
   clientCa: { 'tls-dir': 'd' },
   crl: { 'tls-dir': 'd' },
+  linkListen: { 'link-secret-file': 'links.txt' },
   maxBatch: { 'max-frame': '64MiB' },
   maxFrame: { 'max-batch': '64KiB' },
 };

@@ -106,6 +106,7 @@ test('link connections leave descriptors for clients and logs', () => {
     assert.ok(linkConnections > 0 && connections >= linkConnections);
     assert.ok(20 + connections + linkConnections + spareSockets + filesMax(Infinity) <= limit);
   }
+  assert.is(divideDescriptors(20_000, 20, 10_000, 10_000, 1000).openLogs, 1000);
   const ample = divideDescriptors(65_536, 20, 100, 5000);
   assert.equal([ample.connections, ample.linkConnections], [100, 5000]);
 });
