@@ -176,14 +176,14 @@ for (const fair of [false, true]) {
     async () => {
       const { api, enqueue, fail, url } = await queueOf(await serve(), { fair });
       await fail([job('small'), job('other')], { action: 'again', delayMs: 300_000 });
-      await enqueue(times(1500, (i) => job(i % 100 === 0 ? 'small' : 'import')));
+      await enqueue(times(1500, (i) => job(i % 100 === 0 ? 'small' : 'large')));
       await browser.open(url);
       await browser.sees('#subject', /^Queue default group mail /);
       const ranking = fair
-        ? /keys 1,485 import 0 running 16 small /
-        : /oldest 1,000 jobs 988 import .* 11 small /;
+        ? /keys 1,485 large 0 running 16 small /
+        : /oldest 1,000 jobs 988 large .* 11 small /;
       await browser.sees('#job-ranking', ranking);
-      await browser.click('import');
+      await browser.click('large');
       await browser.click('Cancel 1,485 jobs');
       await browser.click('Cancel 1,485 waiting jobs');
       await browser.sees('#outcome', /^Done: 1,485 canceled\.$/);
