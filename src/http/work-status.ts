@@ -94,6 +94,7 @@ export function localForwards(work: Work, isPublic: boolean): ForwardView[] {
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */
 export function busiest<Group extends GroupView>(groups: readonly Group[], most: number): Group[] {
-  const kept = new Set(groups.toSorted((a, b) => b.backlog - a.backlog).slice(0, most));
+  const sorted = groups.toSorted((a, b) => b.backlog - a.backlog || b.deadWaiting - a.deadWaiting);
+  const kept = new Set(sorted.slice(0, most));
   return groups.filter((group) => kept.has(group));
 }
