@@ -6,8 +6,10 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndex } from './key-index.ts';
 
 export function noKeyIndex({ name }: LogReplica): ProtocolError {
-  const command = `sidelog log alter ${name} --key-index --compressions none`;
-  const message = `the log has no key index: enable the setting keyIndex, for example with "${command}"`;
+  const message =
+    `the log has no key index. To search without one, run "sidelog consume ${name} --key KEY --scan", or ` +
+    'add scan=true over HTTP. Before you enable the setting keyIndex, turn compression off in all ' +
+    'producers, because an indexed log refuses compressed batches';
   return new ProtocolError(ErrorCode.NO_KEY_INDEX, { message });
 }
 
