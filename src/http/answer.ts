@@ -1,6 +1,6 @@
 // Writes the responses for paths under /v1/: the headers that every response carries, and error responses.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { errorEvent, eventHeaders, isEventSource, RETRY_FIELD } from './event-source.ts';
+import { errorEvent, eventHeaders, needsErrorEvent, RETRY_FIELD } from './event-source.ts';
 import type { Headers, HttpError } from './http-error.ts';
 
 export const API_PATH = '/v1/';
@@ -60,7 +60,7 @@ export function answerJson(
  * a temporary error as an event, so that it reconnects.
  */
 export function refuse(request: IncomingMessage, response: ServerResponse, error: HttpError): void {
-  if (error.status === 503 && isEventSource(request)) {
+  if (error.status === 503 && needsErrorEvent(request)) {
     refuseWith(request, response, 200, eventHeaders(), RETRY_FIELD + errorEvent(error));
     return;
   }

@@ -7,7 +7,12 @@ export const EVENTS_TYPE = 'text/event-stream';
 /** Sets the delay before a reconnection, in milliseconds. Browsers wait 3 to 5 seconds by default. */
 export const RETRY_FIELD = 'retry: 1000\n';
 
-export function isEventSource({ method, headers, url = '' }: IncomingMessage): boolean {
+/** Existing programs expect a 503 for their first request to a stream that is a log. */
+const LOG_STREAM = /^\/v1\/stream\/[^/?]*\?/;
+
+/** Whether the request must get a temporary error as an event instead of a status. */
+export function needsErrorEvent({ method, headers, url = '' }: IncomingMessage): boolean {
+  if (LOG_STREAM.test(url) && !headers['last-event-id']) return false;
   return method === 'GET' && headers.accept === EVENTS_TYPE && /[?&]live=sse(&|$)/.test(url);
 }
 
