@@ -30,6 +30,11 @@ function send(queue: Queue, ...bodies: string[]) {
 
 const remove = (queue: Queue, { ReceiptHandle }) => queue.call('DeleteMessage', { ReceiptHandle });
 
+function untilMoved(SourceArn: string) {
+  const list = () => sqs.call('ListMessageMoveTasks', { SourceArn });
+  return until(async () => (await list()).Results[0].Status === 'COMPLETED', WAIT_MS);
+}
+
 test('MessageGroupId changes the order only in a fair queue', async () => {
   const [plain, fair] = [await sqs.create(), await sqs.create(FAIR)];
   for (const queue of [plain, fair]) await send(queue, 'a1', 'a2', 'a3', 'b1');
@@ -115,12 +120,20 @@ test('a move task moves skipped messages, and no message that arrives after its 
   await sqs.call('StartMessageMoveTask', { SourceArn, DestinationArn: ARN + source.name });
   await send(dead, 'c1', 'b2');
   for (const message of received.reverse()) await remove(dead, message);
-  await until(
-    async () => (await sqs.call('ListMessageMoveTasks', { SourceArn })).Results[0].Status === 'COMPLETED',
-    WAIT_MS,
-  );
+  await untilMoved(SourceArn);
   await source.gets(['a2', 'a3']);
   assert.equal(await dead.counts(), [2, 0, 0]);
+});
+
+test('a move task completes if its last message was canceled before the queue reached it', async () => {
+  const dead = await sqs.create(FAIR);
+  const source = await sqs.create(redriveTo(dead, 1));
+  await send(dead, 'a1', 'a2');
+  await client.groups.cancelJob(dead.name, 'sqs', 1);
+  const SourceArn = ARN + dead.name;
+  await sqs.call('StartMessageMoveTask', { SourceArn, DestinationArn: ARN + source.name });
+  await source.gets(['a1']);
+  await untilMoved(SourceArn);
 });
 
 test('retry-dead moves the messages that the dead-letter queue has skipped', async () => {
