@@ -8,18 +8,18 @@ test.after.each(cleanUp);
 
 const jobsOf = (key: string, count: number) => Array(count).fill({ key, value: key });
 
-test("a fair push sends another tenant's job before the rest of an import", async () => {
+test("a fair push sends another tenant's job before the rest of a backlog", async () => {
   const app = await App.start(() => {});
   const { client } = await pushing(app.url, ['fair=true', 'parallel=2']);
-  await client.produce('jobs', [...jobsOf('import', 100), ...jobsOf('other', 1)]);
-  assert.equal((await app.waitFor(2)).map(({ body }) => body).sort(), ['import', 'other']);
+  await client.produce('jobs', [...jobsOf('bulk', 100), ...jobsOf('other', 1)]);
+  assert.equal((await app.waitFor(2)).map(({ body }) => body).sort(), ['bulk', 'other']);
 });
 
 test('a tenant whose requests hang stays within its limit, and a restart applies new settings', async () => {
   const app = await App.start(({ body }, response) => body === 'other' && response.end());
   const { client, server } = await pushing(app.url, ['maxHeldPerKey=2']);
-  await client.produce('jobs', [...jobsOf('import', 100), ...jobsOf('other', 20)]);
-  assert.is((await app.waitFor(22)).filter(({ body }) => body === 'import').length, 2);
+  await client.produce('jobs', [...jobsOf('bulk', 100), ...jobsOf('other', 20)]);
+  assert.is((await app.waitFor(22)).filter(({ body }) => body === 'bulk').length, 2);
 
   await client.groups.alter('jobs', 'mail', { fair: true });
   await server.end('SIGKILL');

@@ -9,13 +9,15 @@ import type { GroupVariant } from '../delivery/group-world.ts';
 import type { Installation, Stage } from '../delivery/stage.ts';
 import type { Team } from '../delivery/worker.ts';
 
+class TenantFeeder extends Feeder {
+  /** One tenant appends 60 of every 100 jobs in a row. */
+  override keyOf(offset: number): string {
+    return offset % 100 < 60 ? 'bulk' : super.keyOf(offset);
+  }
+}
+
 export const TENANTS: GroupVariant = {
-  Feeder: class extends Feeder {
-    /** One tenant appends 60 of every 100 jobs in a row. */
-    override keyOf(offset: number): string {
-      return offset % 100 < 60 ? 'import' : super.keyOf(offset);
-    }
-  },
+  Feeder: TenantFeeder,
   async prepare(stage, site, team) {
     const operator = new LimitOperator(stage, site, team);
     while (!(await operator.alter()));
