@@ -202,7 +202,7 @@ export class KeyRead extends StartingRead implements Fetching {
   override fail(code: ErrorCode, options = {}): void {
     const { logStart } = this.replica;
     const isTrimmed = code === ErrorCode.OFFSET_OUT_OF_RANGE && Math.max(0, this.#request.from) < logStart;
-    const message = `the records before offset ${logStart} were trimmed: read the key from that offset`;
+    const message = `the records before offset ${logStart} were trimmed: read the key from that offset, or from "earliest"`;
     super.fail(code, isTrimmed ? { message, ...options } : options);
   }
 

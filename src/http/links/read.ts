@@ -14,5 +14,11 @@ const LINK_QUERY = { from, limit, wait, last, live, lastEventId, logUid };
 export function readLink(call: Call, { mode, key }: LinkGrant): Promise<void> {
   if (isReservedKey(key)) throw new HttpError(400, 'this key is reserved for the server');
   if (mode === 'stream') return readKeyStream(call, key, { renews: false });
+  if (call.query.has('offset')) {
+    throw new HttpError(
+      400,
+      'this link reads plain records: use from instead of offset, or sign it as a stream link',
+    );
+  }
   return readKey(call, { key, hidesStreams: true }, queryOf(call, LINK_QUERY));
 }

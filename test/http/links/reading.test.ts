@@ -52,6 +52,12 @@ test('a link cannot name another key or write, and its port serves nothing else'
   }
 });
 
+test('a link to plain records that is read like a stream says how to sign it', async () => {
+  const { status, text } = await send(`${chat.link('7')}?offset=-1`);
+  assert.is(status, 400);
+  assert.match(text, 'sign it as a stream link');
+});
+
 test('all invalid links get the same response, whether or not their log exists', async () => {
   const secret = 'w'.repeat(32);
   const responses = new Set();
