@@ -24,6 +24,8 @@ export interface OptionSpec {
   readonly type: 'string' | 'boolean';
   readonly short?: string;
   readonly multiple?: boolean;
+  /** A repetition is an error. By default the last value applies. */
+  readonly once?: boolean;
   /** Placeholder of the value in the help. */
   readonly hint?: string;
   /** Values that shell completion offers, where the hint does not list them. */
@@ -72,7 +74,7 @@ export function parseCommand(command: Command, args: readonly string[]): Command
   if ('to' in options) options['from'] ??= { type: 'string' };
   let parsed;
   try {
-    parsed = parseArgs({ args: withImplied(command, args), options, allowPositionals: true, strict: true });
+    parsed = parseArgs({ args: withImplied(command, args), options, allowPositionals: true, strict: true, tokens: true });
   } catch (error) {
     // Only the first sentence: the advice after it does not fit here.
     const [said] = (error as Error).message.split(/\. |\.?\n/);
@@ -88,6 +90,11 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const ambiguous = /^Option '(?:-\w, )?(--[\w-]+)/.exec(said!);
     const dash = said!.includes('ambiguous') && ambiguous !== null ? `: a value that begins with a dash is given as ${ambiguous[1]}=VALUE` : '';
     throw new CliError(`${said}${dash}; see: sidelog ${command.name} --help`, Exit.usage);
+  }
+  for (const [name, { once }] of Object.entries(command.options)) {
+    if (once && parsed.tokens.filter((token) => token.kind === 'option' && token.name === name).length > 1) {
+      throw new CliError(`--${name} must be given only once: run the command for each value`, Exit.usage);
+    }
   }
   const [least, most] = command.arity ?? [0, 0];
   if (parsed.positionals.length < least || parsed.positionals.length > most) {

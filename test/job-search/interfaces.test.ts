@@ -61,6 +61,7 @@ test('the command changes nothing without a valid filter and a confirmation', as
     [],
     ['--key', '', '--task', 'invoice'],
     ['--kye', 'a'],
+    ['--key', 'acme', '--key', 'globex'],
     ['--state', 'running'],
     ['1', '--key', 'a'],
   ];

@@ -50,6 +50,13 @@ test('a search matches all of its conditions, in every state', async () => {
   assert.equal(await queue.offsets({ cause: causes[0].cause }), [1, 2]);
 });
 
+test('the reason for a death matches only if the job has no error', async () => {
+  const queue = await Queue.create(client, [job('a'), job('b')]);
+  await queue.fail(2, (offset) => ['no tax rate', ''][offset]);
+  const [{ reason }] = await queue.find({});
+  assert.equal(await queue.offsets({ error: reason }), [1]);
+});
+
 test('each action changes only the selected jobs whose state allows it', async () => {
   const queue = await withEveryState();
   const found = await queue.call('summarizeJobs', { key: 'acme' });
@@ -150,6 +157,9 @@ test('a cause omits stack frames and ids, and keeps status codes and names', () 
     'Traceback (most recent call last):\n  File "a.py", line 3\nKeyError: 7': 'KeyError: #',
     'S3 has no abcdefab-cdef-4bcd-8bcd-abcdefabcdef or fe12ab90': 'S3 has no # or #',
     'HTTP 503 for user 503': 'HTTP 503 for user #',
+    "Client error '404 Not Found' for order 404": "Client error '404 Not Found' for order #",
+    '503 Server Error': '503 Server Error',
+    'order 404 not found': 'order # not found',
     'the command exited with 2': 'the command exited with 2',
     'the endpoint responded with 500': 'the endpoint responded with 500',
     '': 'it was given up',

@@ -8,7 +8,7 @@ import { writeStderr, writeStdout } from '../stdout.ts';
 import { COMMON_OPTIONS, durationWithin, withGroup, YES_OPTION } from './arguments.ts';
 import { describeJob } from './describe.ts';
 import { jobJson } from './job-json.ts';
-import { changeMatching } from './search/change.ts';
+import { changeMatching, filterOptionsOf } from './search/change.ts';
 import { FILTER_OPTIONS } from './search/filter.ts';
 import { listCommands } from './search/list.ts';
 
@@ -55,7 +55,7 @@ export const jobCommands: readonly Command[] = [
       operands: 'LOG GROUP [OFFSET…]',
       arity: [2, Number.POSITIVE_INFINITY],
       summary: `${change.summary}, by offset or by filter`,
-      options: { ...FILTER_OPTIONS, ...YES_OPTION, ...COMMON_OPTIONS },
+      options: { ...filterOptionsOf(change.verb), ...YES_OPTION, ...COMMON_OPTIONS },
       details: `With a filter, the command counts the matching jobs, asks for confirmation, and changes only those jobs.
 With offsets, it names on stderr each job whose state does not allow the change, changes the others, and exits with 1.
   sidelog job ${change.verb} jobs mail --key acme --task invoice`,

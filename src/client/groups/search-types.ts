@@ -14,7 +14,7 @@ export interface JobFilter {
   key?: string | Uint8Array;
   /** The exact value of the record's `task` header. */
   task?: string;
-  /** Text that the job's last error, or the reason for its death, contains. Case is ignored. */
+  /** Text that the job's last error contains, ignoring case. Without an error, its `reason` is searched. */
   error?: string;
   /** An exact `cause` from `summarizeJobs`. */
   cause?: string;

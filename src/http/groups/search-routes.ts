@@ -43,7 +43,9 @@ export const SUMMARY_QUERY = {
     (given) => Buffer.from(given, 'base64'),
   ),
   task: condition("The exact value of the record's `task` header."),
-  error: condition("Text that the job's `error` or `reason` contains. Case is ignored."),
+  error: condition(
+    "Text that the job's `error` contains, or its `reason` if it has no error. Case is ignored.",
+  ),
   cause: condition('An exact `cause` from the summary.'),
   cursor: token('The `next` of the previous page. Send the same filter for every page.'),
   logUid: LOG_UID,

@@ -1,9 +1,9 @@
 // Runs, cancels, retries or discards the jobs that match a filter.
-import { CliError, type CommandInput, Exit, type ExitCode } from '../../command.ts';
+import { CliError, type CommandInput, Exit, type ExitCode, type OptionSpecs } from '../../command.ts';
 import { confirm } from '../../log.ts';
 import { counted, printResult } from '../../output.ts';
 import { withGroup } from '../arguments.ts';
-import { conditionsOf, stateOption } from './filter.ts';
+import { conditionsOf, FILTER_OPTIONS, stateOption } from './filter.ts';
 
 const ACTIONS = {
   run: { states: ['retrying', 'delayed'], effect: 'will run now', done: 'Ended the delay of' },
@@ -15,6 +15,12 @@ const ACTIONS = {
   retry: { states: ['dead'], effect: 'will be retried', done: 'Retried' },
   discard: { states: ['dead'], effect: 'will be discarded permanently', done: 'Discarded' },
 } as const;
+
+export function filterOptionsOf(action: keyof typeof ACTIONS): OptionSpecs {
+  const choices = ACTIONS[action].states;
+  const help = `only jobs in this state: ${choices.join(', ')}`;
+  return { ...FILTER_OPTIONS, state: { type: 'string', hint: 'STATE', once: true, choices, help } };
+}
 
 export function changeMatching(input: CommandInput, action: keyof typeof ACTIONS): Promise<ExitCode> {
   const { values } = input;

@@ -13,14 +13,20 @@ export const FILTER_OPTIONS: OptionSpecs = {
     choices: SEARCHED_STATE_NAMES,
     help: 'only jobs in this state: waiting, running, retrying, dying or dead',
   },
-  key: { type: 'string', hint: 'KEY', help: 'only jobs with this key' },
-  task: { type: 'string', hint: 'NAME', help: 'only jobs with this task header' },
+  key: { type: 'string', hint: 'KEY', once: true, help: 'only jobs with this key' },
+  task: { type: 'string', hint: 'NAME', once: true, help: 'only jobs with this task header' },
   error: {
     type: 'string',
     hint: 'TEXT',
+    once: true,
     help: 'only jobs whose last error contains this text, ignoring case',
   },
-  cause: { type: 'string', hint: 'TEXT', help: 'only jobs with this cause, as job errors prints it' },
+  cause: {
+    type: 'string',
+    hint: 'TEXT',
+    once: true,
+    help: 'only jobs with this cause, as job errors prints it',
+  },
 };
 
 /** Throws CliError (usage). */

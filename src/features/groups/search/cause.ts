@@ -11,11 +11,16 @@ const TRACE_LINE = /^(\s|Traceback \(most recent call last\))/;
 const VARIABLE_PART =
   /(\b(?:HTTP|status|code|exit|(?:exited|responded) with)[ :=]{1,2}\d{1,3}\b)|(?<![a-z\d])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|(?=[a-f]*\d)[\da-f]{6,}\b|\d[a-z\d]*)/gi;
 
+/** An HTTP status with its reason phrase, as in the errors of httpx and Requests. */
+const STATUS_LINE = /^[45]\d\d [A-Z][a-z]/;
+
 /** Returns '' for a job that has not failed. */
 export function causeOf({ error, reason }: Pick<JobInfo, 'error' | 'reason'>): string {
   const text = error.trim() || reason;
   const lines = text.split('\n').filter((line) => !TRACE_LINE.test(line));
   const message = (lines.join(' ').trim() || text).replace(/\s+/g, ' ');
-  const pattern = message.replace(VARIABLE_PART, (_, code: string | undefined) => code ?? '#');
+  const pattern = message.replace(VARIABLE_PART, (part, code: string | undefined, at: number) =>
+    STATUS_LINE.test(message.slice(at)) ? part : (code ?? '#'),
+  );
   return shortened(pattern, CAUSE_SIZE_MAX);
 }

@@ -53,8 +53,7 @@ export class JobFilter {
   matchesJob(job: JobInfo): boolean {
     const text = this.#text;
     if (!this.hasState(job.state)) return false;
-    if (text !== null && ![job.error, job.reason].some((one) => one.toLowerCase().includes(text)))
-      return false;
+    if (text !== null && !(job.error || job.reason).toLowerCase().includes(text)) return false;
     return this.#cause === null || causeOf(job) === this.#cause;
   }
 
