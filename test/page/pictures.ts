@@ -87,6 +87,8 @@ for (const [key, length] of [['acme', 5000], ['globex', 1400], ['initech', 600]]
 }
 await browser.open(`http://${address}/#/orders?group=invoices`);
 await browser.sees('#job-ranking', /initech/);
+// The first import has all workers until its first jobs finish.
+await sleep(3000);
 await take('page-tenants', 'dark', 1120, 760);
 await browser.close();
 process.exit(0);
