@@ -8,7 +8,7 @@ import type { KeyIndex } from './key-index.ts';
 export function noKeyIndex({ name }: LogReplica): ProtocolError {
   const message =
     `the log has no key index. To search without one, run "sidelog consume ${name} --key KEY --scan", or ` +
-    'add scan=true over HTTP. Before you enable the setting keyIndex, turn compression off in all ' +
+    'add scan=true over HTTP. Before you enable the index (--key-index), turn compression off in all ' +
     'producers, because an indexed log refuses compressed batches';
   return new ProtocolError(ErrorCode.NO_KEY_INDEX, { message });
 }

@@ -14,7 +14,7 @@ import { formatOffset, type StreamInfo } from '../stream-offset.ts';
 import type { OpenStream } from '../stream-read.ts';
 import { answerHead, getStream } from '../stream-routes.ts';
 import { checkKey, parsePosition, refuseBuffer } from './request.ts';
-import { explainMissingLog, infoOf, requireStream, uidOf } from './responses.ts';
+import { explainUnusableLog, infoOf, requireStream, uidOf } from './responses.ts';
 
 /** Serves a GET or HEAD of the stream `key` in the call's log. A HEAD never renews the TTL. */
 export async function readKeyStream(call: Call, key: Buffer, options: { renews: boolean }): Promise<void> {
@@ -25,7 +25,7 @@ export async function readKeyStream(call: Call, key: Buffer, options: { renews: 
   const reader = new StreamReader({ logs, log, key, renews: options.renews && !isHead, monotonicMs });
   const open = async (wanted: string): Promise<OpenStream> => {
     const first = await reader.open(positionOf(wanted)).catch((error: unknown) => {
-      throw explainMissingLog(error, log);
+      throw explainUnusableLog(error, log);
     });
     return new OpenKeyStream(reader, first);
   };

@@ -39,8 +39,14 @@ export function requireStream(outcome: number): void {
   }
 }
 
-/** Replaces the usual advice for a missing log, because a PUT of a stream under a key does not create the log. */
-export function explainMissingLog(error: unknown, log: string): unknown {
+/** Replaces the usual advice for a missing log or index. A PUT creates neither, and a scan cannot read a stream. */
+export function explainUnusableLog(error: unknown, log: string): unknown {
+  if (hasCode(error, ErrorCode.NO_KEY_INDEX)) {
+    const message =
+      `a stream under a key needs a key index, and the log ${log} has none: ` +
+      'create a log for streams with "sidelog log create NAME --key-index"';
+    return new HttpError(409, message, {}, { code: error.code });
+  }
   if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) return error;
   const advice =
     `create it with "sidelog log create ${log} --key-index", or give the stream a log of its own by using ` +

@@ -28,7 +28,7 @@ import {
   writtenOf,
 } from '../stream-write.ts';
 import { parsePosition } from './request.ts';
-import { explainMissingLog, infoOf, requireStream, uidOf } from './responses.ts';
+import { explainUnusableLog, infoOf, requireStream, uidOf } from './responses.ts';
 
 type Expected = Pick<ChangeRequest, 'expectedId' | 'expectedEnd'>;
 
@@ -108,7 +108,7 @@ async function describe(call: Call, key: Buffer): Promise<StreamDescription | nu
 
 function send(call: Call, request: ChangeRequest): Promise<ChangeResponse> {
   return call.logs.invoke(CHANGE_KEY_STREAM, request).catch((error: unknown) => {
-    throw explainMissingLog(error, call.log);
+    throw explainUnusableLog(error, call.log);
   });
 }
 
@@ -122,7 +122,7 @@ async function sendWithBody(call: Call, request: ChangeRequest, body: Buffer): P
     } catch (error) {
       // The leader adds the state to the batch. Tracing must not fail a request that fits without it.
       if (trace === undefined || !hasCode(error, ErrorCode.BATCH_TOO_LARGE))
-        throw explainMissingLog(error, call.log);
+        throw explainUnusableLog(error, call.log);
     }
   }
 }
