@@ -165,6 +165,7 @@ export const LONG = [
   'test/features/pool/serve',
   'test/raft-driver/soak',
   'test/releases/bucket',
+  'test/releases/bucket-handover',
   'test/releases/conformance',
   'test/releases/fair-settings',
   'test/releases/libraries',
