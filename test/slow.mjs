@@ -125,6 +125,7 @@ export const LONG = [
   'conformance/test/ending',
   'test/features/bucket/chart',
   'test/features/bucket/conformance',
+  'test/features/bucket/keys',
   'test/features/bucket/proof',
   'test/features/bucket/returning',
   'test/features/bucket/rollouts',
