@@ -9,98 +9,39 @@ import { DEFAULT_CONTROLS } from '../../wire/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups.ts';
 import { RowState, SHORT_ERROR_SIZE_MAX } from '../../wire/groups.ts';
 import { JobOutcome } from '../../wire/job-outcomes.ts';
-import type { Values } from '../../wire/layout.ts';
-import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
-import { MOVE_TASKS_MAX, type MoveTask, moveTask } from '../../wire/move-tasks.ts';
+import { MOVE_TASKS_MAX, type MoveTask } from '../../wire/move-tasks.ts';
 import { StateError } from '../control.ts';
+import { type Fairness, groupSettings, retryProgress } from './group-changes.ts';
 import {
-  bool,
-  type Fairness,
-  fairness,
-  groupConfig,
-  groupSettings,
-  nested,
-  retryProgress,
-} from './group-changes.ts';
+  Ending,
+  fairnessCodec,
+  laterCodec,
+  laterRowCodec,
+  newRow,
+  type Row,
+  rowCodec,
+  type Totals,
+  totalsCodec,
+  v4Codec,
+  v5RowCodec,
+} from './group-fields.ts';
 import { LetterLedger } from './group-letters.ts';
 import { OutcomeLedger } from './outcomes.ts';
 import { PackedRows } from './packed-rows.ts';
 import { ResultVoids } from './result-voids.ts';
 import { SkippedJobs } from './skipped-jobs.ts';
 
+export { Ending, type Row };
+
 /** The key hash of a record that has no key, and of every record that is opened without `tracksKeys`. */
 export const NO_KEY = 0;
-
-/** Why a held row will be removed when its attempt ends. Until then, the row blocks its key. */
-export const Ending = { NONE: 0, TRIMMED: 1, CANCELED: 2 } as const;
-export type Ending = (typeof Ending)[keyof typeof Ending];
-
-export type Row = Values<typeof rowCodec> & Values<typeof laterRowCodec> & Values<typeof v5RowCodec>;
-const rowCodec = struct({
-  offset: u64,
-  key: u64,
-  /** The record's offset in the dead-letter log, or NONE if the record is read from the log itself. */
-  letterOffset: u64OrNone,
-  state: oneOf(RowState.WAITING, RowState.HELD, RowState.DELAYED, RowState.DYING),
-  attempts: u16,
-  /** The number of the row's latest claim, or 0 if it has none. */
-  claim: u64,
-  /** The length of the row's lease or delay. */
-  ms: u32,
-  /** True if the worker with the latest claim has returned the row, which it cannot do twice. */
-  isGivenBack: bool,
-  /** True if the row's last lease expired. */
-  isSuspect: bool,
-  error: str,
-});
-
-const laterRowCodec = struct({
-  offset: u64,
-  /** When the row's delay or, in a queue, its lease ends, in Unix milliseconds, or 0 if unknown. */
-  dueAt: u64,
-  ending: oneOf(...Object.values(Ending)),
-});
-
-const v5RowCodec = struct({
-  offset: u64,
-  /** True if the row got an attempt back because that attempt failed together with other jobs. */
-  wasInterrupted: bool,
-});
-
-const totalsCodec = struct({
-  attempts: u64,
-  redeliveries: u64,
-  expiredLeases: u64,
-  done: u64,
-  dead: u64,
-  lost: u64,
-  retried: u64,
-});
-
-/** The fields that active version 3 adds to a group. */
-const laterCodec = struct({
-  config: nested(groupConfig),
-  firstConfig: nested(groupConfig),
-  snoozed: u64,
-  canceled: u64,
-  discarded: u64,
-  canceledAhead: listOf(u64),
-  rows: list(laterRowCodec),
-});
-
-/** The fields that active version 4 adds to a group, apart from its rows. */
-const v4Codec = struct({ moveTasks: list(moveTask), resultsMs: u32, firstResultsMs: u32 });
-
-const fairnessCodec = struct({ fairness: nested(fairness), firstFairness: nested(fairness) });
 
 export const NO_FAIRNESS: Fairness = { fair: false, maxHeldPerKey: 0 };
 
 export function usesFairness({ fair, maxHeldPerKey }: Fairness): boolean {
   return fair || maxHeldPerKey > 0;
 }
-
-export type Totals = Values<typeof totalsCodec> & { snoozed: number; canceled: number; discarded: number };
 
 interface Failure {
   readonly offset: number;
@@ -657,22 +598,4 @@ export class GroupRows {
 
 function lengthIfLong({ length }: string): number {
   return length > SHORT_ERROR_SIZE_MAX ? length : 0;
-}
-
-function newRow(offset: number, key: number, letterOffset: number): Row {
-  return {
-    offset,
-    key,
-    letterOffset,
-    state: RowState.WAITING,
-    attempts: 0,
-    claim: 0,
-    ms: 0,
-    isGivenBack: false,
-    isSuspect: false,
-    error: '',
-    dueAt: 0,
-    ending: Ending.NONE,
-    wasInterrupted: false,
-  };
 }
