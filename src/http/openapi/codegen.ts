@@ -28,8 +28,11 @@ interface Document {
   components: { schemas: Properties; responses: Record<string, Message> };
 }
 
-/** A generated method expects JSON, so it cannot use the parameters of server-sent events. */
-const EVENT_PARAMETERS = ['live', 'lastEventId'];
+/**
+ * A generated method expects JSON, so it cannot use server-sent events. Java and Rust pass parameters by position,
+ * so `scan` would break the existing calls of an application that regenerates its client.
+ */
+const OMITTED_PARAMETERS = ['live', 'lastEventId', 'scan'];
 const DESCRIPTION = 'The JSON API, simplified for code generators. /v1/openapi.json has the exact schemas.';
 
 export function codegenDocument(): object {
@@ -54,7 +57,7 @@ export function codegenDocument(): object {
 function convertOperation(plain: PlainSchemas, operation: Operation, schemas: Properties): void {
   const { operationId, parameters = [], requestBody = {}, responses } = operation;
   for (const parameter of parameters) parameter.schema = plain.convert(parameter.schema);
-  operation.parameters &&= parameters.filter(({ name }) => !EVENT_PARAMETERS.includes(name));
+  operation.parameters &&= parameters.filter(({ name }) => !OMITTED_PARAMETERS.includes(name));
   const successes = Object.entries(responses)
     .filter(([status, response]) => status.startsWith('2') && schemaOf(response) !== undefined)
     .map(([, response]) => response);
