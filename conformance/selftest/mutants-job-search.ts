@@ -22,7 +22,7 @@ export const jobSearchMutants: readonly Fault[] = [
   },
   {
     faults: { 'search-retries-twice': 'a repeated selection retries its dead letters again' },
-    file: 'src/features/groups/waiting-letters.ts',
+    file: 'src/features/groups/dead-letters/waiting-letters.ts',
     find: 'view.waitingAt(chunk, offset);',
     replace:
       "MUT('search-retries-twice') ? readLetter(this.#group, chunk, offset) : view.waitingAt(chunk, offset);",

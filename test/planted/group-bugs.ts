@@ -20,7 +20,7 @@ export const groupBugs: readonly Patch[] = [
     replace: "((queue.slots[0] !== slot && !MUT('delayed-key-passed')) || queue.held > 0)",
   },
   {
-    file: 'src/features/groups/dead-letters.ts',
+    file: 'src/features/groups/dead-letters/dead-letters.ts',
     find: 'this.#writeAtMs = nowMs + WRITE_AGAIN_MS;',
     replace:
       "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.mayStage) this.#schedule.lettersWritten(1, 0);",
@@ -77,7 +77,7 @@ export const groupBugs: readonly Patch[] = [
       "this.slots.startLease(slot, Math.min(nowMs + row.ms, MUT('timeout-cuts-lease') ? slot.heldSinceMs + (this.group.config.controls.timeoutMs || Infinity) : Infinity));",
   },
   {
-    file: 'src/features/groups/waiting-letters.ts',
+    file: 'src/features/groups/dead-letters/waiting-letters.ts',
     find: 'return letters.outOfTurn.has(number) ?',
     replace: "return letters.outOfTurn.has(number) && !MUT('letter-handled-twice') ?",
   },

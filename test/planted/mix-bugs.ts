@@ -13,7 +13,7 @@ export const mixBugs: readonly Patch[] = [
     replace: "if (queue === undefined || MUT('backup-ignores-redrives')) return NO_LINKS;",
   },
   {
-    file: 'src/features/groups/result-writer.ts',
+    file: 'src/features/groups/results/result-writer.ts',
     find: 'leader.nowMs + WRITE_MS_MAX;',
     replace: "leader.nowMs + (MUT('result-dropped-after-4-s') ? 4_000 : WRITE_MS_MAX);",
   },
@@ -23,7 +23,7 @@ export const mixBugs: readonly Patch[] = [
     replace: "if (!MUT('earlier-result-not-voided')) voids.add({ offset,",
   },
   {
-    file: 'src/features/groups/result-reader.ts',
+    file: 'src/features/groups/results/result-reader.ts',
     find: 'const isDone = outcome === JobOutcome.DONE;',
     replace:
       "const isDone = outcome === JobOutcome.DONE; if (!isDone && MUT('result-forgotten-with-outcome')) return null;",

@@ -3,19 +3,19 @@ import type { Patch } from './plant.ts';
 
 export const queueBugs: readonly Patch[] = [
   {
-    file: 'src/features/groups/move-tasks.ts',
+    file: 'src/features/groups/dead-letters/move-tasks.ts',
     find: 'await appendCopies(logs, name, queue, run);',
     replace:
       "if (MUT('move-deletes-first')) this.#settle(claimed.slice(0, run.length), Settle.DONE); await appendCopies(logs, name, queue, run);",
   },
   {
-    file: 'src/features/groups/redrive.ts',
+    file: 'src/features/groups/dead-letters/redrive.ts',
     find: 'const message = { offset, appendTime,',
     replace:
       "if (MUT('retry-dead-deletes-first')) await this.#remove(offset); const message = { offset, appendTime,",
   },
   {
-    file: 'src/features/groups/move.ts',
+    file: 'src/features/groups/dead-letters/move.ts',
     find: 'const idempotencyKey = digestOf(',
     replace: "const idempotencyKey = digestOf(MUT('move-deduplicates-by-body') ? String(record.value) : ",
   },

@@ -5,11 +5,11 @@ import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { AlterGroupRequest, GroupConfig } from '../../wire/group-settings.ts';
 import { changedConfig } from '../../wire/group-settings.ts';
-import { checkDeadLog, prepareDeadLog } from './dead-log.ts';
+import { checkDeadLog, prepareDeadLog } from './dead-letters/dead-log.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupRequest } from './requests.ts';
-import { prepareResultsLog } from './results-log.ts';
-import { wrongState } from './waiting-letters.ts';
+import { prepareResultsLog } from './results/results-log.ts';
+import { wrongState } from './dead-letters/waiting-letters.ts';
 
 type Request = GroupRequest<AlterGroupRequest>;
 

@@ -13,10 +13,10 @@ import { GROUPS_MAX } from '../../wire/groups.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { CREATE_GROUP } from '../../wire/operations/groups.ts';
 import { Durability, From, Op } from '../../wire/ops.ts';
-import { checkDeadLog, prepareDeadLog } from './dead-log.ts';
+import { checkDeadLog, prepareDeadLog } from './dead-letters/dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
 import type { GroupRequest } from './requests.ts';
-import { prepareResultsLog } from './results-log.ts';
+import { prepareResultsLog } from './results/results-log.ts';
 
 type Response = ResponseOf<typeof CREATE_GROUP>;
 type Request = GroupRequest<{ log: string; group: string; wantsBacklog?: true | undefined }, Response>;

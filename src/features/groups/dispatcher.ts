@@ -19,7 +19,7 @@ import {
 import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
 import { ReadAheadPause } from '../../wire/lanes.ts';
 import { NONE } from '../../wire/limits.ts';
-import { DeadLetters } from './dead-letters.ts';
+import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { mayCrashWorker } from './isolation.ts';
 import { LanePicker } from './lanes/lane-picker.ts';
 import { OutcomeExpiry } from './lanes/outcome-expiry.ts';
@@ -31,7 +31,7 @@ import { claimedSizeOf, keyHashOf, type Picked, type RecordLookup } from './reco
 import { JobQueue } from './job-queue.ts';
 import { Throttle } from './throttle.ts';
 import { UnseenClaims } from './unseen-claims.ts';
-import { WaitingLetters } from './waiting-letters.ts';
+import { WaitingLetters } from './dead-letters/waiting-letters.ts';
 import type { WorkerRef } from './workers.ts';
 import { Roster } from './workers.ts';
 

@@ -14,7 +14,7 @@ import { ForwardedClaim, LocalClaim } from './claim.ts';
 import { createGroup } from './create.ts';
 import { describeGroups, getConfig } from './describe.ts';
 import { addJobHandlers } from './job-handlers.ts';
-import { handleMoveTasks } from './move-handler.ts';
+import { handleMoveTasks } from './dead-letters/move-handler.ts';
 import type { AddHandler, RequestOf } from './requests.ts';
 import { GroupRequest } from './requests.ts';
 import type { GroupService } from './service.ts';

@@ -5,7 +5,7 @@ import * as ops from '../../wire/operations/groups.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { jobStatus } from './job-status.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
-import { hasRedrivePolicy, withRedrive } from './redrive.ts';
+import { hasRedrivePolicy, withRedrive } from './dead-letters/redrive.ts';
 import type { AddHandler, GroupRequest, RequestOf } from './requests.ts';
 import { addSearchHandlers } from './search/handlers.ts';
 

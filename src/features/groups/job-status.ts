@@ -9,7 +9,7 @@ import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import type { Leader } from './leader.ts';
 import type { LedGroup } from './log-groups.ts';
 import type { RequestOf } from './requests.ts';
-import { readResult } from './result-reader.ts';
+import { readResult } from './results/result-reader.ts';
 import { StatusWait } from './status-wait.ts';
 
 type Request = RequestOf<typeof JOB_STATUS>;

@@ -11,14 +11,14 @@ import { JobAction, JobState, jobInfo, OUT_OF_TURN_MAX, outcomeOfState } from '.
 import { NONE } from '../../wire/limits.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';
-import { locateLetter } from './letter-search.ts';
-import type { OwnLetter } from './letters.ts';
+import { locateLetter } from './dead-letters/letter-search.ts';
+import type { OwnLetter } from './dead-letters/letters.ts';
 import { ReadQueue } from './read-queue.ts';
-import { hasRedrivePolicy, withRedrive } from './redrive.ts';
-import { Results } from './results.ts';
+import { hasRedrivePolicy, withRedrive } from './dead-letters/redrive.ts';
+import { Results } from './results/results.ts';
 import type { Progress } from './search/progress.ts';
 import { StatusWaits } from './status-wait.ts';
-import { wrongState } from './waiting-letters.ts';
+import { wrongState } from './dead-letters/waiting-letters.ts';
 
 /** The maximum size of the jobs in one response. It fits the smallest frame that a client may request. */
 export const PAGE_SIZE_MAX = 60 * 1024;

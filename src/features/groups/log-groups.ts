@@ -8,7 +8,7 @@ import { Dispatcher } from './dispatcher.ts';
 import { GroupStats } from './stats.ts';
 import { Jobs } from './jobs.ts';
 import type { Leader } from './leader.ts';
-import { MoveTasks } from './move-tasks.ts';
+import { MoveTasks } from './dead-letters/move-tasks.ts';
 
 const STATS_EVERY_MS = 1_000;
 

@@ -1,5 +1,5 @@
 // StartMessageMoveTask, CancelMessageMoveTask and ListMessageMoveTasks. The leader of the dead-letter queue runs
-// the tasks (features/groups/move-tasks.ts).
+// the tasks (features/groups/dead-letters/move-tasks.ts).
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { MOVE_TASKS_MAX, MoveAction, MoveStatus, type MoveTask } from '../../wire/move-tasks.ts';
 import type { FieldsOf } from '../../wire/operation.ts';

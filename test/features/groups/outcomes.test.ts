@@ -1,7 +1,7 @@
 // What a status request costs, and what it reports across restarts, on a simulated node.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { DeadLetters } from '../../../src/features/groups/dead-letters.ts';
+import { DeadLetters } from '../../../src/features/groups/dead-letters/dead-letters.ts';
 import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
 import { jobStatusRequest, jobStatusResponse } from '../../../src/wire/job-status.ts';
 import { NONE } from '../../../src/wire/limits.ts';

@@ -6,7 +6,7 @@ import {
   resultRecord,
   selectResult,
   voidOf,
-} from '../../../src/features/groups/result-records.ts';
+} from '../../../src/features/groups/results/result-records.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';

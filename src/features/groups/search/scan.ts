@@ -10,7 +10,7 @@ import { NONE } from '../../../wire/limits.ts';
 import { deadJob } from '../jobs.ts';
 import type { Leader } from '../leader.ts';
 import type { LedGroup } from '../log-groups.ts';
-import type { LetterView } from '../waiting-letters.ts';
+import type { LetterView } from '../dead-letters/waiting-letters.ts';
 import { factsOf, type JobFilter } from './filter.ts';
 import type { Page } from './pages.ts';
 import { CURSOR, type Cursor, NO_TOKEN, SELECTION } from '../../../wire/job-search/tokens.ts';

@@ -3,23 +3,23 @@
 //
 // Invariant: a message is removed from the dead-letter queue only after its copy in the source is committed.
 // A crash between the two steps can duplicate the message, and never loses it.
-import { GROUPS } from '../../replica/modules/groups.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
-import { bytesOf } from '../../replica/records/chunk.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { sourcesOf } from '../../serve/sources.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { contentOf, defaultDeadLog, QUEUE_GROUP, type RetryDeadResponse } from '../../wire/groups.ts';
-import { JobAction, JobState } from '../../wire/jobs.ts';
-import { NONE } from '../../wire/limits.ts';
-import * as ops from '../../wire/operations/groups.ts';
-import type { ResponseOf } from '../../wire/operation.ts';
-import type { LogRef, Logs } from '../../wire/session/logs.ts';
-import type { Dispatcher } from './dispatcher.ts';
-import type { Leader } from './leader.ts';
+import { GROUPS } from '../../../replica/modules/groups.ts';
+import { ORIGINS } from '../../../replica/modules/origins.ts';
+import { bytesOf } from '../../../replica/records/chunk.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { sourcesOf } from '../../../serve/sources.ts';
+import { ErrorCode, hasCode } from '../../../wire/errors.ts';
+import { contentOf, defaultDeadLog, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups.ts';
+import { JobAction, JobState } from '../../../wire/jobs.ts';
+import { NONE } from '../../../wire/limits.ts';
+import * as ops from '../../../wire/operations/groups.ts';
+import type { ResponseOf } from '../../../wire/operation.ts';
+import type { LogRef, Logs } from '../../../wire/session/logs.ts';
+import type { Dispatcher } from '../dispatcher.ts';
+import type { Leader } from '../leader.ts';
 import type { OwnLetter } from './letters.ts';
 import { appendCopies } from './move.ts';
-import type { Progress } from './search/progress.ts';
+import type { Progress } from '../search/progress.ts';
 import { wrongState } from './waiting-letters.ts';
 
 /** A request starts no further move after this time, so that it responds before its deadline. */

@@ -1,13 +1,13 @@
 // Builds a group's dead letters, which add fields to the common format (wire/dead-letter.ts), and parses them
 // back into records.
-import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import type { Chunk, StoredRecord } from '../../replica/records/chunk.ts';
-import { bytesOf } from '../../replica/records/chunk.ts';
-import type { DeadLetter } from '../../wire/dead-letter.ts';
-import { splitDeadHeaders } from '../../wire/dead-letter.ts';
-import { shortError } from '../../wire/described-groups.ts';
-import { ATTEMPTS_MAX, contentOf } from '../../wire/groups.ts';
-import { withContent } from './records.ts';
+import type { GroupRows, Row } from '../../../replica/modules/group-rows.ts';
+import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
+import { bytesOf } from '../../../replica/records/chunk.ts';
+import type { DeadLetter } from '../../../wire/dead-letter.ts';
+import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
+import { shortError } from '../../../wire/described-groups.ts';
+import { ATTEMPTS_MAX, contentOf } from '../../../wire/groups.ts';
+import { withContent } from '../records.ts';
 
 /** Identifies a dead letter by its sequence number and its source's log_uid. See `LetterLedger`. */
 export interface Death {

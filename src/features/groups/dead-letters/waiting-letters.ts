@@ -2,25 +2,25 @@
 // or individually out of order. These operations read the dead-letter log and run one at a time.
 //
 // Invariant: a dead letter is retried at most once, and only if its death is part of this log's history.
-import type { RetryProgress } from '../../replica/modules/group-changes.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
-import { NO_KEY } from '../../replica/modules/group-rows.ts';
-import { type Chunk, unreadableChunk } from '../../replica/records/chunk.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
-import type { RetryDeadResponse } from '../../wire/groups.ts';
-import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
-import { LETTERS_OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
-import { NONE } from '../../wire/limits.ts';
-import type { LogRef } from '../../wire/session/logs.ts';
+import type { RetryProgress } from '../../../replica/modules/group-changes.ts';
+import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
+import type { GroupRows } from '../../../replica/modules/group-rows.ts';
+import { NO_KEY } from '../../../replica/modules/group-rows.ts';
+import { type Chunk, unreadableChunk } from '../../../replica/records/chunk.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
+import type { RetryDeadResponse } from '../../../wire/groups.ts';
+import { CLAIM_RECORDS_MAX } from '../../../wire/groups.ts';
+import { LETTERS_OUT_OF_TURN_MAX } from '../../../wire/jobs.ts';
+import { NONE } from '../../../wire/limits.ts';
+import type { LogRef } from '../../../wire/session/logs.ts';
 import type { DeadLetters } from './dead-letters.ts';
-import type { Leader } from './leader.ts';
+import type { Leader } from '../leader.ts';
 import type { OwnLetter } from './letters.ts';
 import { readLetter } from './letters.ts';
-import { keyHashOf } from './records.ts';
-import type { JobQueue } from './job-queue.ts';
-import { ReadQueue } from './read-queue.ts';
-import type { Progress } from './search/progress.ts';
+import { keyHashOf } from '../records.ts';
+import type { JobQueue } from '../job-queue.ts';
+import { ReadQueue } from '../read-queue.ts';
+import type { Progress } from '../search/progress.ts';
 
 /** A bulk action lets other requests run after this many changes. */
 const SLICE_LENGTH = 100;

@@ -1,9 +1,9 @@
 // The step that all redrives of SQS share: appending copies of dead messages to a queue.
-import { BatchBuilder } from '../../wire/batch.ts';
-import { ANY_REQUEST, digestOf } from '../../wire/idempotency.ts';
-import type { RecordBytes } from '../../wire/record.ts';
-import type { LogRef, Logs } from '../../wire/session/logs.ts';
-import { Outcome } from '../../wire/stream.ts';
+import { BatchBuilder } from '../../../wire/batch.ts';
+import { ANY_REQUEST, digestOf } from '../../../wire/idempotency.ts';
+import type { RecordBytes } from '../../../wire/record.ts';
+import type { LogRef, Logs } from '../../../wire/session/logs.ts';
+import { Outcome } from '../../../wire/stream.ts';
 import { wrongState } from './waiting-letters.ts';
 
 /** A message of a dead-letter queue, with its offset and append time there. */

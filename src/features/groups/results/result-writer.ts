@@ -1,18 +1,18 @@
 // Appends records to a group's results log, which another node may lead, and retries after temporary failures.
 //
 // Invariant: a write ends within its time limit, even if the disk or the other node never responds.
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { NOT_QUEUED } from '../../serve/tasks.ts';
-import { BatchBuilder } from '../../wire/batch.ts';
-import { sizeAlone } from '../../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { resultsLogOf } from '../../wire/job-outcomes.ts';
-import { NONE } from '../../wire/limits.ts';
-import type { RecordInput } from '../../wire/record.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import { NO_NOTE, Outcome } from '../../wire/stream.ts';
-import { useOf } from './dead-log.ts';
-import type { Leader } from './leader.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { NOT_QUEUED } from '../../../serve/tasks.ts';
+import { BatchBuilder } from '../../../wire/batch.ts';
+import { sizeAlone } from '../../../wire/dead-letter.ts';
+import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import { resultsLogOf } from '../../../wire/job-outcomes.ts';
+import { NONE } from '../../../wire/limits.ts';
+import type { RecordInput } from '../../../wire/record.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
+import { NO_NOTE, Outcome } from '../../../wire/stream.ts';
+import { useOf } from '../dead-letters/dead-log.ts';
+import type { Leader } from '../leader.ts';
 
 /** The time limit of a write. It is below the request timeout, so the worker still gets a response. */
 const WRITE_MS_MAX = 20_000;

@@ -3,23 +3,23 @@
 //
 // Invariant: a dead letter is written only after its row is committed as dying, and the row is removed only
 // after that write.
-import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import { ChunkCache } from '../../replica/records/cache.ts';
-import type { Chunk, StoredRecord } from '../../replica/records/chunk.ts';
-import { chunkOf, unreadableChunk } from '../../replica/records/chunk.ts';
-import { READ_AHEAD_SIZE, READ_ONE_SIZE } from '../../replica/records/log-records.ts';
-import { LetterHold } from '../dead-letters/hold.ts';
-import { DeadLetterWriter, LETTERS_AT_ONCE } from '../dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { inheritedSources } from '../../serve/sources.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
-import type { GroupConfig } from '../../wire/group-settings.ts';
-import { NONE } from '../../wire/limits.ts';
-import { From } from '../../wire/ops.ts';
-import type { LogRef, Logs, LogState } from '../../wire/session/logs.ts';
-import type { Leader } from './leader.ts';
+import type { GroupRows, Row } from '../../../replica/modules/group-rows.ts';
+import { ChunkCache } from '../../../replica/records/cache.ts';
+import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
+import { chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';
+import { READ_AHEAD_SIZE, READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
+import { LetterHold } from '../../dead-letters/hold.ts';
+import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { inheritedSources } from '../../../serve/sources.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
+import type { GroupConfig } from '../../../wire/group-settings.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { From } from '../../../wire/ops.ts';
+import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
+import type { Leader } from '../leader.ts';
 import { letterOf, readLetter } from './letters.ts';
-import type { JobQueue } from './job-queue.ts';
+import type { JobQueue } from '../job-queue.ts';
 
 const WRITE_AGAIN_MS = 1_000;
 const LETTER_GONE = 'its dead letter is gone';

@@ -2,17 +2,17 @@
 // log, it is bound to its source, which restricts who may read it and orders backups.
 //
 // Invariant: the retention of a log that holds anything but this source's results is never changed.
-import { GROUPS } from '../../replica/modules/groups.ts';
-import type { LogReplica } from '../../replica/replica.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
-import { resultsLogOf } from '../../wire/job-outcomes.ts';
-import { NAME_SIZE_MAX } from '../../wire/limits.ts';
-import { ensureKeyedLog, UNCOMPRESSED_ONLY } from '../../wire/session/keyed-logs.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import { DeadLetterWriter } from '../dead-letters/writer.ts';
-import { makeRoom, useOf } from './dead-log.ts';
-import type { GroupRequest } from './requests.ts';
+import { GROUPS } from '../../../replica/modules/groups.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { ErrorCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { resultsLogOf } from '../../../wire/job-outcomes.ts';
+import { NAME_SIZE_MAX } from '../../../wire/limits.ts';
+import { ensureKeyedLog, UNCOMPRESSED_ONLY } from '../../../wire/session/keyed-logs.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
+import { DeadLetterWriter } from '../../dead-letters/writer.ts';
+import { makeRoom, useOf } from '../dead-letters/dead-log.ts';
+import type { GroupRequest } from '../requests.ts';
 
 type Request = GroupRequest<{ log: string; group: string }>;
 

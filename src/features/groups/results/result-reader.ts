@@ -1,12 +1,12 @@
 // Reads the result of a finished job from its group's results log, and decides whether that result counts.
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
-import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { ProtocolError } from '../../wire/errors.ts';
-import { JobOutcome, type JobResult, missingResult, resultsLogOf } from '../../wire/job-outcomes.ts';
-import type { JobCompletion } from '../../wire/job-status.ts';
-import { readRetained } from '../../wire/session/keyed-logs.ts';
-import type { Leader } from './leader.ts';
+import type { GroupRows } from '../../../replica/modules/group-rows.ts';
+import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { ProtocolError } from '../../../wire/errors.ts';
+import { JobOutcome, type JobResult, missingResult, resultsLogOf } from '../../../wire/job-outcomes.ts';
+import type { JobCompletion } from '../../../wire/job-status.ts';
+import { readRetained } from '../../../wire/session/keyed-logs.ts';
+import type { Leader } from '../leader.ts';
 import { parseResult, resultKey, type StoredResult, selectResult, voidOf } from './result-records.ts';
 
 export interface DoneResult extends JobResult {

@@ -1,11 +1,11 @@
 // Handles MOVE_TASKS on the leader of a queue.
-import { RoomFor } from '../../replica/context.ts';
-import { sourcesOf } from '../../serve/sources.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { MoveAction } from '../../wire/move-tasks.ts';
-import type { MOVE_TASKS } from '../../wire/operations/move-tasks.ts';
+import { RoomFor } from '../../../replica/context.ts';
+import { sourcesOf } from '../../../serve/sources.ts';
+import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import { MoveAction } from '../../../wire/move-tasks.ts';
+import type { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';
 import { hasRedrivePolicy, isDeadLetterQueue, withRedrive } from './redrive.ts';
-import type { RequestOf } from './requests.ts';
+import type { RequestOf } from '../requests.ts';
 
 export function handleMoveTasks(request: RequestOf<typeof MOVE_TASKS>): void {
   const { group, action, id, destination, rate } = request.fields;

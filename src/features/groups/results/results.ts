@@ -1,15 +1,15 @@
 // Stores the results of one group's jobs, and voids the results of attempts that did not finish their job.
 //
 // Invariant: a result that cannot be stored never fails its settlement, because the job would then run again.
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { Row } from '../../replica/modules/group-rows.ts';
-import { sizeAlone } from '../../wire/dead-letter.ts';
-import type { TokenParts } from '../../wire/groups.ts';
-import { type JobResult, limitedResult, missingResult } from '../../wire/job-outcomes.ts';
-import type { JobCompletion } from '../../wire/job-status.ts';
-import type { RecordInput } from '../../wire/record.ts';
-import type { Dispatcher } from './dispatcher.ts';
-import type { Leader } from './leader.ts';
+import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
+import type { Row } from '../../../replica/modules/group-rows.ts';
+import { sizeAlone } from '../../../wire/dead-letter.ts';
+import type { TokenParts } from '../../../wire/groups.ts';
+import { type JobResult, limitedResult, missingResult } from '../../../wire/job-outcomes.ts';
+import type { JobCompletion } from '../../../wire/job-status.ts';
+import type { RecordInput } from '../../../wire/record.ts';
+import type { Dispatcher } from '../dispatcher.ts';
+import type { Leader } from '../leader.ts';
 import { resultRecord, voidOf } from './result-records.ts';
 import { ResultWriter } from './result-writer.ts';
 

@@ -3,19 +3,19 @@
 // dead-lettered.
 //
 // Invariant: the `admin` permission on one log can create only a bounded share of the node's logs.
-import { GROUPS } from '../../replica/modules/groups.ts';
-import type { LogReplica } from '../../replica/replica.ts';
-import { DeadLetterWriter } from '../dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { lacksVersion } from '../../serve/version.ts';
-import { ErrorCode, FieldError, optionsOf, ProtocolError } from '../../wire/errors.ts';
-import type { GroupConfig } from '../../wire/group-settings.ts';
-import { defaultDeadLog, GROUPS_MAX } from '../../wire/groups.ts';
-import { NONE } from '../../wire/limits.ts';
-import { Durability } from '../../wire/ops.ts';
-import { SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import type { GroupRequest } from './requests.ts';
+import { GROUPS } from '../../../replica/modules/groups.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+import { DeadLetterWriter } from '../../dead-letters/writer.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { lacksVersion } from '../../../serve/version.ts';
+import { ErrorCode, FieldError, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import type { GroupConfig } from '../../../wire/group-settings.ts';
+import { defaultDeadLog, GROUPS_MAX } from '../../../wire/groups.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { Durability } from '../../../wire/ops.ts';
+import { SERVER_ORIGIN_PREFIX } from '../../../wire/origin.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
+import type { GroupRequest } from '../requests.ts';
 
 type Request = GroupRequest<{ log: string; group: string }>;
 

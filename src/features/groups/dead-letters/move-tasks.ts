@@ -3,25 +3,32 @@
 // the next leader continues a running one. Before that, they end with their leader.
 //
 // Invariant: a message is deleted only after its copy is committed.
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import { withMoveTask } from '../../replica/modules/group-rows.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
-import { sourcesOf } from '../../serve/sources.ts';
-import { splitDeadHeaders } from '../../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { type ClaimedRecord, contentOf, Outcome, QUEUE_GROUP, readToken, Settle } from '../../wire/groups.ts';
-import { NONE } from '../../wire/limits.ts';
-import { MoveAction, MoveStatus, type MoveTask } from '../../wire/move-tasks.ts';
-import { MOVE_TASKS } from '../../wire/operations/move-tasks.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import type { Identity } from '../../wire/session/ports.ts';
-import type { Dispatcher } from './dispatcher.ts';
-import type { Leader } from './leader.ts';
+import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
+import { withMoveTask } from '../../../replica/modules/group-rows.ts';
+import { ORIGINS } from '../../../replica/modules/origins.ts';
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { sourcesOf } from '../../../serve/sources.ts';
+import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
+import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import {
+  type ClaimedRecord,
+  contentOf,
+  Outcome,
+  QUEUE_GROUP,
+  readToken,
+  Settle,
+} from '../../../wire/groups.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { MoveAction, MoveStatus, type MoveTask } from '../../../wire/move-tasks.ts';
+import { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
+import type { Identity } from '../../../wire/session/ports.ts';
+import type { Dispatcher } from '../dispatcher.ts';
+import type { Leader } from '../leader.ts';
 import { appendCopies, type DeadMessage } from './move.ts';
 import { findQueue } from './redrive.ts';
 import { wrongState } from './waiting-letters.ts';
-import { workerRef, UNKNOWN_WORKER } from './workers.ts';
+import { workerRef, UNKNOWN_WORKER } from '../workers.ts';
 
 const STEP_MESSAGES_MAX = 100;
 const STEP_BYTES_MAX = 256 * 1024;

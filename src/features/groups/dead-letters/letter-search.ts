@@ -1,8 +1,8 @@
 // Finds a dead letter by the number of its death. A group writes its dead letters in that order, so the first
 // guess is right unless the log also holds other records, and a binary search finds the dead letter otherwise.
-import { NONE } from '../../wire/limits.ts';
-import type { LogRef } from '../../wire/session/logs.ts';
-import type { Dispatcher } from './dispatcher.ts';
+import { NONE } from '../../../wire/limits.ts';
+import type { LogRef } from '../../../wire/session/logs.ts';
+import type { Dispatcher } from '../dispatcher.ts';
 import { type OwnLetter, readLetter } from './letters.ts';
 
 /**
