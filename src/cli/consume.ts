@@ -8,8 +8,8 @@ import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
 } from './connection.ts';
-import { consumeInto } from './consume-exec.ts';
-import { checkKeyOptions, consumeKey } from './consume-key.ts';
+import { consumeInto } from './consume/exec.ts';
+import { checkKeyOptions, consumeKey } from './consume/key.ts';
 import { Interrupt } from './interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';

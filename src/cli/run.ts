@@ -8,9 +8,9 @@ import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { drain } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
-import { BacklogWatch } from './run-backlog.ts';
-import { appEnvironment } from './run-environment.ts';
-import { startWatched } from './run-watchdog.ts';
+import { BacklogWatch } from './run/backlog.ts';
+import { appEnvironment } from './run/environment.ts';
+import { startWatched } from './run/watchdog.ts';
 import { addressFromHere, begin, serveCommand } from './serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;

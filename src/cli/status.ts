@@ -12,9 +12,9 @@ import { formatAge } from './output.ts';
 import { fetchPage } from './page.ts';
 import { describeCrons } from './cron/describe.ts';
 import { describeSchedules } from './schedules/describe.ts';
-import { describePushes } from './status-pushes.ts';
-import { memoryRows } from './status-memory.ts';
-import { describeWork } from './status-work.ts';
+import { describePushes } from './status/pushes.ts';
+import { memoryRows } from './status/memory.ts';
+import { describeWork } from './status/work.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 

@@ -1,7 +1,7 @@
 // The request that a job becomes, and what a response means.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describePushes } from '../../../src/cli/status-pushes.ts';
+import { describePushes } from '../../../src/cli/status/pushes.ts';
 import { jobIdOf, requestOf } from '../../../src/features/push/request.ts';
 import { jobErrorOf } from '../../../src/features/push/response.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { appEnvironment } from '../../../src/cli/run-environment.ts';
+import { appEnvironment } from '../../../src/cli/run/environment.ts';
 import { exitOf, freePort, run, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
 import { App, cleanUp, pushing } from './app.ts';
 

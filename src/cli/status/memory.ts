@@ -1,6 +1,6 @@
 // The memory rows of `sidelog status`.
-import type { MemoryStatus } from '../http/memory-status.ts';
-import { formatSize } from '../text/units.ts';
+import type { MemoryStatus } from '../../http/memory-status.ts';
+import { formatSize } from '../../text/units.ts';
 
 /** Returns no rows for an older server, which does not report its memory. */
 export function memoryRows(memory: MemoryStatus | undefined): string[][] {

@@ -1,8 +1,8 @@
 // The table of pushes in `sidelog status`.
-import type { PushStatus } from '../features/push/status.ts';
-import type { Status } from '../http/status.ts';
-import { printable } from '../text/printable.ts';
-import { type Columns, tableOf } from './output.ts';
+import type { PushStatus } from '../../features/push/status.ts';
+import type { Status } from '../../http/status.ts';
+import { printable } from '../../text/printable.ts';
+import { type Columns, tableOf } from '../output.ts';
 
 const COLUMNS: Columns<PushStatus> = {
   PUSH: ({ log, group }) => `${log}/${group}`,

@@ -1,8 +1,8 @@
 // `sidelog consume --key`: prints the records of one key from a log that has a key index.
-import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../client/client.ts';
-import { CliError, Exit, type ExitCode, type OptionValues } from './command.ts';
-import { scanPages } from './consume-scan.ts';
-import { isStdoutGone, whenStdoutGone, writeStdout } from './stdout.ts';
+import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
+import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
+import { scanPages } from './scan.ts';
+import { isStdoutGone, whenStdoutGone, writeStdout } from '../stdout.ts';
 
 const PAGE_RECORDS = 1_000;
 const NEWLINE = Buffer.from('\n');

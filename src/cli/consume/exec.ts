@@ -2,10 +2,10 @@
 // past a chunk only after the command has exited with 0. A pipe cannot guarantee that, because its writer
 // never learns whether the reader finished its work.
 import { spawn } from 'node:child_process';
-import type { Client, LogRecord } from '../client/client.ts';
-import { CliError, type ExitCode } from './command.ts';
-import { Interrupt } from './interrupt.ts';
-import type { ReaderPosition } from './reader-position.ts';
+import type { Client, LogRecord } from '../../client/client.ts';
+import { CliError, type ExitCode } from '../command.ts';
+import { Interrupt } from '../interrupt.ts';
+import type { ReaderPosition } from '../reader-position.ts';
 
 /** Size limit, in stored bytes, of the records passed to one run of the command. */
 const PORTION_SIZE = 1024 * 1024;

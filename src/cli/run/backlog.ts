@@ -1,9 +1,9 @@
 // Decides whether `sidelog run` keeps its sidecar running for a backlog after the application has exited.
-import { nodeLags } from '../http/status.ts';
-import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
-import type { Sidecar } from '../sidecar.ts';
-import type { GroupDetails } from '../wire/jobs.ts';
-import { hasUnsent } from './forwards/drain.ts';
+import { nodeLags } from '../../http/status.ts';
+import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
+import type { Sidecar } from '../../sidecar.ts';
+import type { GroupDetails } from '../../wire/jobs.ts';
+import { hasUnsent } from '../forwards/drain.ts';
 
 /** A worker that has neither held nor asked for a job for this long is taken to have been the application. */
 const QUIET_MS = 2_000;

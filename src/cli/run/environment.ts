@@ -1,9 +1,9 @@
 // Builds the environment of the application of `sidelog run`. The server and the clients read the same TLS
 // variables, so an application that inherited the server's would authenticate as the server or as `root`.
 import { resolve } from 'node:path';
-import { findTlsFiles } from '../tls/folder.ts';
-import type { Settings } from '../start/config.ts';
-import { isLoopback, parseAddress } from '../text/units.ts';
+import { findTlsFiles } from '../../tls/folder.ts';
+import type { Settings } from '../../start/config.ts';
+import { isLoopback, parseAddress } from '../../text/units.ts';
 
 type ServerTls = Pick<Settings, 'tlsDir' | 'tlsCert' | 'tlsKey'>;
 

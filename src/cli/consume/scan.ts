@@ -1,5 +1,5 @@
 // `sidelog consume --key --scan`: finds the records of a key without a key index.
-import type { Client, LogRecord, ReadFrom } from '../client/client.ts';
+import type { Client, LogRecord, ReadFrom } from '../../client/client.ts';
 
 /** Yields the matches of each read, from `from` up to the end that the log had at the first read. */
 export async function* scanPages(
