@@ -1,7 +1,7 @@
 // A really full disk: a small tmpfs under the built server. Records are refused before they are taken,
 // everything else goes on, and what was acked is there afterwards.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,6 +9,7 @@ import { run, serve, skipUnless, temporaryFolder, until } from '../support/sidec
 import type { Server } from '../support/sidecar.ts';
 import { buildBatch, connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
+import { BALLAST_BYTES, BALLAST_PATH } from '../../src/node/space.ts';
 
 const test = suite('faults/full-disk');
 const MIB = 1024 * 1024;
@@ -39,6 +40,9 @@ async function onSmallDisk(use: (folder: string, start: () => Promise<{ server: 
       const server = await serve({ dataDir: join(folder!, 'data'), args: SETTINGS });
       const client = await connect({ address: server.address, requestTimeoutMs: 3000, backoff: { minMs: 10, maxMs: 100 } });
       started.push({ server, client });
+      // The server writes its ballast in the background, and a fast client could take that space first.
+      const ballastBytes = () => statSync(join(folder!, 'data', BALLAST_PATH), { throwIfNoEntry: false })?.size;
+      if (started.length === 1) await until(() => ballastBytes() === BALLAST_BYTES, 30_000);
       return { server, client };
     });
   } finally {
@@ -146,13 +150,13 @@ test('a buffer drains on a disk that others have filled, and its readers make ro
     const { server, client } = await start();
     await client.positions.put('default', 'reader', 0);
     const acked = await fill(client, 'default');
-    // Twice, because the server gives its ballast back, of which a little is left to it.
+    // The server deletes its ballast either before or after the first call. Both orders end with 1 MiB free.
     const fillUp = (name: string, leftBytes: number): void => {
       const { bavail, bsize } = statfsSync(folder);
-      writeFileSync(join(folder, name), Buffer.alloc(bavail * bsize - leftBytes));
+      writeFileSync(join(folder, name), Buffer.alloc(Math.max(0, bavail * bsize - leftBytes)));
     };
-    fillUp('other', 64 * 1024);
-    await until(() => statfsSync(folder).bavail * statfsSync(folder).bsize > 4 * MIB, 30_000);
+    fillUp('other', MIB);
+    await until(() => !readdirSync(join(folder, 'data')).some((name) => name.startsWith(BALLAST_PATH)), 30_000);
     fillUp('more', MIB);
     await until(async () => Number(/^sidelog_disk_free_bytes (\d+)/m.exec(await (await fetch(`http://${server.address}/metrics`)).text())![1]) <= MIB, 30_000);
     assert.is((await run(['log', 'buffer', 'default', '--drop-read', '--to', server.address])).code, 0);
