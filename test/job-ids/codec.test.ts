@@ -1,9 +1,10 @@
 // The job id's codec. The vectors were computed independently, with Python's base64 and zlib.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { suite } from 'uvu';
 import { decodeJobId, encodeJobId } from '../../src/wire/job-id.ts';
 
+const test = suite('job-ids/codec');
 const { valid, malformed } = JSON.parse(readFileSync('test/job-ids/vectors.json', 'utf8'));
 const MALFORMED = { name: 'JobIdError', reason: 'malformed' };
 
@@ -28,3 +29,5 @@ test('a receipt without an offset or a uid gets no id', () => {
   for (const wrong of [{ offset: -1 }, { offset: null }, { logUid: '' }, { logUid: 'x'.repeat(32) }])
     assert.throws(() => encodeJobId({ ...valid[0].ref, ...wrong }), RangeError);
 });
+
+test.run();
