@@ -11,12 +11,13 @@ export const LINK_EXPIRES_MAX = 9_999_999_999;
 export const LINK_SECRET_RULE = 'at least 32 ASCII characters without spaces or quotes';
 
 const LINK =
-  /^(\/v1\/link\/(records|stream)\/([\w-][\w.-]{0,199})\/([\w-]{2,2731})\/(\d{1,10}))\/([\w-]{43})$/;
+  /^(\/v1\/link\/(records|stream|job)\/([\w-][\w.-]{0,199})\/([\w-]{2,2731})\/(\d{1,10}))\/([\w-]{43})$/;
 
 /** What a link permits its holder to read. */
 export interface LinkGrant {
-  readonly mode: 'records' | 'stream';
+  readonly mode: 'records' | 'stream' | 'job';
   readonly log: string;
+  /** The key, or a job's permanent id in the mode `job`. */
   readonly key: Buffer;
   /** The first Unix second in which the link is refused. */
   readonly expiresSeconds: number;
