@@ -90,11 +90,11 @@ export function start(folder: string, command: string, variables: Record<string,
       await waitFor(`print ${pattern}`, () => hasEnded || matches(pattern).length >= times);
       assert.ok(matches(pattern).length >= times, `${command} exited without ${pattern}:\n${output}`);
     },
-    /** Sends SIGKILL to the one process of this command whose command line matches. */
-    kill(pattern: RegExp): void {
+    /** Sends a signal to the one process of this command whose command line matches. */
+    kill(pattern: RegExp, signal = 'SIGKILL'): void {
       const found = processesOf(child.pid!).filter(({ command }) => pattern.test(command));
       assert.is(found.length, 1, `${pattern} matches one of ${JSON.stringify(processesOf(child.pid!))}`);
-      process.kill(found[0].pid, 'SIGKILL');
+      process.kill(found[0].pid, signal);
     },
     async stop(): Promise<void> {
       child.kill('SIGTERM');
