@@ -7,8 +7,6 @@ export interface AppendedJobRef {
   /** The uid of the job's log, in hex. */
   readonly logUid: string;
   readonly offset: number;
-  /** When the job was appended, in Unix milliseconds, or 0 if unknown. */
-  readonly appendTime: number;
 }
 
 export interface DelayedJobRef {
@@ -37,13 +35,14 @@ export class JobIdError extends Error {
 
 export const JOB_ID_PREFIX = 'job_';
 
-const PATTERN = /^job_[\w-]{48}$/;
+const PATTERN = /^job_[\w-]{40}$/;
 const KINDS = { appended: 1, delayed: 2 } as const;
 const UID_AT = 1;
-const NUMBER_AT = 17;
-const TIME_AT = 25;
-const CHECKSUM_AT = 32;
-const SIZE = 36;
+/** The offset or schedule id has 9 bytes, so that the base64 text has no unused bits. */
+const HIGH_AT = 17;
+const LOW_AT = 22;
+const CHECKSUM_AT = 26;
+const SIZE = 30;
 const QUOTED_LENGTH_MAX = 64;
 
 /** @throws RangeError */
@@ -52,8 +51,11 @@ export function encodeJobId(ref: JobRef): string {
   bytes[0] = KINDS[ref.kind];
   if (ref.logUid.length !== 32 || bytes.write(ref.logUid, UID_AT, 'hex') !== 16)
     throw new RangeError(`logUid must be 32 hex digits, not "${ref.logUid}"`);
-  writeInteger(bytes, NUMBER_AT, TIME_AT, ref.kind === 'appended' ? ref.offset : ref.scheduleId);
-  writeInteger(bytes, TIME_AT, CHECKSUM_AT, ref.kind === 'appended' ? ref.appendTime : 0);
+  const number = ref.kind === 'appended' ? ref.offset : ref.scheduleId;
+  if (!Number.isSafeInteger(number) || number < 0)
+    throw new RangeError(`the number in a job id must be an integer from 0 to 2^53 - 1, not ${number}`);
+  bytes.writeUIntBE(Math.floor(number / 2 ** 32), HIGH_AT, LOW_AT - HIGH_AT);
+  bytes.writeUInt32BE(number >>> 0, LOW_AT);
   bytes.writeUInt32BE(crc32(bytes, 0, CHECKSUM_AT), CHECKSUM_AT);
   return JOB_ID_PREFIX + bytes.toString('base64url');
 }
@@ -64,29 +66,16 @@ export function decodeJobId(id: unknown): JobRef {
     throw new JobIdError('malformed', `a job id must be a string, not ${typeof id}`);
   if (!PATTERN.test(id)) {
     const quoted = JSON.stringify(id.slice(0, QUOTED_LENGTH_MAX));
-    throw new JobIdError('malformed', `a job id must be "job_" followed by 48 characters, not ${quoted}`);
+    throw new JobIdError('malformed', `a job id must be "job_" followed by 40 characters, not ${quoted}`);
   }
   const bytes = Buffer.from(id.slice(JOB_ID_PREFIX.length), 'base64url');
   if (bytes.readUInt32BE(CHECKSUM_AT) !== crc32(bytes, 0, CHECKSUM_AT))
     throw new JobIdError('malformed', `the job id ${id} has a wrong checksum; check it for a typo`);
-  const logUid = bytes.toString('hex', UID_AT, NUMBER_AT);
-  const number = readInteger(bytes, NUMBER_AT, TIME_AT);
-  const appendTime = readInteger(bytes, TIME_AT, CHECKSUM_AT);
-  if (Number.isSafeInteger(number) && Number.isSafeInteger(appendTime)) {
-    if (bytes[0] === KINDS.appended) return { kind: 'appended', logUid, offset: number, appendTime };
-    if (bytes[0] === KINDS.delayed && appendTime === 0)
-      return { kind: 'delayed', logUid, scheduleId: number };
+  const logUid = bytes.toString('hex', UID_AT, HIGH_AT);
+  const number = bytes.readUIntBE(HIGH_AT, LOW_AT - HIGH_AT) * 2 ** 32 + bytes.readUInt32BE(LOW_AT);
+  if (Number.isSafeInteger(number)) {
+    if (bytes[0] === KINDS.appended) return { kind: 'appended', logUid, offset: number };
+    if (bytes[0] === KINDS.delayed) return { kind: 'delayed', logUid, scheduleId: number };
   }
   throw new JobIdError('malformed', `the job id ${id} has a format that this release does not support`);
-}
-
-function writeInteger(bytes: Buffer, start: number, end: number, value: number): void {
-  if (!Number.isSafeInteger(value) || value < 0)
-    throw new RangeError(`a number in a job id must be an integer from 0 to 2^53 - 1, not ${value}`);
-  bytes.writeUIntBE(Math.floor(value / 2 ** 32), start, end - start - 4);
-  bytes.writeUInt32BE(value >>> 0, end - 4);
-}
-
-function readInteger(bytes: Buffer, start: number, end: number): number {
-  return bytes.readUIntBE(start, end - start - 4) * 2 ** 32 + bytes.readUInt32BE(end - 4);
 }

@@ -2,6 +2,7 @@
 import type { ScheduledStatus } from './described-schedules.ts';
 import { ErrorCode, hasCode } from './errors.ts';
 import { decodeJobId, JobIdError } from './job-id.ts';
+import { TASK_GROUP } from './task-format.ts';
 
 /** The log in which an id is resolved. */
 export interface JobLog {
@@ -11,20 +12,19 @@ export interface JobLog {
   scheduleStatus(scheduleId: number): Promise<ScheduledStatus>;
 }
 
-/** `appendTime` is 0 if the id does not contain it. */
 export type JobLocation =
-  | { readonly state: 'appended'; readonly offset: number; readonly appendTime: number }
+  | { readonly state: 'appended'; readonly offset: number }
   | { readonly state: 'pending' | 'canceled'; readonly scheduleId: number };
 
 /** @throws JobIdError */
 export async function locateJob(id: string, source: JobLog): Promise<JobLocation> {
   const ref = decodeJobId(id);
   if (ref.logUid !== source.logUid) throw foreignJobId(id, source.log);
-  if (ref.kind === 'appended') return { state: 'appended', offset: ref.offset, appendTime: ref.appendTime };
+  if (ref.kind === 'appended') return { state: 'appended', offset: ref.offset };
   const { state, offset } = await source.scheduleStatus(ref.scheduleId).catch((error: unknown) => {
     throw hasCode(error, ErrorCode.LOG_CHANGED) ? foreignJobId(id, source.log) : error;
   });
-  if (state === 'appended') return { state, offset: offset!, appendTime: 0 };
+  if (state === 'appended') return { state, offset: offset! };
   if (state !== 'unknown') return { state, scheduleId: ref.scheduleId };
   throw new JobIdError(
     'forgotten',
@@ -38,4 +38,10 @@ export function foreignJobId(id: string, log: string | null): JobIdError {
     log === null ? ['any log that you can access', 'server'] : [`the log "${log}"`, 'queue'];
   const causes = `it is from another ${origin}, or its log has since been deleted or restored`;
   return new JobIdError('foreign', `the job id ${id} does not belong to ${place}: ${causes}`);
+}
+
+/** An id names no group. It refers to the task queue's group, or else to the log's only group. */
+export function groupOfJobIds(groups: readonly { readonly group: string }[]): string | null {
+  if (groups.length === 1) return groups[0]!.group;
+  return groups.some(({ group }) => group === TASK_GROUP) ? TASK_GROUP : null;
 }
