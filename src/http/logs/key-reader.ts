@@ -55,6 +55,11 @@ export class KeyReader {
     this.#isAtEarliest = false;
   }
 
+  /** Makes the next read include every record that any node has acknowledged. */
+  requireLatest(): void {
+    this.#flags |= FETCH_KEY_LINEARIZABLE;
+  }
+
   async #fetch(waitMs: number): Promise<FetchKeyResponse> {
     const { log, logUid } = this.state;
     const limits = { maxRecords: this.#maxRecords, maxBytes: 0, maxWaitMs: Math.ceil(waitMs) || undefined };
@@ -89,7 +94,10 @@ export function checkKeyQuery({ from, wait = 0, last, live, lastEventId, limit }
 }
 
 /** `from=next` needs the leader's end, because a follower may lack records that were already acknowledged. */
-export function stateFor({ logs, log }: Call, { from, logUid }: ReadQuery): Promise<LogState> {
+export function stateFor(
+  { logs, log }: Pick<Call, 'logs' | 'log'>,
+  { from, logUid }: ReadQuery,
+): Promise<LogState> {
   return from?.from === From.NEXT ? logs.confirmedState({ log, logUid }) : logs.state({ log, logUid });
 }
 
