@@ -9,11 +9,13 @@ export const RETRY_FIELD = 'retry: 1000\n';
 
 /** Existing programs expect a 503 for their first request to a stream that is a log. */
 const LOG_STREAM = /^\/v1\/stream\/[^/?]*\?/;
+/** A link to a job always responds with events. */
+const EVENTS_URL = /^\/v1\/link\/job\/|[?&]live=sse(&|$)/;
 
 /** Whether the request must get a temporary error as an event instead of a status. */
 export function needsErrorEvent({ method, headers, url = '' }: IncomingMessage): boolean {
   if (LOG_STREAM.test(url) && !headers['last-event-id']) return false;
-  return method === 'GET' && headers.accept === EVENTS_TYPE && /[?&]live=sse(&|$)/.test(url);
+  return method === 'GET' && headers.accept === EVENTS_TYPE && EVENTS_URL.test(url);
 }
 
 export function eventHeaders(): Headers {

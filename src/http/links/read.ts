@@ -7,11 +7,13 @@ import { HttpError } from '../http-error.ts';
 import { readKey } from '../logs/key-routes.ts';
 import { READ_QUERY } from '../logs/record-routes.ts';
 import { readKeyStream } from '../streams/keyed/read.ts';
+import { sendJobEvents } from './job-events.ts';
 
 const { from, limit, wait, last, live, lastEventId, logUid } = READ_QUERY;
 const LINK_QUERY = { from, limit, wait, last, live, lastEventId, logUid };
 
 export function readLink(call: Call, { mode, key }: LinkGrant): Promise<void> {
+  if (mode === 'job') return sendJobEvents(call, key.toString(), queryOf(call, { live, lastEventId }));
   if (isReservedKey(key)) throw new HttpError(400, 'this key is reserved for the server');
   if (mode === 'stream') return readKeyStream(call, key, { renews: false });
   if (call.query.has('offset')) {

@@ -1,0 +1,153 @@
+// Follows the output of a task's job as server-sent events, and reports how the job ended.
+//
+// The outcome comes from the job's group, because no worker can write a last record for a job that is canceled or
+// whose last attempt is killed. The reader polls for it: in a cluster, a waiting JOB_STATUS would occupy one of
+// the forwarded waits that workers need for their claims.
+//
+// Invariants: `end` follows all output that was stored before the job ended. No event contains the job's input,
+// checkpoints, result or error.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { OUTCOME_OF_JOB_NAMES } from '../../wire/described-groups.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { type AppendedJobRef, decodeJobId, JobIdError } from '../../wire/job-id.ts';
+import { JobOutcome } from '../../wire/job-outcomes.ts';
+import type { FetchKeyResponse } from '../../wire/keys.ts';
+import { NONE } from '../../wire/limits.ts';
+import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
+import { From } from '../../wire/ops.ts';
+import { journalLogOf, outputKeyOf, outputTypeOf, TASK_GROUP } from '../../wire/task-format.ts';
+import type { Call } from '../call.ts';
+import { WORK_MS_MAX } from '../deadlines.ts';
+import { HttpError } from '../http-error.ts';
+import { COMMENT, isOpen, prepareToSend, respondWithEvents, waitForRoom } from '../logs/event-response.ts';
+import { lastEventIdOf, openReader } from '../logs/key-events.ts';
+import { type KeyReader, type ReadQuery, sizeOfPage, visitPage } from '../logs/key-reader.ts';
+import { formatOffset } from '../streams/stream-offset.ts';
+
+/** The outcome is checked after this long without output. The interval doubles while the job stays quiet. */
+const CHECK_MS_MIN = 250;
+const CHECK_MS_MAX = 4_000;
+
+export function sendJobEvents(call: Call, id: string, query: ReadQuery): Promise<void> {
+  return respondWithEvents(call, () => new JobEvents(call, jobOf(id), query).send());
+}
+
+function jobOf(id: string): AppendedJobRef {
+  try {
+    const job = decodeJobId(id);
+    if (job.kind === 'appended') return job;
+  } catch (error) {
+    if (!(error instanceof JobIdError)) throw error;
+  }
+  throw new HttpError(400, "a link to a job must contain the permanent id from the job's status");
+}
+
+class JobEvents {
+  readonly #call: Call;
+  readonly #job: AppendedJobRef;
+  readonly #query: ReadQuery;
+  #reader: KeyReader | null = null;
+  /** Whether the client has received a reset. Events have ids only from then on. */
+  #hasBegun: boolean;
+  /** Whether values were skipped because the reset before them has been trimmed. */
+  #hasSkipped = false;
+  #isAtEnd = false;
+  #waitMs = 0;
+
+  constructor(call: Call, job: AppendedJobRef, query: ReadQuery) {
+    this.#call = call;
+    this.#job = job;
+    this.#query = { ...query, from: { from: From.EARLIEST } };
+    this.#hasBegun = lastEventIdOf(call, query) !== '';
+  }
+
+  /** Resolves when the job ends, the client disconnects, its link expires or the server shuts down. */
+  async send(): Promise<void> {
+    const call = this.#call;
+    do {
+      call.willWait(CHECK_MS_MAX + WORK_MS_MAX);
+      const outcome = await this.#outcome();
+      this.#reader ??= await this.#openOutput();
+      if (call.request.method === 'HEAD') return void prepareToSend(call);
+      if (outcome !== JobOutcome.NONE) return this.#finish(OUTCOME_OF_JOB_NAMES[outcome]);
+      while (await this.#sendNext(this.#waitMs)) {
+        if (!isOpen(call)) return;
+        this.#waitMs = CHECK_MS_MIN;
+      }
+      this.#waitMs = Math.min(2 * this.#waitMs || CHECK_MS_MIN, CHECK_MS_MAX);
+    } while (isOpen(call));
+  }
+
+  async #outcome(): Promise<JobOutcome> {
+    const { logs, log } = this.#call;
+    const { logUid, offset } = this.#job;
+    const job = { log, logUid: Buffer.from(logUid, 'hex'), group: TASK_GROUP, offset, letterOffset: NONE };
+    return (await logs.invoke(JOB_STATUS, { ...job, waitMs: 0 })).outcome;
+  }
+
+  /** Resolves with null until a worker has created the journal and its index. */
+  async #openOutput(): Promise<KeyReader | null> {
+    const log = journalLogOf(this.#call.log);
+    const key = Buffer.from(outputKeyOf(this.#job.logUid, this.#job.offset));
+    try {
+      if (!(await this.#call.logs.confirmedState({ log })).keyIndex && !this.#hasBegun) return null;
+    } catch (error) {
+      if (hasCode(error, ErrorCode.LOG_NOT_FOUND) && !this.#hasBegun) return null;
+      throw error;
+    }
+    return openReader(this.#call, log, { key, hidesStreams: true }, this.#query);
+  }
+
+  async #finish(state: string): Promise<void> {
+    this.#reader?.requireLatest();
+    do {
+      await this.#sendNext(0);
+      if (!isOpen(this.#call)) return;
+    } while (this.#reader !== null && !this.#isAtEnd);
+    const end = { state, trimmed: this.#hasSkipped && !this.#hasBegun };
+    await this.#call.write([Buffer.from(`event: end\ndata:${JSON.stringify(end)}\n\n`)]);
+  }
+
+  /** Resolves with false if there was no output within `waitMs`. */
+  async #sendNext(waitMs: number): Promise<boolean> {
+    const call = this.#call;
+    const reader = this.#reader;
+    call.willWait(waitMs + WORK_MS_MAX);
+    if (reader !== null) return reader.read(waitMs).then((page) => this.#sendPage(reader, page));
+    // A shutdown cannot interrupt this wait, so it is short.
+    await sleep(Math.min(waitMs, 2 * CHECK_MS_MIN));
+    if (prepareToSend(call)) await call.write([COMMENT]);
+    return false;
+  }
+
+  /** This method is not async, so that it does not hold the page while a slow client reads. */
+  #sendPage(reader: KeyReader, page: FetchKeyResponse): Promise<boolean> | boolean {
+    const call = this.#call;
+    const size = sizeOfPage(page);
+    this.#isAtEnd = false;
+    if (!prepareToSend(call)) return false;
+    if (!call.hasRoomToSend(size)) return waitForRoom(call, size).then(() => true);
+    reader.advance(page.nextOffset);
+    this.#isAtEnd = page.nextOffset >= page.committedEnd;
+    return call.writeRecords(this.#encode(reader.state.logUid, page)).then(() => size > 0);
+  }
+
+  #encode(logUid: Buffer, page: FetchKeyResponse): Buffer {
+    const idField = (offset = page.nextOffset): string => `id:${formatOffset(logUid, offset)}\n\n`;
+    let text = '';
+    visitPage(page, (record, index) => {
+      const type = outputTypeOf(record.headers());
+      const id = idField(page.records[index + 1]?.offset);
+      if (type === 'reset') {
+        // The reset discards the earlier events of this page, so the client does not need them.
+        text = `event: reset\ndata:null\n${id}`;
+        this.#hasBegun = true;
+      } else if (type === 'value' && this.#hasBegun) {
+        // A line break would end the field. In JSON it can only be whitespace.
+        text += `data:${String(record.value()).replace(/[\r\n]/g, ' ')}\n${id}`;
+      } else if (type === 'value') this.#hasSkipped = true;
+    });
+    // An id without an event keeps a quiet client's position inside the retained log.
+    return this.#hasBegun ? Buffer.from(text || idField()) : COMMENT;
+  }
+}
