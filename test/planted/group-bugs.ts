@@ -59,7 +59,7 @@ export const groupBugs: readonly Patch[] = [
       "this.config = config; if (MUT('alter-forgets-attempts')) for (const row of this.rows()) row.attempts = Math.min(row.attempts, 1); } open(",
   },
   {
-    file: 'src/features/groups/job-queue.ts',
+    file: 'src/features/groups/unfinished-attempts.ts',
     find: '} else if (isGivenBack) {',
     replace:
       "} else if (isGivenBack && !(MUT('snooze-repeated') && action === Settle.SNOOZE && slot.row.attempts > 0)) {",

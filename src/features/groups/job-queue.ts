@@ -13,15 +13,15 @@ import type { GroupTable } from '../../replica/modules/groups.ts';
 import { pageOf } from '../../replica/modules/skipped-jobs.ts';
 import type { GroupConfig } from '../../wire/group-settings.ts';
 import type { TokenParts } from '../../wire/groups.ts';
-import { ATTEMPTS_MAX, LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups.ts';
+import { LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups.ts';
 import { OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
-import { backoffMs, keptError } from './failures.ts';
 import { mayCrashWorker, needsIsolation } from './isolation.ts';
 import type { Lane } from './lanes/lane.ts';
 import { Lanes, offsetOf, SKIPPED_PAGES_MAX } from './lanes/lanes.ts';
 import type { Slot } from './slots.ts';
 import { Slots } from './slots.ts';
+import { type Delay, type SettleRequest, UnfinishedAttempts } from './unfinished-attempts.ts';
 import { isNamedWorker, UNKNOWN_WORKER } from './workers.ts';
 
 /** The maximum expiries per step, so that a tick stays short and its changes fit in a few entries. */
@@ -38,16 +38,7 @@ const PICKS_BEFORE_REPEATED = 9;
 /** How long a reservation postpones the end of a lease or delay. It gives a worker time to retry its request. */
 const RESERVED_MS = 5_000;
 
-export interface SettleRequest {
-  /** Null if the token does not belong to this log. */
-  readonly token: TokenParts | null;
-  readonly action: Settle;
-  /** NONE selects the group's default delay. */
-  readonly delayMs: number;
-  readonly error: string;
-  /** With AGAIN: the attempt failed together with other jobs, so any of them may be the cause. */
-  readonly isInterrupted?: boolean | undefined;
-}
+export type { SettleRequest };
 
 /** The status of a row, for display. */
 export interface RowStatus {
@@ -73,6 +64,7 @@ export class JobQueue {
   readonly #inheritedClaim: number;
   readonly #table: GroupTable;
   readonly #stage: (change: GroupChange) => void;
+  readonly #unfinished: UnfinishedAttempts;
   /** For each reserved claim, the number of its settlements that are waiting. See `reserve`. */
   readonly #reserved = new Map<number, number>();
   #sweeps: number;
@@ -93,6 +85,7 @@ export class JobQueue {
     this.slots.hasQueueRules = table.hasQueueRules(group);
     this.#inheritedClaim = table.lastClaim;
     this.#stage = stage;
+    this.#unfinished = new UnfinishedAttempts(this, table, stage, (ms, atMs) => this.#delayOf(ms, atMs));
     this.#sweeps = group.sweeps;
     for (const row of group.rows()) this.#adopt(row, nowMs);
     this.updateLanes();
@@ -270,7 +263,7 @@ export class JobQueue {
 
   /** Marks a row as dying because its record is permanently unreadable. */
   abandon(row: Row, error: string): void {
-    this.#die(this.slots.get(row.offset)!, false, error);
+    this.#unfinished.die(this.slots.get(row.offset)!, false, error);
   }
 
   /** Like `abandon`, for the first unopened job of a lane. */
@@ -316,7 +309,7 @@ export class JobQueue {
       const slot =
         request.action === Settle.DONE ? this.#slotToFinish(request.token) : this.#slotOf(request.token);
       if (typeof slot === 'number') return slot;
-      if (request.action !== Settle.DONE) return this.#giveBack(slot, request, nowMs);
+      if (request.action !== Settle.DONE) return this.#unfinished.giveBack(slot, request, nowMs);
       (storedClaims?.has(slot.row.claim) && this.#table.isV5 ? withResult : done).push(slot.row.offset);
       this.slots.drop(slot);
       return Outcome.OK;
@@ -527,81 +520,16 @@ export class JobQueue {
 
   #failLease(slot: Slot, nowMs: number, isByWorker: boolean): void {
     const expiry = this.#isTimedOut(slot, nowMs) ? 'the attempt timed out' : 'the lease expired';
-    this.#fail(slot, !isByWorker, isByWorker ? 'its worker ended the lease' : expiry, NONE, nowMs);
-  }
-
-  #giveBack(slot: Slot, { action, delayMs, error, isInterrupted }: SettleRequest, nowMs: number): Outcome {
-    const { id: groupId, settings } = this.group;
-    const { offset, ending, isGivenBack } = slot.row;
-    if (ending !== Ending.NONE) {
-      this.#end(slot);
-    } else if (action === Settle.DEAD) {
-      this.#die(slot, false, error);
-    } else if (isGivenBack) {
-      return Outcome.ALREADY_SETTLED;
-    } else if (action === Settle.AGAIN) {
-      const isRefunded = isInterrupted && this.#table.isV5 && !slot.row.wasInterrupted;
-      if (isRefunded) this.#interrupt(slot, error, delayMs, nowMs);
-      else this.#fail(slot, false, error, delayMs, nowMs);
-    } else if (action === Settle.SNOOZE) {
-      const delay = this.#delayOf(delayMs === NONE ? settings.delayMs : delayMs, nowMs);
-      this.#stage({ type: GroupChangeType.SNOOZE, groupId, offset, ...delay });
-      this.#rest(slot, delay.delayMs, nowMs);
-    } else {
-      this.#stage({ type: GroupChangeType.RELEASE, groupId, offsets: [offset] });
-      this.#rest(slot, 0, nowMs);
-    }
-    return Outcome.OK;
-  }
-
-  #fail(slot: Slot, isExpiry: boolean, error: string, askedMs: number, nowMs: number): void {
-    const { id: groupId, settings } = this.group;
-    const { row } = slot;
-    if (row.ending !== Ending.NONE) {
-      this.#end(slot);
-    } else if (row.attempts >= (this.canDeadLetter() ? settings.maxAttempts : ATTEMPTS_MAX)) {
-      this.#die(slot, isExpiry, error);
-    } else {
-      const type = this.#table.isUpgraded ? GroupChangeType.DELAY_UNTIL : GroupChangeType.DELAY;
-      const failure = { offset: row.offset, isExpiry, error: keptError(this.#table, error, false) };
-      const delay = this.#delayOf(askedMs === NONE ? backoffMs(settings, row) : askedMs, nowMs);
-      this.#stage({ type, groupId, ...failure, ...delay });
-      this.#rest(slot, delay.delayMs, nowMs);
-    }
-  }
-
-  #interrupt(slot: Slot, error: string, askedMs: number, nowMs: number): void {
-    const { id: groupId, settings } = this.group;
-    const failure = { offset: slot.row.offset, error: keptError(this.#table, error, false) };
-    const delay = this.#delayOf(askedMs === NONE ? backoffMs(settings, slot.row) : askedMs, nowMs);
-    this.#stage({ type: GroupChangeType.INTERRUPT, groupId, ...failure, ...delay });
-    this.#rest(slot, delay.delayMs, nowMs);
-  }
-
-  #die(slot: Slot, isExpiry: boolean, error: string): void {
-    const failure = { offset: slot.row.offset, isExpiry, error: keptError(this.#table, error, true) };
-    this.#stage({ type: GroupChangeType.DIE, groupId: this.group.id, ...failure });
-    this.slots.setAside(slot);
-  }
-
-  #end(slot: Slot): void {
-    this.#stage({ type: GroupChangeType.END, groupId: this.group.id, offset: slot.row.offset });
-    this.slots.drop(slot);
+    this.#unfinished.fail(slot, !isByWorker, isByWorker ? 'its worker ended the lease' : expiry, NONE, nowMs);
   }
 
   /** During an unconfirmed clock jump, the due time follows the later clock, so that the delay cannot end early. */
-  #delayOf(delayMs: number, nowMs: number): { delayMs: number; dueAt: number } {
+  #delayOf(delayMs: number, nowMs: number): Delay {
     const aheadMs = this.#wallAheadMs;
     return {
       delayMs,
       dueAt: aheadMs === null ? 0 : Math.round(nowMs + aheadMs + this.#jumpAheadMs + delayMs),
     };
-  }
-
-  #rest(slot: Slot, delayMs: number, nowMs: number): void {
-    this.slots.setAside(slot);
-    if (delayMs === 0) this.slots.makeDue(slot);
-    else this.slots.delay(slot, nowMs + delayMs);
   }
 
   #isTimedOut({ heldSinceMs }: Slot, nowMs: number): boolean {
