@@ -176,7 +176,7 @@ function infoOf(own: OwnLetter, state: RedriveState): DeadLetterInfo {
 
 function tooScattered(): ProtocolError {
   const message =
-    `the dead letters that were handled out of turn would lie in more than ${rules.RANGES_MAX} places: ` +
+    `the dead letters that were handled out of order would lie in more than ${rules.RANGES_MAX} places: ` +
     'handle those between them first, or retry or discard all';
   return new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
     field: 'letters',

@@ -264,7 +264,7 @@ export class WaitingLetters {
   #obstacleOf(handling: Handling, { offset, record }: OwnLetter): string {
     const group = this.#group;
     if (this.#isLedgerFull) {
-      const limit = `${LETTERS_OUT_OF_TURN_MAX} dead letters were handled out of turn, which is the limit`;
+      const limit = `${LETTERS_OUT_OF_TURN_MAX} dead letters were handled out of order, which is the limit`;
       return `${limit}: retry or discard the oldest first`;
     }
     if (handling === 'discard') return '';
