@@ -2,6 +2,7 @@
 // They take many seconds each: clusters of real processes, compilers, browsers, installs, long random runs.
 // Every folder keeps a file in `npm test`, which prints its costliest files to show what belongs here.
 export const SLOW = [
+  'test/http/links/cluster-jobs',
   'conformance/test/cli',
   'conformance/test/run',
   'test/access/undelete',
@@ -103,6 +104,7 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/apps/chat',
   'test/page/on-call',
   'test/client/fake-timers',
   'test/releases/budget',
