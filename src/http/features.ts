@@ -2,6 +2,7 @@
 // document.
 import { CRON_ROUTES } from './cron/table.ts';
 import { FORWARD_ROUTES } from './forwards/table.ts';
+import { JOB_ID_ROUTES } from './groups/job-id-table.ts';
 import { GROUP_ROUTES } from './groups/table.ts';
 import type { RouteTable } from './route-table.ts';
 import { SENDER_ROUTES } from './senders/table.ts';
@@ -13,4 +14,5 @@ export const ROUTE_TABLES: readonly RouteTable[] = [
   CRON_ROUTES,
   FORWARD_ROUTES,
   SENDER_ROUTES,
+  JOB_ID_ROUTES,
 ];

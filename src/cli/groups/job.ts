@@ -7,12 +7,16 @@ import { printResult, wantsJson } from '../output.ts';
 import { writeStderr, writeStdout } from '../stdout.ts';
 import { COMMON_OPTIONS, durationWithin, withGroup, YES_OPTION } from './arguments.ts';
 import { describeJob } from './describe.ts';
+import { changeByIds, showByIds } from './job-ids/commands.ts';
+import { idOperandsOf } from './job-ids/operands.ts';
 import { jobJson } from './job-json.ts';
 import { changeMatching, filterOptionsOf } from './search/change.ts';
 import { FILTER_OPTIONS } from './search/filter.ts';
 import { listCommands } from './search/list.ts';
 
 const REFUSALS_OF_ONE_JOB = new Set<unknown>([ErrorCode.WRONG_STATE, ErrorCode.OFFSET_OUT_OF_RANGE]);
+
+const ID_HELP = 'ID is the job id that enqueueing a task returned. It needs no LOG or GROUP.';
 
 const CHANGES = [
   {
@@ -35,8 +39,8 @@ export const jobCommands: readonly Command[] = [
   ...listCommands,
   {
     name: 'job show',
-    operands: 'LOG GROUP OFFSET',
-    arity: [3, 3],
+    operands: 'LOG GROUP OFFSET | ID',
+    arity: [1, 3],
     summary: 'show the state, outcome, result and last error of one job',
     options: {
       wait: {
@@ -46,28 +50,32 @@ export const jobCommands: readonly Command[] = [
       },
       ...COMMON_OPTIONS,
     },
+    details: ID_HELP,
     run: show,
   },
   ...CHANGES.map(
     (change): Command => ({
       name: `job ${change.verb}`,
       mayRaiseVersion: true,
-      operands: 'LOG GROUP [OFFSET…]',
-      arity: [2, Number.POSITIVE_INFINITY],
-      summary: `${change.summary}, by offset or by filter`,
+      operands: 'LOG GROUP [OFFSET…] | ID…',
+      arity: [1, Number.POSITIVE_INFINITY],
+      summary: `${change.summary}, by id, offset or filter`,
       options: { ...filterOptionsOf(change.verb), ...YES_OPTION, ...COMMON_OPTIONS },
       details: `With a filter, the command counts the matching jobs, asks for confirmation, and changes only those jobs.
 With offsets, it names on stderr each job whose state does not allow the change, changes the others, and exits with 1.
-  sidelog job ${change.verb} jobs mail --key acme --task invoice`,
-      run: (input) =>
-        input.operands.length > 2 ? changeEach(input, change) : changeMatching(input, change.verb),
+  sidelog job ${change.verb} jobs mail --key acme --task invoice
+${ID_HELP}`,
+      run: (input) => changeSelected(input, change),
     }),
   ),
 ];
 
 async function show(input: CommandInput): Promise<ExitCode> {
-  const [offset] = offsetsOf(input);
   const maxWaitMs = durationWithin(input.values, 'wait', 1, DELAY_MS_MAX);
+  const ids = idOperandsOf(input);
+  if (ids !== null) return showByIds(input.values, ids, maxWaitMs);
+  if (input.operands.length < 3) throw missingOperands('show');
+  const [offset] = offsetsOf(input);
   let code: ExitCode = Exit.ok;
   await withGroup(input, async (client, log, group) => {
     const job = await client.groups.waitForJob(log, group, offset!, { maxWaitMs: maxWaitMs ?? 0 });
@@ -76,6 +84,20 @@ async function show(input: CommandInput): Promise<ExitCode> {
     if (maxWaitMs !== undefined && job.outcome !== 'done') code = Exit.failed;
   });
   return code;
+}
+
+function changeSelected(input: CommandInput, change: (typeof CHANGES)[number]): Promise<ExitCode> {
+  const ids = idOperandsOf(input);
+  if (ids !== null) return changeByIds(input.values, ids, change);
+  if (input.operands.length < 2) throw missingOperands(change.verb);
+  return input.operands.length > 2 ? changeEach(input, change) : changeMatching(input, change.verb);
+}
+
+function missingOperands(verb: string): CliError {
+  return new CliError(
+    `job ${verb} needs LOG GROUP OFFSET, or a job id, which begins with "job_"`,
+    Exit.usage,
+  );
 }
 
 async function changeEach(
