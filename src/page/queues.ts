@@ -6,17 +6,18 @@ import { levels, statisticsOf } from './history.ts';
 import { showQueueChoice } from './jobs/search/filter.ts';
 import { stoppedPushOf } from './pushes.ts';
 import { ageOf, countLink, lostOf, newerThan, ofLog, showSection, trendColumn } from './readers.ts';
-import { linkTo, logLink, type Route, SQS_GROUP } from './route.ts';
+import { linkTo, logLink, type Route, SQS_GROUP, TASK_GROUP } from './route.ts';
 import type { GroupView, Snapshot } from './sight.ts';
 
 const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead', 'Oldest', 'Done', 'Lost'];
 
-/** The dead-letter log and the results log of a queue, unless they have queues or forwards of their own. */
+/** The logs of a queue's dead letters, results and steps, unless they have queues or forwards of their own. */
 function helperLogsOf(snapshot: Snapshot, { log, group, deadLetterLog }: GroupView): [string, string][] {
   const candidates: [role: string, name: string][] = [
     ['Dead letters', deadLetterLog],
     ['Results', `${log}.${group}.results`],
   ];
+  if (group === TASK_GROUP) candidates.push(['Steps and output', `${log}.${group}.steps`]);
   const exists = (name: string): boolean => snapshot.logs.some((one) => one.name === name);
   const isConsumed = (name: string): boolean =>
     snapshot.groups.some((one) => one.log === name) || snapshot.forwards.some((one) => one.log === name);

@@ -33,6 +33,8 @@ export interface Route extends Filter {
   readonly from?: number | undefined;
   /** Where the page of found jobs or scheduled records begins. */
   readonly cursor?: string | undefined;
+  /** A job id, which needs no log. */
+  readonly job?: string | undefined;
 }
 
 /** Names from a link are untrusted and become segments of request paths, so `..` must not match. */
@@ -41,6 +43,8 @@ const NAME = /^[\w-][\w.-]*$/;
 export function currentRoute(): Route {
   const [log = '', query] = location.hash.slice(2).split(/\?(.*)/s);
   const parameters = new URLSearchParams(query);
+  const job = parameters.get('job');
+  if (job && !job.startsWith('.')) return { log: '', job };
   const whole = (name: string): number | undefined => {
     const text = parameters.get(name) ?? '';
     return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
@@ -70,6 +74,8 @@ export const isFiltered = (route: Route): boolean => Object.values(filterOf(rout
 
 /** The group that makes a log an SQS queue. */
 export const SQS_GROUP = 'sqs';
+/** The group that makes a log a task queue. */
+export const TASK_GROUP = 'tasks';
 
 /** A queue has the name of its log. The group distinguishes the queues of one log. */
 export function queueLabel({ log, group }: { log: string; group: string }): string {
@@ -77,7 +83,8 @@ export function queueLabel({ log, group }: { log: string; group: string }): stri
 }
 
 /** The title of the queue, forward, key search or schedule that the route shows, or '' for other screens. */
-export function subjectOf({ log, group, forward, key, state }: Route): string {
+export function subjectOf({ log, group, forward, key, state, job }: Route): string {
+  if (job !== undefined) return 'job';
   if (group !== undefined) return group === SQS_GROUP ? log : group;
   if (forward !== undefined) return forward;
   if (key !== undefined) return `key ${visible(key)}`;

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
+import { permanentJobId } from '../../src/page/jobs/ids/format.ts';
 import { decodeJobId, encodeJobId } from '../../src/wire/job-id.ts';
 
 const test = suite('job-ids/codec');
@@ -12,6 +13,7 @@ test('job ids match the vectors', () => {
   for (const { id, ref } of valid) {
     assert.equal(encodeJobId(ref), id);
     assert.deepEqual(decodeJobId(id), ref);
+    if (ref.kind === 'appended') assert.equal(permanentJobId(ref.logUid, ref.offset), id);
   }
   for (const { id, why } of malformed) assert.throws(() => decodeJobId(id), MALFORMED, why);
   for (const id of [41, null, undefined]) assert.throws(() => decodeJobId(id), MALFORMED);

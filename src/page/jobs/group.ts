@@ -10,7 +10,7 @@ import { isFiltered, logLink, queryOf, type Route, SQS_GROUP } from '../route.ts
 import { offerSelections } from './changes.ts';
 import { groupButtons, pathOf } from './group-changes.ts';
 import { placeOf, tabOf } from './group-jobs.ts';
-import { showJob } from './job.ts';
+import { loadJobId, showJob } from './job.ts';
 import { LISTED_STATES } from './job-pages.ts';
 import { showList, showOpened, tabBar, toolbar } from './list.ts';
 import { requestStatus } from './outcome.ts';
@@ -94,9 +94,10 @@ export class GroupScreen implements Subject {
     const { records, isDenied } = await this.#previews.load(
       this.#knownJobs.map((one) => placeOf(group, one)),
     );
+    const id = await loadJobId(group, offset);
     const draw = (): void => {
       showHead(group);
-      showJob(route, group, job, records[0]);
+      showJob(route, group, job, id, records[0]);
     };
     return { draw, failure: job instanceof Failure ? job : null, isDenied };
   }

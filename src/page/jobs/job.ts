@@ -1,10 +1,11 @@
 // The page of one job: its state, times, error, result and payload.
-import { Failure } from '../api.ts';
+import { Failure, logPath, request } from '../api.ts';
 import { badge, type Child, element, facts, small } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
-import type { Route } from '../route.ts';
+import { type Route, TASK_GROUP } from '../route.ts';
 import { jobButtons } from './group-changes.ts';
 import { placeOf, STATES } from './group-jobs.ts';
+import { permanentJobId } from './ids/format.ts';
 import { emptyText, errorInFull, openedBar, showOpened, timeOf, toolbar } from './list.ts';
 import { OUTCOMES, resultOf } from './outcome.ts';
 import type { JobRecord } from './previews.ts';
@@ -13,7 +14,20 @@ import { keyLink, taskLink } from './search/filter.ts';
 
 type Pair = [name: string, value: Child];
 
-export function showJob(route: Route, group: Group, job: JobStatus | Failure, record?: JobRecord): void {
+/** Returns null unless the group is a task queue's. */
+export async function loadJobId({ log, group }: Group, offset: number): Promise<string | null> {
+  if (group !== TASK_GROUP) return null;
+  const described = await request<{ logUid: string }>(logPath(log));
+  return described instanceof Failure ? null : permanentJobId(described.logUid, offset);
+}
+
+export function showJob(
+  route: Route,
+  group: Group,
+  job: JobStatus | Failure,
+  id: string | null,
+  record?: JobRecord,
+): void {
   const title = `Job ${number(route.open!)}`;
   if (job instanceof Failure) {
     showOpened(route, [openedBar(route, title, toolbar()), emptyText(job.message)]);
@@ -21,9 +35,10 @@ export function showJob(route: Route, group: Group, job: JobStatus | Failure, re
   }
   const { name, mood } = STATES[job.state];
   const state = badge(job.outcome === null ? mood : OUTCOMES[job.outcome][0], name);
+  const idFacts: Pair[] = id === null ? [] : [['ID', element('code', {}, id)]];
   const children = [
     openedBar(route, title, state, toolbar(...jobButtons(group, job, record?.key))),
-    facts([...recordFacts(group, record), ...stateFacts(group, job)]),
+    facts([...recordFacts(group, record), ...stateFacts(group, job), ...idFacts]),
     ...errorInFull('Last error', job.error),
     ...resultOf(job),
     element('h3', {}, 'Payload'),

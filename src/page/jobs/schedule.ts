@@ -81,9 +81,9 @@ export class ScheduleScreen implements Subject {
   }
 }
 
-const dueTime = (ms: number): Child => element('time', { title: isoTime(ms) }, dueIn(ms, latest()!));
+export const dueTime = (ms: number): Child => element('time', { title: isoTime(ms) }, dueIn(ms, latest()!));
 
-const keyAndTask = (record?: Content): Child[] =>
+export const keyAndTask = (record?: Content): Child[] =>
   [record?.key, record && headerOf(record, 'task')].map(labelOf);
 
 function scheduledList(log: string, { records, cursor, blocked }: ScheduledPage, isDenied: boolean): List {
@@ -103,7 +103,7 @@ function scheduledList(log: string, { records, cursor, blocked }: ScheduledPage,
   };
 }
 
-function scheduledButtons(log: string, id: number): Element[] {
+export function scheduledButtons(log: string, id: number): Element[] {
   const path = `${logPath(log)}/scheduled/${id}`;
   return [
     changeButton('Run now', {

@@ -7,6 +7,7 @@ import { currentRoute, hrefOf, type Route, subjectOf } from '../route.ts';
 import { clearOutcome, offerChanges } from './changes.ts';
 import { ForwardScreen } from './forward.ts';
 import { GroupScreen } from './group.ts';
+import { JobIdScreen } from './ids/screen.ts';
 import { KeyScreen } from './key-search.ts';
 import { emptyText, showOpened } from './list.ts';
 import { ScheduleScreen } from './schedule.ts';
@@ -31,8 +32,8 @@ const main = (): HTMLElement => document.querySelector('main')!;
  * these screens.
  */
 export function showJobScreen(route: Route): boolean {
-  const { log, group, forward } = route;
-  const key = subjectOf(route) && hrefOf({ log, group, forward, key: group ? undefined : route.key });
+  const { log, group, forward, job } = route;
+  const key = subjectOf(route) && hrefOf({ log, group, forward, job, key: group ? undefined : route.key });
   if (key !== (shown?.key ?? '')) {
     shown = key === '' ? null : { key, subject: screenOf(route) };
     pending = { href: '', atMs: 0, dueMs: 0 };
@@ -50,7 +51,8 @@ export function showJobScreen(route: Route): boolean {
   return shown !== null;
 }
 
-function screenOf({ log, group, forward, key }: Route): Subject {
+function screenOf({ log, group, forward, key, job }: Route): Subject {
+  if (job !== undefined) return new JobIdScreen();
   if (group !== undefined) return new GroupScreen(log, group);
   if (forward !== undefined) return new ForwardScreen(forward);
   return key === undefined ? new ScheduleScreen() : new KeyScreen();
@@ -125,10 +127,9 @@ export function startJobScreen(): void {
   offerFilters(refreshJobScreen);
   byId('job-find').onsubmit = (event) => {
     event.preventDefault();
-    location.hash = hrefOf({
-      ...currentRoute(),
-      open: Number(inputOf('job-offset').value.replaceAll(',', '')),
-    });
+    const text = inputOf('job-offset').value.trim();
+    const open = Number(text.replaceAll(',', ''));
+    location.hash = hrefOf(Number.isNaN(open) ? { log: '', job: text } : { ...currentRoute(), open });
   };
   for (const input of ['key', 'other-key'].map(inputOf)) {
     input.form!.onsubmit = (event) => {

@@ -13,6 +13,7 @@ import {
 } from '../../route.ts';
 import type { GroupView } from '../../sight.ts';
 import { bytesOf, type Encoded } from '../../value.ts';
+import { resemblesJobId } from '../ids/format.ts';
 import { previewOf, shortText } from '../previews.ts';
 
 const TYPED_FIELDS = ['key', 'task', 'error'] as const;
@@ -116,6 +117,8 @@ export function offerFilters(searchAgain: () => void): void {
   };
   byId('queue-search').onsubmit = (event) => {
     event.preventDefault();
-    location.hash = `${inputOf('search-queue').value}&${queryOf({ key: inputOf('search-key').value })}`;
+    const text = inputOf('search-key').value;
+    if (resemblesJobId(text.trim())) location.hash = hrefOf({ log: '', job: text.trim() });
+    else location.hash = `${inputOf('search-queue').value}&${queryOf({ key: text })}`;
   };
 }

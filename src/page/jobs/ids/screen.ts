@@ -1,0 +1,59 @@
+// The screen of a job id. It shows a delayed job, and redirects to the job's page once the job is in its log.
+import { Failure, request } from '../../api.ts';
+import { badge, byId, type Child, element, facts, heading, show } from '../../dom.ts';
+import { hrefOf, linkTo, type Route, routeTo } from '../../route.ts';
+import { toolbar } from '../list.ts';
+import { PayloadAccess, previewOf } from '../previews.ts';
+import type { ScheduledPage } from '../responses.ts';
+import { dueTime, keyAndTask, scheduledButtons } from '../schedule.ts';
+import type { Loaded, Subject } from '../subject.ts';
+
+type ScheduledRecord = ScheduledPage['records'][number];
+
+interface JobLocation {
+  readonly log: string;
+  readonly logUid: string;
+  readonly group: string | null;
+  readonly state: 'pending' | 'appended' | 'canceled';
+  readonly offset: number | null;
+  readonly scheduleId: number | null;
+}
+
+export class JobIdScreen implements Subject {
+  readonly #access = new PayloadAccess();
+
+  async load({ job: id }: Route): Promise<Loaded | Failure> {
+    const job = await request<JobLocation>(`jobs/${encodeURIComponent(id!)}`);
+    if (job instanceof Failure) return job;
+    const { log, logUid, group, state, offset, scheduleId } = job;
+    if (offset !== null) {
+      const target = group === null ? routeTo(log, offset) : { log, group, open: offset };
+      return { draw: () => location.replace(hrefOf(target)), failure: null };
+    }
+    const path = `/scheduled/${scheduleId}?logUid=${logUid}`;
+    const record = state === 'pending' ? await this.#access.request<ScheduledRecord>(log, path) : null;
+    return {
+      draw: () => showDelayed(id!, job, record instanceof Failure ? null : record),
+      failure: null,
+      isDenied: record instanceof Failure && record.needsToken,
+    };
+  }
+}
+
+function showDelayed(id: string, job: JobLocation, record: ScheduledRecord | null): void {
+  const { log, group, scheduleId } = job;
+  const state =
+    job.state === 'pending'
+      ? [badge('good', 'Scheduled'), toolbar(...scheduledButtons(log, scheduleId!))]
+      : [badge('warn', 'Canceled')];
+  const pairs: [string, Child][] = [
+    ['ID', element('code', {}, id)],
+    ['Queue', linkTo({ log, group: group ?? undefined, state: 'scheduled' }, log)],
+  ];
+  if (record !== null) {
+    const [key, task] = keyAndTask(record);
+    pairs.push(['Key', key!], ['Task', task!], ['Due', dueTime(record.due)], ['Payload', previewOf(record)]);
+  }
+  show('subject', element('div', { class: 'bar' }, heading('Delayed job'), ...state), facts(pairs));
+  byId('jobs').hidden = true;
+}

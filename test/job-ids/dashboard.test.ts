@@ -1,0 +1,63 @@
+// Job ids and task queues in the dashboard, in a real browser.
+import assert from 'node:assert/strict';
+import { suite } from 'uvu';
+import { Browser, hasBrowser } from '../page/browser.ts';
+import { serve, skipUnless } from '../support/sidecar.ts';
+import { cleanUp, createQueue, withTypo } from './support.ts';
+
+const test = suite('job-ids/dashboard');
+const inBrowser = skipUnless(hasBrowser, 'job ids in a browser: there is no chromium') ? test : test.skip;
+let browser: Browser;
+
+test.before(async () => {
+  if (hasBrowser) browser = await Browser.start();
+});
+test.after.each(cleanUp);
+test.after(() => browser?.close());
+
+inBrowser('both search fields open a job by its id, and its page shows the id', async () => {
+  const { address } = await serve();
+  const [billing, mail] = [await createQueue({ address }, 'billing'), await createQueue({ address }, 'mail')];
+  const [first, second] = [await mail.enqueue(), await billing.enqueue()];
+  await browser.open(`http://${address}/`);
+  await browser.sees('#groups', /billing/);
+  await browser.enter('search-key', ` ${first} `);
+  await browser.sees('main', new RegExp(`Queue mail .*Job 0 .*ID ${first}`));
+  await browser.click('Close');
+  await browser.sees('main', /Queue mail .*Settings/);
+  await browser.enter('job-offset', second);
+  await browser.sees('main', new RegExp(`Queue billing .*Job 0 .*ID ${second}`));
+});
+
+inBrowser('a delayed job can be canceled, or run and followed into its log', async () => {
+  const { address } = await serve();
+  const queue = await createQueue({ address }, 'billing');
+  await browser.screen(360, 800, 'dark');
+  await browser.open(`http://${address}/#/?job=${await queue.delay()}`);
+  await browser.sees('#subject', /Scheduled .*Queue billing Key acme Task invoice Due .*"order":7/);
+  assert.ok((await browser.evaluate('document.documentElement.scrollWidth')) <= 360);
+  await browser.click('Cancel');
+  await browser.click('Cancel job');
+  await browser.sees('#subject', /Delayed job Canceled/);
+  await browser.open(`http://${address}/#/?job=${await queue.delay()}`);
+  await browser.click('Run now');
+  await browser.click('Run job');
+  await browser.sees('#job', new RegExp(`Job 0 .*ID ${queue.idAt(0)}`));
+});
+
+inBrowser('a malformed, forgotten or foreign id gets an explanation', async () => {
+  const { address } = await serve();
+  const old = await createQueue({ address }, 'billing');
+  await old.client.logs.delete('billing');
+  const queue = await createQueue({ address }, 'billing');
+  for (const [id, message] of [
+    [withTypo(await queue.enqueue()), /wrong checksum/],
+    [queue.delayedId(5), /no longer remembers/],
+    [old.idAt(0), /deleted or restored/],
+  ]) {
+    await browser.open(`http://${address}/#/?job=${id}`);
+    await browser.sees('#subject', message);
+  }
+});
+
+test.run();
