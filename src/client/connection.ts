@@ -53,6 +53,10 @@ export class Connection {
     this.#listen();
   }
 
+  unref(): void {
+    this.#socket.unref();
+  }
+
   /** To be called about once a second. */
   tick(): void {
     this.machine.tick(performance.now());

@@ -93,6 +93,7 @@ export class Link {
   readonly #lastErrors = new Map<Target, ProtocolError>();
   #retryTimer: NodeJS.Timeout | null = null;
   #attemptTimer: NodeJS.Timeout | null = null;
+  #isUnref = false;
   readonly #ticker: NodeJS.Timeout;
 
   constructor(options: LinkOptions) {
@@ -105,6 +106,14 @@ export class Link {
     }, TICK_MS);
     this.#ticker.unref();
     this.#connect();
+  }
+
+  /** From now on, the link's sockets and timers do not keep the process alive. */
+  unref(): void {
+    this.#isUnref = true;
+    this.#current?.unref();
+    this.#attemptTimer?.unref();
+    this.#retryTimer?.unref();
   }
 
   add(listener: LinkListener): void {
@@ -187,7 +196,9 @@ export class Link {
   beside(address: string): Link | null {
     const options = this.#options, target = parseAddress(address);
     if (options.machine.token !== undefined && options.tls === undefined && !isLocal(target)) return null;
-    return new Link({ ...options, targets: [target], isSpare: true, machine: { ...options.machine, clusterId: this.#clusterId } });
+    const link = new Link({ ...options, targets: [target], isSpare: true, machine: { ...options.machine, clusterId: this.#clusterId } });
+    if (this.#isUnref) link.unref();
+    return link;
   }
 
   get #target(): Target {
@@ -209,6 +220,7 @@ export class Link {
     this.#attemptTimer = setTimeout(() => {
       connection.destroy(new LocalError(LocalCode.CONNECT_FAILED, `not ready after ${timeoutMs} ms`, 'none'));
     }, timeoutMs);
+    if (this.#isUnref) this.unref();
   }
 
   readonly #events: ConnectionEvents = {
@@ -266,6 +278,7 @@ export class Link {
     const retryInMs = isRoundOver ? this.#backoff.nextMs(error.retryAfterMs) : 0;
     this.#tellState({ event: 'failed', address: addressOf(failed), error, attempt: this.#failures, retryInMs });
     this.#retryTimer = setTimeout(() => this.#connect(), retryInMs);
+    if (this.#isUnref) this.unref();
     if (error.status === Status.WRONG_CLUSTER && targets.length > 1) warnOnce(error.message);
     const isHopeless = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isLasting);
     if (isHopeless) this.#tellFailed(error);
