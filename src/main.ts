@@ -11,8 +11,8 @@ const isProgram = require.main === module;
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export const {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, exactJson, JobError, LocalCode, NONE, Producer,
-  RawProducer, SidelogError, signLink, Subscription,
+  BatchBuilder, buildBatch, Client, connect, ErrorCode, exactJson, JobError, JobFailedError, JobIdError, LocalCode,
+  NONE, Producer, Queue, RawProducer, SidelogError, signLink, Subscription,
 } = (isProgram ? {} : require('./client/client.ts')) as Library;
 
 export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar> {
@@ -21,7 +21,10 @@ export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar
 
 /** The bundler renames a class that refers to itself or shares its name, but loggers show that of an error's class. */
 function nameClasses(): void {
-  const classes = { BatchBuilder, Client, JobError, Producer, RawProducer, SidelogError, Subscription };
+  const classes = {
+    BatchBuilder, Client, JobError, JobFailedError, JobIdError, Producer, Queue, RawProducer, SidelogError,
+    Subscription,
+  };
   for (const [name, value] of Object.entries(classes)) Object.defineProperty(value, 'name', { value: name });
 }
 

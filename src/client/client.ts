@@ -75,6 +75,10 @@ export type { EmbeddedSidecar, ServeOptions } from './serve.ts';
 export { signLink } from './sign-link.ts';
 export type { SignLinkOptions } from './sign-link.ts';
 export { Subscription } from './subscription.ts';
+export { JobIdError } from '../wire/job-id.ts';
+export { JobFailedError, Queue } from './tasks/queue.ts';
+export type { Task } from './tasks/task.ts';
+export type * from './tasks/types.ts';
 export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
 export type {
   ForwardDeadLetter, ForwardDeadLetterOptions, ForwardDeadLetterPage, ForwardLetterResult, ForwardRetryOptions,
@@ -229,6 +233,11 @@ export class Client {
   /** `await using client = await connect()` closes the client at the end of the block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** @internal Lets the process exit although the connection is open or being retried. */
+  unref(): void {
+    this.#link.unref();
   }
 
   /** One round trip. `data`: at most 64 bytes, which the server sends back. */

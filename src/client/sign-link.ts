@@ -37,12 +37,26 @@ const CHECKS: Checks<SignLinkOptions> = {
  * @throws TypeError for an invalid argument.
  */
 export function signLink(log: string, key: string | Uint8Array, options: SignLinkOptions): string {
+  return sign(options?.stream ? 'stream' : 'records', log, key, options);
+}
+
+/** Signs a link to the output of a job. */
+export function signJobLink(queue: string, id: string, options: Omit<SignLinkOptions, 'stream'>): string {
+  return sign('job', queue, id, options);
+}
+
+function sign(
+  mode: 'records' | 'stream' | 'job',
+  log: string,
+  key: string | Uint8Array,
+  options: SignLinkOptions,
+): string {
   if (typeof options?.secret !== 'string' || !isLinkSecret(options.secret)) {
     throw new TypeError(
       `options.secret must be ${LINK_SECRET_RULE}: the first word of a line in the secret file`,
     );
   }
-  const { secret, validForMs, expiresAt, stream } = checkOptions('signLink', options, CHECKS);
+  const { secret, validForMs, expiresAt } = checkOptions('signLink', options, CHECKS);
   if (validForMs !== undefined && expiresAt !== undefined) {
     throw new TypeError('validForMs cannot be combined with expiresAt');
   }
@@ -51,7 +65,6 @@ export function signLink(log: string, key: string | Uint8Array, options: SignLin
   if (!(expiresSeconds >= 0 && expiresSeconds <= LINK_EXPIRES_MAX)) {
     throw new TypeError('a link must expire between the years 1970 and 2286');
   }
-  const mode = stream ? 'stream' : 'records';
   return formatLink({ mode, log: checkName('log', log), key: keyBytes(key), expiresSeconds }, secret);
 }
 

@@ -12,7 +12,7 @@ import { invoke } from '../invoke.ts';
 import { type Checks, checkName, checkOptions, name, text, whole, yesOrNo } from '../options.ts';
 import type { Cron, CronOptions, CronQuery, CronReceipt } from './types.ts';
 
-const OPTIONS: Checks<CronOptions> = {
+export const CRON_OPTIONS: Checks<CronOptions> = {
   expression: text(wire.EXPRESSION_SIZE_MAX),
   everyMs: whole(wire.EVERY_MS_MIN, wire.EVERY_MS_MAX),
   zone: text(NAME_SIZE_MAX),
@@ -38,7 +38,7 @@ export class Crons {
       everyMs = 0,
       zone = '',
       skipWhile = '',
-    } = checkOptions('options', options, OPTIONS);
+    } = checkOptions('options', options, CRON_OPTIONS);
     if ((expression === '') === (everyMs === 0)) {
       throw new TypeError('options must have either expression or everyMs');
     }

@@ -33,7 +33,7 @@ const OUTCOMES: Readonly<Record<number, ScheduleOutcome>> = {
   [wire.ScheduledOutcome.NOT_YOURS]: 'not-yours',
 };
 
-const SCHEDULE: Checks<ScheduleOptions> = {
+export const SCHEDULE: Checks<ScheduleOptions> = {
   at(field, value) {
     const isMs = Number.isSafeInteger(value) && (value as number) >= AT_MS_MIN;
     if (isMs || (types.isDate(value) && value.getTime() >= 0)) return;

@@ -1,0 +1,44 @@
+// What a Queue declares, and the operations that a server or the test mode provides for it.
+import type { CronOptions } from '../cron/types.ts';
+import type { GroupChanges, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type * as types from './types.ts';
+
+export interface TaskDefinition {
+  readonly schema: types.TaskSchema | undefined;
+  readonly handler: types.TaskHandler<unknown, unknown>;
+}
+
+export interface TaskRecord {
+  readonly value: string | null;
+  readonly key: string | null;
+  /** The first header is `task`. */
+  readonly headers: readonly (readonly [string, string])[];
+}
+
+export interface QueueDefinition {
+  readonly name: string;
+  readonly connection: types.QueueOptions['connection'];
+  readonly settings: GroupChanges;
+  readonly checkpointsMs: number | undefined;
+  readonly hooks: types.QueueHooks;
+  readonly tasks: Map<string, TaskDefinition>;
+  readonly crons: Map<string, { readonly record: TaskRecord; readonly options: CronOptions }>;
+  warnOnce(message: string): void;
+}
+
+export interface Backend {
+  enqueue(record: TaskRecord, options: types.EnqueueOptions): Promise<types.EnqueuedJob>;
+  /** Waits until the job has ended, without a limit if `maxWaitMs` is absent. */
+  status(id: string, options: WaitForJobOptions): Promise<types.TaskStatus | null>;
+  cancel(id: string): Promise<boolean>;
+  /** Aborting the signal ends the iteration, possibly with an error. */
+  output(id: string, signal: AbortSignal): AsyncIterable<types.OutputEvent>;
+  setup(): Promise<void>;
+  work(options: WorkOptions & { signal: AbortSignal }): Promise<void>;
+}
+
+export const NO_RESULTS = 'the queue keeps no results; set its option resultsMs';
+
+export function hasEnded(state: types.TaskState): boolean {
+  return state !== 'scheduled' && state !== 'waiting' && state !== 'running' && state !== 'retrying';
+}

@@ -1,0 +1,150 @@
+// Turns a claimed record into a call of its task's handler. Workers and the test mode share this code.
+import { encodeJobId } from '../../wire/job-id.ts';
+import { headerText } from '../../wire/task-format.ts';
+import { JobError } from '../groups/job-error.ts';
+import type { Job } from '../groups/types.ts';
+import type { LogRecord } from '../types.ts';
+import type { QueueDefinition, TaskDefinition } from './backend.ts';
+import { Journal, type JournalStore } from './journal.ts';
+import type { TaskJob } from './types.ts';
+import { fromJson, validate } from './values.ts';
+
+/** During a rollout, a job with an unknown task waits this long for a newer worker without using an attempt. */
+const UNKNOWN_TASK_WAIT_MS = 3_600_000;
+const UNKNOWN_TASK_SNOOZE_MS = 10_000;
+
+type JobRecord = Omit<LogRecord, 'clientTime' | 'term'>;
+type Claim = Omit<Job, 'token'>;
+
+/** The log from which a job was claimed. */
+export interface JobSource {
+  readonly logUid: string;
+  openStore(): JournalStore;
+}
+
+export function permanentId(logUid: string, offset: number): string {
+  return encodeJobId({ kind: 'appended', logUid, offset });
+}
+
+export function runJob(
+  queue: QueueDefinition,
+  source: JobSource,
+  record: JobRecord,
+  claim: Claim,
+): Promise<unknown> {
+  const name = headerText(record.headers, 'task');
+  if (name === null) throw new JobError('a job must have the header "task"', { action: 'dead' });
+  const task = queue.tasks.get(name);
+  if (task === undefined) {
+    const message = `this worker has no task ${JSON.stringify(name)} in the queue ${queue.name}`;
+    const mayWait = Date.now() - record.appendTime < UNKNOWN_TASK_WAIT_MS;
+    queue.warnOnce(message);
+    throw new JobError(message, mayWait ? { action: 'snooze', delayMs: UNKNOWN_TASK_SNOOZE_MS } : {});
+  }
+  const job = new RunningJob(name, source, record, claim);
+  return withHook(queue.hooks.run, job, () => job.run(task));
+}
+
+/** Returns the outcome of `action`, so a hook that forgets to return it, or catches its error, changes nothing. */
+export function withHook<Info, Result>(
+  hook: ((info: Info, next: () => Promise<unknown>) => unknown) | undefined,
+  info: Info,
+  action: () => Promise<Result>,
+): Promise<Result> {
+  if (hook === undefined) return action();
+  let outcome: Promise<Result> | undefined;
+  const next = (): Promise<Result> => {
+    outcome ??= action();
+    outcome.catch(() => undefined);
+    return outcome;
+  };
+  return Promise.resolve(hook(info, next)).then(
+    () => outcome ?? Promise.reject(new TypeError('a hook must call next()')),
+  );
+}
+
+/** Most jobs use few of the properties, so those are computed on demand. */
+class RunningJob implements TaskJob {
+  readonly queue: string;
+  readonly task: string;
+  readonly attempt: number;
+  readonly maxAttempts: number;
+  readonly fence: number;
+  readonly #source: JobSource;
+  readonly #record: JobRecord;
+  readonly #claim: Claim;
+  #journal: Journal | null = null;
+  #hasEnded = false;
+
+  constructor(task: string, source: JobSource, record: JobRecord, claim: Claim) {
+    this.queue = claim.log;
+    this.task = task;
+    this.attempt = claim.attempt;
+    this.maxAttempts = claim.maxAttempts;
+    this.fence = claim.fence;
+    this.#source = source;
+    this.#record = record;
+    this.#claim = claim;
+  }
+
+  get id(): string {
+    return permanentId(this.#source.logUid, this.#record.offset);
+  }
+
+  get key(): string | null {
+    return this.#record.key?.toString() ?? null;
+  }
+
+  get headers(): Record<string, string> {
+    const headers = this.#record.headers.filter(([name]) => name !== 'task');
+    return Object.fromEntries(headers.map(([name, value]) => [name, value.toString()]));
+  }
+
+  get signal(): AbortSignal {
+    return this.#claim.signal;
+  }
+
+  readonly step: TaskJob['step'] = (name, run) => this.#openJournal().step(name, run) as Promise<never>;
+  readonly emit: TaskJob['emit'] = (value) => this.#openJournal().emit(value);
+
+  async run({ schema, handler }: TaskDefinition): Promise<unknown> {
+    let input = this.#parseInput();
+    if (schema !== undefined) input = await validate(schema, input, (problem) => this.#invalid(problem));
+    try {
+      return await handler(input, this);
+    } finally {
+      this.#hasEnded = true;
+      // A failure of the journal replaces the handler's outcome, because the handler may have caught it.
+      if (this.#journal !== null) await this.#journal.finish();
+    }
+  }
+
+  #parseInput(): unknown {
+    try {
+      return fromJson(this.#record.value);
+    } catch {
+      throw this.#invalid('it must be JSON');
+    }
+  }
+
+  #invalid(problem: string): JobError {
+    return new JobError(`the input of the task ${this.task} is invalid: ${problem}`, { action: 'dead' });
+  }
+
+  #openJournal(): Journal {
+    if (this.#journal !== null) return this.#journal;
+    const { queue, fence, signal } = this;
+    const { offset, appendTime } = this.#record;
+    const { logUid } = this.#source;
+    this.#journal = new Journal(this.#source.openStore(), {
+      queue,
+      logUid,
+      offset,
+      appendTime,
+      fence,
+      signal,
+    });
+    if (this.#hasEnded) void this.#journal.finish();
+    return this.#journal;
+  }
+}

@@ -1,0 +1,129 @@
+// Runs a queue's operations on a server, and continues with a new session when the queue's log is replaced.
+import { ProtocolError } from '../../wire/errors.ts';
+import { TASK_GROUP } from '../../wire/task-format.ts';
+import { callBack } from '../errors.ts';
+import { whenAborted } from '../groups/shared-signal.ts';
+import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import { warn } from '../warnings.ts';
+import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
+import { cancelJob, locate, sleep, statusOf } from './jobs.ts';
+import { followOutput } from './output.ts';
+import { runJob } from './runner.ts';
+import { Session } from './session.ts';
+import { applySettings, isError, nullIf } from './setup.ts';
+import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus } from './types.ts';
+
+const RESTART_MS = 500;
+
+export class ServerBackend implements Backend {
+  readonly #queue: QueueDefinition;
+  #session: Session | null = null;
+
+  constructor(queue: QueueDefinition) {
+    this.#queue = queue;
+  }
+
+  enqueue(record: TaskRecord, options: EnqueueOptions): Promise<EnqueuedJob> {
+    return this.#use((session) => session.enqueue(record, options));
+  }
+
+  status(id: string, options: WaitForJobOptions): Promise<TaskStatus | null> {
+    return this.#use((session) => statusOf(session, id, options)).catch(nullIf('GROUP_NOT_FOUND'));
+  }
+
+  cancel(id: string): Promise<boolean> {
+    return this.#use((session) => cancelJob(session, id));
+  }
+
+  async *output(id: string, signal: AbortSignal): AsyncGenerator<OutputEvent> {
+    // This replaces a session that is older than the job's log.
+    await this.#use((session) => locate(session, id, 0, signal));
+    const session = this.#acquire();
+    try {
+      yield* followOutput(session, id, signal);
+    } finally {
+      session.release();
+    }
+  }
+
+  setup(): Promise<void> {
+    return this.#use(async (session) => {
+      await session.prepare();
+      await applySettings(session.client, this.#queue);
+    });
+  }
+
+  /** Each worker has its own session, so that waits for results and bulk enqueues do not delay its claims. */
+  async work(options: WorkOptions & { signal: AbortSignal }): Promise<void> {
+    const { signal, onError } = options;
+    while (!signal.aborted) {
+      const session = new Session(this.#queue);
+      session.acquire();
+      try {
+        return await this.#workOn(session, options);
+      } catch (error) {
+        const mayRestart = error instanceof ProtocolError && (error.retriable || isReplaced(error));
+        if (!mayRestart || signal.aborted) throw error;
+        if (onError !== undefined) callBack(() => onError(error));
+        else warn(`the worker of the queue ${this.#queue.name} will reconnect: ${error.message}`);
+      } finally {
+        await session.close();
+      }
+      await sleep(RESTART_MS, signal);
+    }
+  }
+
+  async close(): Promise<void> {
+    const session = this.#session;
+    this.#session = null;
+    await session?.close();
+  }
+
+  async #workOn(session: Session, options: WorkOptions & { signal: AbortSignal }): Promise<void> {
+    const { client, queue } = session;
+    const unsubscribe = whenAborted(options.signal, () => void session.close());
+    try {
+      await session.prepare();
+      await applySettings(client, queue);
+    } catch (error) {
+      if (!options.signal.aborted) throw error;
+    } finally {
+      unsubscribe();
+    }
+    if (options.signal.aborted) return;
+    const source = { logUid: session.logUid!, openStore: () => session.openStore() };
+    await client.work(
+      queue.name,
+      TASK_GROUP,
+      (record, claim) => runJob(queue, source, record, claim),
+      options,
+    );
+  }
+
+  #acquire(): Session {
+    this.#session ??= new Session(this.#queue);
+    this.#session.acquire();
+    return this.#session;
+  }
+
+  async #use<T>(action: (session: Session) => Promise<T>, mayRepeat = true): Promise<T> {
+    const session = this.#acquire();
+    try {
+      return await action(session);
+    } catch (error) {
+      if (!(error instanceof ProtocolError && isReplaced(error))) throw error;
+      if (this.#session === session) this.#session = null;
+      session.retire();
+      // A restored log may contain a job whose acknowledgment was lost, so repeating that write could duplicate it.
+      if (!mayRepeat || error.outcomeUnknown) throw error;
+      return this.#use(action, false);
+    } finally {
+      session.release();
+    }
+  }
+}
+
+function isReplaced(error: ProtocolError): boolean {
+  const cause = error.code === 'PRODUCER_FAILED' ? error.cause : error;
+  return isError(cause, 'LOG_CHANGED', 'LOG_NOT_FOUND', 'GROUP_NOT_FOUND');
+}

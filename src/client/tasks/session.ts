@@ -1,0 +1,153 @@
+// A connection to one incarnation of a queue's log.
+//
+// Invariant: every request about a job carries the uid that the session first saw. When the log is recreated or
+// restored, the queue opens a new session, so that a request in progress never reaches another job.
+import { randomUUID } from 'node:crypto';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { encodeJobId } from '../../wire/job-id.ts';
+import { journalLogOf } from '../../wire/task-format.ts';
+import { Client } from '../client.ts';
+import { TIMER_MS_MAX } from '../options.ts';
+import type { Producer } from '../producer.ts';
+import { clearInterval, performance, setInterval } from '../timers.ts';
+import type { LogDescription } from '../types.ts';
+import type { QueueDefinition, TaskRecord } from './backend.ts';
+import type { JournalStore } from './history.ts';
+import { permanentId } from './runner.ts';
+import { createJournal, createQueue, isError } from './setup.ts';
+import type { EnqueuedJob, EnqueueOptions } from './types.ts';
+
+const ENQUEUE_TIMEOUT_MS_DEFAULT = 40_000;
+
+export class Session {
+  readonly client: Client;
+  readonly queue: QueueDefinition;
+  /** Keeps the process alive while the session is in use. The connection itself does not. */
+  readonly #keepAlive: NodeJS.Timeout;
+  readonly #timeoutMs: number;
+  /** The uid of the queue's log, or null until the session has seen the log. */
+  logUid: string | null = null;
+  #users = 0;
+  #isRetired = false;
+  #producer: Producer | null = null;
+
+  constructor(queue: QueueDefinition) {
+    this.queue = queue;
+    this.client = new Client(queue.connection);
+    this.client.unref();
+    this.#timeoutMs = Object(queue.connection).requestTimeoutMs ?? ENQUEUE_TIMEOUT_MS_DEFAULT;
+    this.#keepAlive = setInterval(() => undefined, TIMER_MS_MAX).unref();
+  }
+
+  /** Describes the queue's log. Rejects with LOG_CHANGED if it is not the one that the session first saw. */
+  async describe(): Promise<LogDescription> {
+    const log = await this.client.logs.describe(this.queue.name);
+    this.logUid ??= log.logUid;
+    if (log.logUid === this.logUid) return log;
+    throw new ProtocolError(ErrorCode.LOG_CHANGED, {
+      message: `the log ${log.log} was recreated or restored`,
+    });
+  }
+
+  /** Creates what is missing, and returns the uid of the queue's log. */
+  readonly prepare: () => Promise<string> = untilSuccess(async () => {
+    await this.client.opened();
+    return createQueue(this);
+  });
+
+  acquire(): void {
+    if (this.#users++ === 0) this.#keepAlive.ref();
+  }
+
+  release(): void {
+    if (--this.#users > 0) return;
+    this.#keepAlive.unref();
+    if (this.#isRetired) void this.close();
+  }
+
+  /** Closes the session when its last user has released it. */
+  retire(): void {
+    this.#isRetired = true;
+  }
+
+  async close(): Promise<void> {
+    this.acquire();
+    // Each failed write has already rejected its own call.
+    await this.client.close().catch(() => undefined);
+    clearInterval(this.#keepAlive);
+  }
+
+  async enqueue(record: TaskRecord, { afterMs, at, idempotencyKey }: EnqueueOptions): Promise<EnqueuedJob> {
+    const logUid = await this.prepare();
+    const { client, queue } = this;
+    if (afterMs !== undefined || at !== undefined) {
+      const options = { afterMs, at, logUid, idempotencyKey: idempotencyKey ?? randomUUID() };
+      const { firstId, duplicate } = await client.schedule(queue.name, record, options);
+      const id = encodeJobId({ kind: 'delayed', logUid, scheduleId: firstId });
+      return { id, duplicate: duplicate && idempotencyKey !== undefined };
+    }
+    if (idempotencyKey !== undefined) {
+      const { baseOffset, duplicate } = await client.produce(queue.name, record, { logUid, idempotencyKey });
+      return { id: permanentId(logUid, baseOffset), duplicate };
+    }
+    // A named producer batches and deduplicates without evicting the application's idempotency keys.
+    this.#producer ??= client.producer(queue.name, {
+      name: `tasks-${randomUUID()}`,
+      logUid,
+      deliveryTimeoutMs: this.#timeoutMs,
+    });
+    const producer = this.#producer;
+    try {
+      return { id: permanentId(logUid, (await producer.send(record)).offset), duplicate: false };
+    } catch (error) {
+      // A failed batch ends a named producer. A full buffer does not, and must keep limiting the memory in use.
+      if (this.#producer === producer && !isError(error, 'BUFFER_FULL')) {
+        this.#producer = null;
+        producer.close().catch(() => undefined);
+      }
+      throw error;
+    }
+  }
+
+  /** Returns the store for one attempt. Its first read fixes the uid of the journal log. */
+  openStore(): JournalStore {
+    const { client, queue } = this;
+    const log = journalLogOf(queue.name);
+    let logUid: string | undefined;
+    return {
+      read: async (key, from) => {
+        const read = () =>
+          client.fetchKey(log, key, { from: from ?? 'earliest', linearizable: true, logUid });
+        const page = await read().catch(async (error) => {
+          if (logUid !== undefined || !isError(error, 'LOG_NOT_FOUND', 'LOG_CHANGED', 'NO_KEY_INDEX'))
+            throw error;
+          // After a restore, an attempt from the old log must stop here. This request then fails with LOG_CHANGED.
+          await client.groups.list(queue.name);
+          client.forget(log);
+          await createJournal(client, queue);
+          return read();
+        });
+        logUid = page.logUid;
+        return page;
+      },
+      append: (records, unchangedSince) => client.produce(log, records, { unchangedSince, logUid }),
+      hasExpired: async (appendTime) => {
+        const { retainMs } = await client.logs.describe(log);
+        return retainMs > 0 && Date.now() - appendTime >= retainMs;
+      },
+      nowMs: () => performance.now(),
+    };
+  }
+}
+
+/** Shares one call of `action` among all callers, and calls it again only after it has failed. */
+function untilSuccess<T>(action: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | null = null;
+  return () => {
+    result ??= action().catch((error) => {
+      result = null;
+      throw error;
+    });
+    return result;
+  };
+}

@@ -1,0 +1,147 @@
+// Creates the logs and the group of a queue, and applies its settings and crons.
+//
+// Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
+// queue has created.
+import { ProtocolError } from '../../wire/errors.ts';
+import { journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
+import type { Client } from '../client.ts';
+import type { Cron, CronOptions } from '../cron/types.ts';
+import type { ErrorCode } from '../errors.ts';
+import type { LogDescription } from '../types.ts';
+import type { QueueDefinition, TaskRecord } from './backend.ts';
+import type { Session } from './session.ts';
+
+/** This unusual segment size identifies a log that a queue created. It is set with the log and never changes. */
+const OWN_SEGMENT_BYTES = 16 * 1024 * 1024 + 4096;
+/** The group has this label until the creation is complete. After that, an operator may turn drop-read off. */
+const SETUP_LABEL = 'sidelog.setup';
+const CHECKPOINTS_MS_DEFAULT = 30 * 86_400_000;
+
+export function isError(error: unknown, ...codes: ErrorCode[]): error is ProtocolError {
+  return error instanceof ProtocolError && codes.includes(error.code as ErrorCode);
+}
+
+/** Returns a rejection handler that turns the given errors into null. */
+export function nullIf(...codes: ErrorCode[]): (error: unknown) => null {
+  return (error) => {
+    if (isError(error, ...codes)) return null;
+    throw error;
+  };
+}
+
+/** Creates what is missing, and returns the log's uid. If everything exists, any permission on the log is sufficient. */
+export async function createQueue(session: Session): Promise<string> {
+  const { client, queue } = session;
+  const { name, settings } = queue;
+  // A session that has seen the log must not recreate it, because its client would switch to the new uid.
+  let log = await session.describe().catch(session.logUid === null ? nullIf('LOG_NOT_FOUND') : undefined);
+  if (log === null) {
+    // A server checks its active version before it looks for the log, so this request changes nothing.
+    await client.groups
+      .alter(name, 'version-probe', { fair: true })
+      .catch(nullIf('LOG_NOT_FOUND', 'GROUP_NOT_FOUND'))
+      .catch(explainCreation(name));
+    await client.logs.create(name, { segmentBytes: OWN_SEGMENT_BYTES }).catch(nullIf('LOG_EXISTS'));
+    log = await session.describe();
+  }
+  let group = await client.groups.describe(name, TASK_GROUP).catch(nullIf('GROUP_NOT_FOUND'));
+  if (group === null) {
+    const options = { fair: true, ...settings, labels: { ...settings.labels, [SETUP_LABEL]: 'pending' } };
+    await client.groups
+      .create(name, TASK_GROUP, options)
+      .catch(nullIf('GROUP_EXISTS'))
+      .catch(explainCreation(name));
+    group = await client.groups.describe(name, TASK_GROUP);
+  }
+  if (SETUP_LABEL in group.labels) await completeCreation(client, queue, log).catch(nullIf('FORBIDDEN'));
+  return log.logUid;
+}
+
+async function completeCreation(client: Client, queue: QueueDefinition, log: LogDescription): Promise<void> {
+  if (isOwn(log)) await client.logs.alter(queue.name, { dropRead: true });
+  await createJournal(client, queue).catch(nullIf('FORBIDDEN'));
+  await client.groups.alter(queue.name, TASK_GROUP, { labels: { [SETUP_LABEL]: null } });
+}
+
+/** Creates the log of checkpoints and output, or adds the index that an interrupted creation left out. */
+export async function createJournal(client: Client, queue: QueueDefinition): Promise<LogDescription> {
+  const name = journalLogOf(queue.name);
+  let log = await client.logs.describe(name).catch(nullIf('LOG_NOT_FOUND'));
+  if (log === null) {
+    const retainMs = queue.checkpointsMs ?? CHECKPOINTS_MS_DEFAULT;
+    await client.logs
+      .create(name, { segmentBytes: OWN_SEGMENT_BYTES, retainMs, keyIndex: true })
+      .catch(nullIf('LOG_EXISTS'))
+      .catch(explainCreation(queue.name));
+    log = await client.logs.describe(name);
+  }
+  if (isOwn(log) && !(await client.logs.keyIndex(name)).enabled)
+    await client.logs.alter(name, { keyIndex: true });
+  return log;
+}
+
+/** Writes the settings and crons that differ. A missing permission only causes a warning. */
+export async function applySettings(client: Client, queue: QueueDefinition): Promise<void> {
+  const { name, settings } = queue;
+  const warnIfForbidden = (what: string) => (error: unknown) => {
+    if (!isError(error, 'FORBIDDEN')) throw error;
+    queue.warnOnce(`the queue ${name} cannot update its ${what}: ${error.message}`);
+  };
+  await client.ensureGroup(name, TASK_GROUP, settings).catch(warnIfForbidden('settings'));
+  await applyRetention(client, queue).catch(warnIfForbidden('checkpointsMs'));
+  await applyCrons(client, queue).catch(warnIfForbidden('crons'));
+  const log = await client.logs.settings(name).catch(nullIf('UNSUPPORTED_FEATURE'));
+  if (log !== null && !(log.dropRead || log.retainMs || log.retainBytes || log.budgetBytes)) {
+    const advice = `to delete them, run "sidelog log buffer ${name} --drop-read"`;
+    queue.warnOnce(`the log ${name} keeps finished jobs forever; ${advice}`);
+  }
+}
+
+async function applyRetention(client: Client, queue: QueueDefinition): Promise<void> {
+  const { checkpointsMs: retainMs } = queue;
+  if (retainMs === undefined) return;
+  const log = await createJournal(client, queue);
+  if (log.retainMs === retainMs) return;
+  if (isOwn(log)) await client.logs.alter(log.log, { retainMs });
+  else queue.warnOnce(`checkpointsMs is ignored, because no queue created the log ${log.log}`);
+}
+
+async function applyCrons(client: Client, queue: QueueDefinition): Promise<void> {
+  const stored = await client.cron.list(queue.name, { records: true });
+  for (const { name } of stored.filter((cron) => !queue.crons.has(cron.name))) {
+    const advice = `if it is obsolete, run "sidelog cron delete ${queue.name} ${name}"`;
+    queue.warnOnce(
+      `the queue ${queue.name} has the cron ${name}, which this worker does not declare; ${advice}`,
+    );
+  }
+  for (const [name, { record, options }] of queue.crons) {
+    const current = stored.find((cron) => cron.name === name);
+    if (current === undefined || !isSameCron(current, record, options))
+      await client.cron.set(queue.name, name, record, options);
+  }
+}
+
+function isSameCron(cron: Cron, record: TaskRecord, options: CronOptions): boolean {
+  return (
+    cron.expression === (options.expression ?? null) &&
+    cron.everyMs === (options.everyMs ?? null) &&
+    (cron.zone || 'UTC') === (options.zone ?? 'UTC') &&
+    cron.skipWhile === (options.skipWhile ?? null) &&
+    (cron.record?.key?.toString() ?? null) === record.key &&
+    (cron.record?.value?.toString() ?? null) === record.value &&
+    String(cron.record?.headers) === String(record.headers)
+  );
+}
+
+function isOwn(log: LogDescription): boolean {
+  return log.segmentBytes === OWN_SEGMENT_BYTES;
+}
+
+function explainCreation(queue: string): (error: unknown) => never {
+  return (error) => {
+    if (!isError(error, 'FORBIDDEN', 'UNSUPPORTED_FEATURE')) throw error;
+    const advice = error.code === 'FORBIDDEN' ? '; call queue.setup() once with the permission admin' : '';
+    const message = `the queue ${queue} cannot be created: ${error.message}${advice}`;
+    throw new ProtocolError(error.status, { message, cause: error });
+  };
+}
