@@ -14,10 +14,12 @@ For example:
 from __future__ import annotations
 
 import _thread
+import abc
 import asyncio
 import base64
 import contextlib
 import copy
+import dataclasses
 import enum
 import functools
 import hashlib
@@ -48,10 +50,11 @@ import weakref
 import zlib
 from collections import deque
 from concurrent.futures import Future, wait
+from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
 from struct import pack, unpack, unpack_from
-from typing import Any, AsyncIterator, Awaitable, Callable, Collection, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast
+from typing import Any, AsyncContextManager, AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, ContextManager, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, NoReturn, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast, overload
 
 
 # ---- _core/wire.py
@@ -1445,6 +1448,10 @@ async def _connect_socket(family: int, target: Any, timeout: float) -> socket.so
 
 # ---- _core/identity.py
 
+# The errors after which a log or its group must be looked up again, for example after a restore.
+REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.GROUP_NOT_FOUND)
+
+
 class _PinnedNumber(int):
     """An offset or scheduled id from a log other than the one that the client remembers."""
 
@@ -1458,6 +1465,12 @@ class KnownLogs:
         self._pins: dict[str, bytes] = {}
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
+
+    @classmethod
+    def only(cls, log: str, pin: bytes) -> KnownLogs:
+        known = cls()
+        known.note(log, pin)
+        return known
 
     def note(self, log: str, pin: bytes) -> None:
         if len(pin) > len(NO_EXT):
@@ -1496,6 +1509,10 @@ def pin_of_uid(log_uid: bytes) -> bytes:
     return critical(TLV_LOG_UID, log_uid)
 
 
+def uid_of_pin(pin: bytes) -> bytes:
+    return pin[-16:]
+
+
 def pin_request(log: str) -> Request[bytes]:
     """Asks for the pin of the log that has this name now."""
 
@@ -1521,7 +1538,8 @@ def current_pin(log: str) -> Operation[bytes]:
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
-_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_JSON = _new_encoder()
 
 Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
 
@@ -1564,9 +1582,10 @@ class Record(_RecordFields):
         return None if self.value is None else json.loads(self.value)
 
 
-def encode_json(value: object) -> bytes:
+def encode_json(value: object, convert: Callable[[Any], Any] | None = None) -> bytes:
     """Returns compact UTF-8. A lone surrogate has no UTF-8 form, so it becomes a JSON escape."""
-    return _JSON.encode(value).encode("utf-8", "backslashreplace")
+    encoder = _JSON if convert is None else _new_encoder(default=convert)
+    return encoder.encode(value).encode("utf-8", "backslashreplace")
 
 
 def encode(record: Record) -> bytes:
@@ -1702,7 +1721,7 @@ _STATES_status = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 
 _OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
 _RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
 _NO_RESULT_REASONS = {
-    None: "its group keeps no results; pass results= to ensure_group",
+    None: "its group keeps no results; pass results= to ensure_group or to the queue",
     "forbidden": "reading results needs the permission consume",
 }
 
@@ -1732,8 +1751,8 @@ class JobStatus:
 class NoResult(Error):
     """The job has ended without succeeding, or its result is not available. `status` has the details."""
 
-    def __init__(self, status: JobStatus, why: str):
-        super().__init__(Code.WRONG_STATE, f"job {status.offset} has no result: {why}")
+    def __init__(self, status: JobStatus, why: str, job_id: str = ""):
+        super().__init__(Code.WRONG_STATE, f"job {job_id or status.offset} has no result: {why}")
         self.status = status
 
 
@@ -1829,18 +1848,22 @@ def _parse_found(fields: Fields) -> tuple[list[JobStatus], bytes]:
     return jobs, fields.sized("I")
 
 
-def result_in(status: JobStatus) -> Any:
+def result_in(status: JobStatus, job_id: str = "") -> Any:
     """Returns the result at the end of a wait, or raises the reason why there is none."""
     if status.outcome is None:
         raise TimedOut(
-            Code.TIMED_OUT, f"job {status.offset} has not ended in time; its state is {status.state}", True
+            Code.TIMED_OUT,
+            f"job {job_id or status.offset} has not ended in time; its state is {status.state}",
+            True,
         )
     if status.outcome != "done":
         cause = f"; its last error was {status.error}" if status.error else ""
-        raise NoResult(status, f"its outcome is {status.outcome}{cause}")
+        raise NoResult(status, f"its outcome is {status.outcome}{cause}", job_id)
     if status.result_state not in ("present", "empty"):
         raise NoResult(
-            status, status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing")
+            status,
+            status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing"),
+            job_id,
         )
     return status.result
 
@@ -2029,6 +2052,19 @@ def queue_timeout() -> TimedOut:
     return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
 
 
+@contextlib.asynccontextmanager
+async def holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+    limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
+    try:
+        await asyncio.wait_for(lock.acquire(), limit)
+    except asyncio.TimeoutError:
+        raise queue_timeout() from None
+    try:
+        yield
+    finally:
+        lock.release()
+
+
 class Session:
     """The current connection of a client. All methods must be called on the same event loop."""
 
@@ -2048,6 +2084,20 @@ class Session:
 
     async def call(self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
+
+    async def run(self, operation: Operation[T], deadline: float = math.inf) -> T:
+        try:
+            request = next(operation)
+            while True:
+                request.deadline = deadline
+                try:
+                    response = await self.call(request)
+                except Error as error:
+                    request = operation.throw(error)
+                else:
+                    request = operation.send(response)
+        except StopIteration as finished:
+            return cast(T, finished.value)
 
     async def call_linked(
         self, request: Request[T], cancel: asyncio.Future[None] | None = None
@@ -2080,15 +2130,15 @@ class Session:
                 if delay is None or await sleep_unless(cancel, delay):
                     raise
 
-    async def connect(self, wait: float) -> None:
+    async def connect(self, wait: float, deadline: float = math.inf) -> None:
         """Connects now, and waits up to `wait` seconds for a server that is starting."""
-        deadline = time.monotonic() + wait
+        last_try_at = min(time.monotonic() + wait, deadline - 0.1)
         while True:
             try:
-                await self.connection()
+                await self.connection(deadline)
                 return
             except Error as error:
-                if not error.retriable or time.monotonic() >= deadline:
+                if not error.retriable or time.monotonic() >= last_try_at:
                     raise
             await asyncio.sleep(0.1)
 
@@ -2371,13 +2421,13 @@ class GroupRequests:
     def __init__(self, log: str, group: str, worker_name: str, lease_ms: int):
         ranged("the length of name", len(worker_name.encode()), 1, 200)
         self.label = f"log {log}, group {group}"
-        self._log, self._names, self._lease_ms = log, text(log) + text(group), lease_ms
+        self.log, self._names, self._lease_ms = log, text(log) + text(group), lease_ms
         self._name_ext = sized("ext", pack(">H", _TLV_WORKER_NAME) + sized("name", text(worker_name)))
 
-    def claim(self, limit: int, wait: float) -> Request[Claimed]:
+    def claim(self, limit: int, wait: float, pin: bytes) -> Request[Claimed]:
         head = self._names + pack(">HIII", limit, 0, int(wait * 1000), self._lease_ms)
-        named = head + self._name_ext
-        return Request(CLAIM, head + NO_EXT, self._parse_claim, Feature.GROUPS, wait, 2, jobs_payload=named)
+        named = head + merge_ext(pin, self._name_ext)
+        return Request(CLAIM, head + pin, self._parse_claim, Feature.GROUPS, wait, 2, jobs_payload=named)
 
     def extend(self, leases: list[Lease]) -> Request[bytes]:
         head = self._names + pack(">H", len(leases)) + b"".join(lease.token for lease in leases)
@@ -2395,7 +2445,7 @@ class GroupRequests:
         for _ in range(count):
             token, offset, append_time, _, attempt, flags = fields.numbers("40sQQQHB")
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
-            job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self._log)
+            job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
             leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
         ext = fields.end()
@@ -2454,6 +2504,23 @@ class BlockingDetector:
         self._blocked += time.monotonic() - began_at
 
 
+# ---- _work/dispatcher.py
+
+Warn = Callable[[str], None]
+
+
+class Dispatcher(abc.ABC):
+    """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
+
+    @abc.abstractmethod
+    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
+        """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
+
+    @abc.abstractmethod
+    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
+        """Returns the handler for a job that was claimed from the log with this pin."""
+
+
 # ---- _work/state.py
 
 _WARNING_INTERVAL = 30.0  # seconds between warnings about an unreachable server
@@ -2470,14 +2537,14 @@ class WorkerOptions:
         self,
         log: str | Sequence[str],
         group: str,
-        handler: Handler,
+        handler: Handler | Dispatcher,
         parallel: int,
         lease: Duration,
         name: str,
         until_empty: bool,
         shutdown_timeout: Duration | None,
     ):
-        if not callable(handler):
+        if not callable(handler) and not isinstance(handler, Dispatcher):
             raise TypeError("handler must be a function that takes a job")
         logs = [log] if isinstance(log, str) else list(log)
         if not logs or len(set(logs)) != len(logs):
@@ -2544,22 +2611,43 @@ _RESULTS_SIZE_PER_REQUEST = 60 << 10  # fits the smallest frame; a larger result
 
 class Source:
     def __init__(
-        self, session: Session, requests: GroupRequests, state: WorkerState, on_lost: Callable[[Lease], None]
+        self,
+        session: Session,
+        requests: GroupRequests,
+        handler: Handler | Dispatcher,
+        state: WorkerState,
+        on_lost: Callable[[Lease], None],
     ):
         self.held: set[Lease] = set()  # until their handlers have ended
         self.settlements: list[Settlement] = []  # until the server has responded
         self._session, self._requests, self._state, self._on_lost = session, requests, state, on_lost
+        self._handler = handler
+        self._pin = NO_EXT  # of the log that a dispatcher has prepared
+        self._is_prepared = False
+
+    def handler_for(self, lease: Lease) -> Handler:
+        if isinstance(self._handler, Dispatcher):
+            return self._handler.handler_for(self._session, self._pin, lease.job)
+        return self._handler
 
     def label_of(self, lease: Lease) -> str:
         return f"{self._requests.label}, offset {lease.job.record.offset}, attempt {lease.job.attempt}"
 
     async def claim(self, limit: int, wait: float, cancel: asyncio.Future[None]) -> Claimed | None:
         """Returns None after a transient failure or a cancellation."""
+        if isinstance(self._handler, Dispatcher) and not self._is_prepared:
+            await self._prepare(self._handler)
+            if cancel.done() or not self._is_prepared:
+                return None
         sent_at = time.monotonic()
         try:
-            claimed, link = await self._session.call_linked(self._requests.claim(limit, wait), cancel)
+            claimed, link = await self._session.call_linked(
+                self._requests.claim(limit, wait, self._pin), cancel
+            )
         except Error as error:
-            if not error.retriable and error.code != Code.CANCELED:
+            if self._survives(error):
+                self._is_prepared = False
+            elif not error.retriable and error.code != Code.CANCELED:
                 raise
             if not cancel.done():
                 await self._state.back_off(self._requests.label, error)
@@ -2608,9 +2696,36 @@ class Source:
                 if error.retriable and not self._state.stopping.done():
                     await self._state.back_off(self._requests.label, error)
                     continue
-                self._state.fail(error)
+                self._give_up([each.lease for each in batch], error)
             self.settlements = [each for each in self.settlements if each not in batch]
             self._state.notify()
+
+    async def _prepare(self, dispatcher: Dispatcher) -> None:
+        warn = functools.partial(self._state.warn_once, self._requests.label)
+        preparing: asyncio.Future[Any] = asyncio.ensure_future(
+            dispatcher.prepare(self._session, self._requests.log, warn)
+        )
+        try:
+            await asyncio.wait([preparing, self._state.stopping], return_when=asyncio.FIRST_COMPLETED)
+            if preparing.done():
+                self._pin, self._is_prepared = preparing.result(), True
+        except Error as error:
+            # After a replacement, the worker waits even for a log that only another client may create.
+            if not error.retriable and not self._survives(error) and self._pin == NO_EXT:
+                raise
+            await self._state.back_off(self._requests.label, error)
+        finally:
+            preparing.cancel()
+
+    def _survives(self, error: Error) -> bool:
+        return isinstance(self._handler, Dispatcher) and error.code in REPLACEMENT_CODES
+
+    def _give_up(self, leases: list[Lease], error: Error) -> None:
+        if not self._survives(error):
+            return self._state.fail(error)
+        for lease in leases:
+            lease.is_refused = True
+            self.lose(lease, "the job's log or group was restored or deleted")
 
     def _next_batch(self) -> list[Settlement]:
         batch: list[Settlement] = []
@@ -2658,7 +2773,7 @@ class Source:
             outcomes, link = await self._session.call_linked(self._requests.extend(leases))
         except Error as error:
             if not error.retriable:
-                self._state.fail(error)
+                self._give_up(leases, error)
             return False
         for lease, outcome in zip(leases, outcomes):
             if outcome == OK:
@@ -2876,7 +2991,9 @@ class Engine:
         self._router, self._options = session.router, options
         self._handler_loop, self._cancels_lost_jobs = handler_loop, cancels_lost_jobs
         self._state = WorkerState(run_logging)
-        self._sources = [Source(session, group, self._state, self._on_lost) for group in options.groups]
+        self._sources = [
+            Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
+        ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
         self._threads = ThreadPool("sidelog-worker")
         self._detector = BlockingDetector()
@@ -2924,7 +3041,7 @@ class Engine:
             return
         on_end = functools.partial(self._finish, source, lease)
         self._attempts[lease] = Attempt(
-            self._options.handler, lease, self._threads, self._handler_loop, on_end, self._detector
+            source.handler_for(lease), lease, self._threads, self._handler_loop, on_end, self._detector
         )
         source.held.add(lease)
 
@@ -3108,11 +3225,15 @@ def create_group(
     return bool((yield from send(Request(CREATE_GROUP, payload, numbers("B"), Feature.GROUPS)))[0])
 
 
+def define_group_request(log: str, group: str, settings: GroupSettings) -> Request[tuple[Any, ...]]:
+    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
+    payload = text(log) + text(group) + start + _encode_changes(settings)
+    return Request(DEFINE_GROUP, payload, numbers("B"), _features_for(settings))
+
+
 def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
     names, changes = text(log) + text(group), _encode_changes(settings)
-    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
-    needs = _features_for(settings)
-    define = Request(DEFINE_GROUP, names + start + changes, numbers("B"), needs)
+    define = define_group_request(log, group, settings)
     try:
         if (yield from send(define))[0]:
             return True
@@ -3124,7 +3245,7 @@ def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[boo
             raise
     # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
     if settings.keys() - {"by_key", "start"}:
-        yield Request(ALTER_GROUP, names + changes, Fields.end, needs)
+        yield Request(ALTER_GROUP, names + changes, Fields.end, define.needs)
     return False
 
 
@@ -3507,6 +3628,8 @@ class LogInfo:
     key_index: bool | None = None
     idempotency_window: timedelta | None = None
 
+    segment_bytes: int = 0  # the size of a segment file
+
 
 def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
     # This check comes first, so that a server without key indexes is not left with a new log.
@@ -3519,6 +3642,13 @@ def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[b
     if settings.get("key_index"):
         settings = {"compressions": ["none"], **settings}
     return _create_or_alter(known, log, settings)
+
+
+def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
+    """Sets the retention and the segment size atomically with the log's creation."""
+    compressions = _COMPRESSIONS["none"] if for_key_index else 0
+    fields = pack(">BBIQQQB", _FSYNC, 0, 0, 0, retain_ms, segment_bytes, compressions)
+    return Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"))
 
 
 def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
@@ -3646,7 +3776,7 @@ def _parse_log(fields: Fields) -> LogInfo:
     log_uid, log_start, committed_end, _fence, size, created, _term = fields.numbers("16s6Q")
     leader = fields.text()
     _replicas = [(fields.text(), fields.number("B")) for _ in range(fields.number("H"))]
-    durability, replication, _, retain_bytes, retain_ms, _, mask = fields.numbers("BBIQQQB")
+    durability, replication, _, retain_bytes, retain_ms, segment_bytes, mask = fields.numbers("BBIQQQB")
     return LogInfo(
         name=name,
         uid=log_uid.hex(),
@@ -3660,6 +3790,7 @@ def _parse_log(fields: Fields) -> LogInfo:
         compressions=[name for name, bit in _COMPRESSIONS.items() if mask & bit],
         retain=timedelta(milliseconds=retain_ms),
         retain_bytes=retain_bytes,
+        segment_bytes=segment_bytes,
     )
 
 
@@ -3818,7 +3949,7 @@ class ProducerState:
 
     def _append_all(self, records: Iterable[Record], max_batch: int) -> Operation[None]:
         stored = 0
-        for batch in _batches(records, max_batch):
+        for batch in encoded_batches(records, max_batch):
             try:
                 yield from self._append_batch(batch)
             except Error as error:
@@ -3860,19 +3991,20 @@ class ProducerState:
 class ProducerPool:
     """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
 
-    def __init__(self, log: str):
-        self._log = log
+    def __init__(self, log: str, pin: bytes = NO_EXT):
+        self._log, self._pin = log, pin
         self._idle: list[ProducerState] = []
 
-    def append(self, record: bytes) -> Operation[tuple[int, bytes]]:
-        """Returns the offset of the record and the pin of the log that stored it."""
+    def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
+        """Returns the offset of the first record and the pin of the log that stored it."""
         try:
             producer = self._idle.pop()
         except IndexError:
             producer = ProducerState(self._log)
+            producer.same_log = self._pin
             yield from producer._register()
         try:
-            offset = yield from producer._append_batch([record])
+            offset = yield from producer._append_batch(list(records))
         except Refused as error:
             if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
                 self._idle.clear()  # the other producers also belong to the old log
@@ -3881,7 +4013,7 @@ class ProducerPool:
         return offset, producer.same_log
 
 
-def _batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
+def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
     batch: list[bytes] = []
     size = BATCH_HEADER_SIZE
     for record in map(encode, records):
@@ -3938,17 +4070,14 @@ class Appender:
     ) -> Operation[Receipt]:
         record = _record_of(value, key, headers)
         encoded = encode(record)
-        once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
-        due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
-        if replace and (once is None or due is None):
-            raise ValueError("replace needs an idempotency_key, and at or after")
+        once, due = encode_append_options(at, after, idempotency_key, replace)
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
             if due is None and once is None:
                 return (yield from self._append_plain(log, encoded))
             pin = (yield from current_pin(log)) if pin == NO_EXT else pin
-            target = _KeyedAppend(self._known, log, pin, once, due)
+            target = KeyedAppend(self._known, log, pin, once, due)
             fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
             try:
                 return (yield from target.store(encoded, fingerprint))
@@ -4014,6 +4143,17 @@ def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     return Record(data, None if key is None else to_bytes("key", key), headers=headers)
 
 
+def encode_append_options(
+    at: datetime | None, after: Duration | None, idempotency_key: Text | None, replace: bool
+) -> tuple[bytes | None, bytes | None]:
+    """Returns the encoded idempotency key and due time."""
+    once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
+    due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
+    if replace and (once is None or due is None):
+        raise ValueError("replace needs an idempotency_key, and at or after")
+    return once, due
+
+
 def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
     if after is not None:
         if at is not None:
@@ -4023,7 +4163,7 @@ def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> byte
 
 
 @dataclass
-class _KeyedAppend:
+class KeyedAppend:
     """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
 
     known: KnownLogs
@@ -4230,6 +4370,7 @@ class KeyPage(NamedTuple):
     next_offset: int
     committed_end: int
     pin: bytes
+    log_start: int
 
 
 class KeyedLogs:
@@ -4309,12 +4450,12 @@ def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]
 
 
 def parse_key_page(fields: Fields) -> KeyPage:
-    next_offset, _log_start, committed_end, count = fields.numbers("3QH")
+    next_offset, log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return KeyPage(records, next_offset, committed_end, log_pin(fields.end()))
+    return KeyPage(records, next_offset, committed_end, log_pin(fields.end()), log_start)
 
 
 # ---- _core/follow.py
@@ -4323,6 +4464,10 @@ FollowStart = Union[int, Literal["earliest", "latest"], None]
 _TLV_MAX_WAIT = 3
 _KEY_WAIT_MS = 10_000
 _KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
+
+
+def key_wait_ext(wait_ms: int) -> bytes:
+    return sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms))
 
 
 class KeyFollowerState:
@@ -4378,7 +4523,7 @@ class KeyFollowerState:
     def _request(self, offset: int, delay: float) -> Request[KeyPage]:
         # A long wait needs the log's identity and an offset, or a retry could miss a replacement or a trim.
         wait_ms = 1 if self._pin == NO_EXT or self._offset is None else _KEY_WAIT_MS
-        ext = merge_ext(self._pin, sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms)))
+        ext = merge_ext(self._pin, key_wait_ext(wait_ms))
         payload, wait = self._head + pack(">QHI", offset, 0, 0) + ext, wait_ms / 1000
         return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait, math.inf, delay=delay)
 
@@ -4416,19 +4561,6 @@ class _LoopState:
         self.session = Session(dialer)
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, asyncio.Semaphore] = {}
-
-
-@contextlib.asynccontextmanager
-async def _holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
-    limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
-    try:
-        await asyncio.wait_for(lock.acquire(), limit)
-    except asyncio.TimeoutError:
-        raise queue_timeout() from None
-    try:
-        yield
-    finally:
-        lock.release()
 
 
 class AsyncClient:
@@ -4577,7 +4709,7 @@ class AsyncClient:
         if log not in state.permits:
             state.permits[log] = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
         permits = state.permits[log]
-        async with _holding(permits, min(deadline, time.monotonic() + self._router.patience)):
+        async with holding(permits, min(deadline, time.monotonic() + self._router.patience)):
             operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
             return await self._run_until(operation, deadline)
 
@@ -4807,19 +4939,7 @@ class AsyncClient:
         return await self._run_until(operation, deadline_after(timeout))
 
     async def _run_until(self, operation: Operation[T], deadline: float) -> T:
-        session = self._state.session
-        try:
-            request = next(operation)
-            while True:
-                request.deadline = deadline
-                try:
-                    response = await session.call(request)
-                except Error as error:
-                    request = operation.throw(error)
-                else:
-                    request = operation.send(response)
-        except StopIteration as finished:
-            return cast(T, finished.value)
+        return await self._state.session.run(operation, deadline)
 
 
 class AsyncKeyFollower(KeyFollowerState):
@@ -4851,7 +4971,7 @@ class AsyncProducer(ProducerState):
         """Stores the records in order. See `Producer.append`."""
         self._check_process()
         deadline = deadline_after(timeout)
-        async with _holding(self._lock, deadline):
+        async with holding(self._lock, deadline):
             await self.client._run_until(self._append_all(records, self.client._router.max_batch), deadline)
 
 
@@ -4872,7 +4992,7 @@ class AsyncPosition(PositionState):
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""
         deadline = deadline_after(timeout)
-        async with _holding(self._lock, deadline):
+        async with holding(self._lock, deadline):
             await self.client._run_until(self._store(offset), deadline)
 
 
@@ -5046,7 +5166,7 @@ class Worker:
         client: Client,
         log: str | Sequence[str],
         group: str,
-        handler: Handler,
+        handler: Handler | Dispatcher,
         *,
         parallel: int = 1,
         lease: Duration = 0,
@@ -5060,7 +5180,7 @@ class Worker:
         )
         self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
         self._stops: list[float | None] = []
-        self._is_started = False
+        self._is_started = self._is_joined = False
         self._ended: Future[None] = Future()
         self._handlers: LoopThread | None = None
 
@@ -5081,10 +5201,12 @@ class Worker:
 
     def join(self) -> None:
         """Waits until the worker has stopped. Raises the error that stopped it, if any."""
+        self._is_joined = True
         result_of(self._ended)
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
+        self._is_joined = True
         with stop_on_signal(self.stop):
             self.start().join()
 
@@ -5105,6 +5227,8 @@ class Worker:
             await engine.run()
         except BaseException as error:
             failure = error
+            if not self._is_joined:  # otherwise a background worker would fail silently
+                reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
             reporter.submit(lambda: self._ended.set_exception(failure))
         else:
             reporter.submit(lambda: self._ended.set_result(None))
@@ -5717,6 +5841,12 @@ def sign_link(
     The link expires after `valid_for` (an hour by default) or at `expires_at`, rounded up to a whole second.
     With `stream`, it reads the stream `/v1/stream/LOG/KEY` instead of plain records.
     """
+    return format_link("stream" if stream else "records", log, key, secret, valid_for, expires_at)
+
+
+def format_link(
+    mode: str, log: str, key: Text, secret: str, valid_for: Duration | None, expires_at: datetime | None
+) -> str:
     if not isinstance(secret, str) or not re.fullmatch(r"[!#-&(-~]{32,}", secret):
         raise ValueError(
             "secret must be a str of at least 32 ASCII characters without spaces or quotes: "
@@ -5727,7 +5857,6 @@ def sign_link(
     key_bytes = to_bytes("key", key)
     if not 0 < len(key_bytes) <= _LINK_KEY_SIZE_MAX:
         raise ValueError(f"the key of a link must have 1 to {_LINK_KEY_SIZE_MAX} bytes, not {len(key_bytes)}")
-    mode = "stream" if stream else "records"
     path = f"/v1/link/{mode}/{log}/{_base64url(key_bytes)}/{_link_expiry(valid_for, expires_at)}"
     return f"{path}/{_base64url(hmac.digest(secret.encode(), path.encode(), 'sha256'))}"
 
@@ -5799,6 +5928,1860 @@ def run() -> None:
 POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 
 
+# ---- _tasks/format.py
+
+TASK_GROUP = "tasks"
+QUEUE_NAME_LENGTH_MAX = 186
+
+
+def check_name(what: str, name: str, length_max: int = 200) -> str:
+    if (
+        not isinstance(name, str)
+        or len(name) > length_max
+        or not re.fullmatch(r"[\w-][\w.-]*", name, re.ASCII)
+    ):
+        raise ValueError(
+            f"{what} must be 1 to {length_max} of A-Z a-z 0-9 . _ - without a leading dot, not {name!r}"
+        )
+    return name
+
+
+def journal_log_of(queue_name: str) -> str:
+    return f"{queue_name}.{TASK_GROUP}.steps"
+
+
+def checkpoint_key_of(record: Record) -> bytes:
+    """A job keeps its offset and append time after a restore, and when it is retried from its dead letter."""
+    return f"steps/{record.offset}/{record.append_time}".encode()
+
+
+def output_key_of(log_uid: str, offset: int) -> bytes:
+    return f"output/{log_uid}/{offset}".encode()
+
+
+def task_record(task: str, value: bytes | None, key: str | None, headers: dict[str, str]) -> Record:
+    if "task" in headers:
+        raise ValueError('headers must not include "task", which holds the name of the task')
+    return Record(value, None if key is None else to_bytes("key", key), headers={"task": task, **headers})
+
+
+def header_text(record: Record, name: str) -> str | None:
+    for found, value in record.headers:
+        if found == name:
+            return value.decode(errors="replace")
+    return None
+
+
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not a JSON value")
+
+
+_STRICT_JSON = json.JSONDecoder(parse_constant=_refuse_constant)
+
+
+def decode_json(data: bytes | None) -> Any:
+    """Unlike `json.loads`, it refuses NaN and UTF-16, which workers in other languages cannot read."""
+    return _STRICT_JSON.decode(data.decode()) if data else None
+
+
+# ---- _tasks/ids.py
+
+_APPENDED_ID, _DELAYED_ID = 1, 2
+
+
+class UnknownJob(Error, LookupError):
+    """An id identifies no job of this queue. `reason` is "malformed", "foreign" or "forgotten"."""
+
+    def __init__(self, reason: str, message: str):
+        super().__init__(Code.INVALID_ARGUMENT, message)
+        self.reason, self.args = reason, (message,)
+
+
+class JobRef(NamedTuple):
+    log_uid: bytes
+    number: int  # the offset, or the scheduled id of a delayed job
+    is_delayed: bool = False
+
+    @property
+    def id(self) -> str:
+        data = pack(">B16sxQ", _DELAYED_ID if self.is_delayed else _APPENDED_ID, self.log_uid, self.number)
+        return "job_" + base64.urlsafe_b64encode(data + pack(">I", zlib.crc32(data))).decode()
+
+
+def decode_job_id(job_id: str) -> JobRef:
+    if not isinstance(job_id, str) or not re.fullmatch(r"job_[\w-]{40}", job_id, re.ASCII):
+        raise UnknownJob(
+            "malformed", f'a job id must be "job_" followed by 40 characters, not {job_id!r:.64}'
+        )
+    data = base64.urlsafe_b64decode(job_id[4:])
+    kind, log_uid, high_byte, number, checksum = unpack(">B16sBQI", data)
+    if checksum != zlib.crc32(data[:-4]):
+        raise UnknownJob("malformed", f"the job id {job_id} has a wrong checksum; check it for a typo")
+    if kind not in (_APPENDED_ID, _DELAYED_ID) or high_byte or number > U64_MAX:
+        raise UnknownJob("malformed", f"the job id {job_id} has a format that this release does not support")
+    return JobRef(log_uid, number, kind == _DELAYED_ID)
+
+
+def foreign_job(job_id: str, queue_name: str) -> UnknownJob:
+    causes = "it is from another queue, or its log has since been deleted or restored"
+    return UnknownJob("foreign", f'the job id {job_id} does not belong to the queue "{queue_name}": {causes}')
+
+
+# ---- _tasks/values.py
+
+_TASK_STATES = {"not-reached": "waiting", "held": "running", "delayed": "retrying", "dying": "running"}
+
+
+class BatchOptions(TypedDict, total=False):
+    """The keyword arguments of `enqueue_many`."""
+
+    key: str | None  # the tenant; keys share the workers fairly
+    headers: Mapping[str, str] | None
+    timeout: Duration | None
+
+
+class EnqueueOptions(BatchOptions, total=False):
+    """The keyword arguments of `enqueue`. They have the same meaning as in `Client.append`."""
+
+    after: Duration | None
+    at: datetime | None
+    idempotency_key: Text | None
+    replace: bool
+
+
+@dataclass(frozen=True)
+class EnqueueCall:
+    """The argument of the hook `around_enqueue`, which may change `headers`."""
+
+    queue: str
+    task: str
+    key: str | None
+    headers: dict[str, str]
+
+
+class Submission(NamedTuple):
+    """The validated arguments of one call that enqueues. With `once` or `due`, it has one record."""
+
+    records: list[Record]
+    once: bytes | None
+    due: bytes | None
+    options: EnqueueOptions
+
+
+@dataclass(frozen=True)
+class Enqueued:
+    """The result of `enqueue`."""
+
+    id: str
+    duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
+
+
+# FastAPI evaluates the annotations of a response, and Python 3.8 cannot evaluate `str | None`.
+# ruff: noqa: UP045
+@dataclass(frozen=True)
+class TaskStatus:
+    """The state of a job.
+
+    A job is scheduled, waiting, running or retrying, and ends as done, dead, canceled, discarded or lost.
+    The state is "unknown" if the job has ended and the server no longer remembers how.
+    """
+
+    id: str  # the permanent id, unless the job is still scheduled
+    state: str
+    attempts: int  # for a job that has ended, 0 means unknown
+    error: Optional[str]  # of the last failed attempt
+    result: Any
+    result_error: Optional[str]  # why the result is missing
+    due_at: Optional[datetime]  # of the next retry
+    started_at: Optional[datetime]  # of the attempt that is running or has succeeded
+    ended_at: Optional[datetime]
+    worker: Optional[str]
+    offset: Optional[int]
+    scheduled_id: Optional[int]  # only while the job has no offset
+
+
+@dataclass(frozen=True)
+class OutputEvent:
+    """An emitted `value`, a reset that discards all earlier values, or the end with the job's `state`."""
+
+    type: Literal["value", "reset", "end"]
+    value: Any = None
+    state: Optional[str] = None
+
+
+def task_status(ref: JobRef, job: JobStatus) -> TaskStatus:
+    return TaskStatus(
+        id=ref.id,
+        state=job.outcome or _TASK_STATES.get(job.state, job.state),
+        attempts=job.attempts,
+        error=job.error or job.reason,
+        result=job.result,
+        result_error=job.result_error,
+        due_at=job.due_at,
+        started_at=job.held_since or job.claimed_at,
+        ended_at=job.settled_at or job.died_at,
+        worker=job.worker,
+        offset=None if ref.is_delayed else ref.number,
+        scheduled_id=ref.number if ref.is_delayed else None,
+    )
+
+
+def bare_status(state: str) -> JobStatus:
+    """Returns the status of a job that is not in a log."""
+    outcome = state if state in ("done", "dead", "canceled") else None
+    return JobStatus(-1, state, 0, "", None, None, None, None, None, outcome)
+
+
+# ---- _tasks/reading.py
+
+class KeyReader:
+    """Reads one key from the log's start. Only its first read may skip trimmed records."""
+
+    def __init__(self, log: str, key: bytes, pin: bytes = NO_EXT, offset: int | None = None):
+        self.pin, self.offset = pin, offset
+        self.log_start = 0
+        self.is_at_end = False
+        self._head = text(log) + long_bytes(key)
+
+    def read_page(self, wait: int = 0) -> Operation[list[Record]]:
+        """Waits up to `wait` seconds for a record. A read that does not wait is linearizable."""
+        start = self.offset or 0
+        while True:
+            try:
+                page = yield from send(self._request(start, wait))
+                break
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                if self.offset is not None or kept is None or kept.start <= start:
+                    raise
+                start = kept.start
+        self.pin, self.offset, self.log_start = page.pin or self.pin, page.next_offset, page.log_start
+        self.is_at_end = page.next_offset >= page.committed_end
+        return page.records
+
+    def read_all(self) -> Operation[list[Record]]:
+        records = yield from self.read_page()
+        while not self.is_at_end:
+            records += yield from self.read_page()
+        return records
+
+    def _request(self, start: int, wait: int) -> Request[KeyPage]:
+        ext = merge_ext(self.pin, key_wait_ext(wait * 1000)) if wait else self.pin
+        payload = self._head + pack(">BQHI", 0 if wait else LINEARIZABLE, start, 0, 0) + ext
+        return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait)
+
+
+class OutputDecoder:
+    """Turns output records into events. Output begins with a reset, unless its beginning was deleted."""
+
+    def __init__(self) -> None:
+        self._has_begun = self._has_values = False
+
+    def decode(self, records: list[Record]) -> list[OutputEvent]:
+        events = []
+        for record in records:
+            kind = header_text(record, "type")
+            if kind == "reset":
+                if self._has_begun and self._has_values:
+                    events.append(OutputEvent("reset"))
+                self._has_begun, self._has_values = True, False
+            elif kind == "value":
+                self._has_values = True
+                if self._has_begun:
+                    events.append(OutputEvent("value", decode_json(record.value)))
+        return events
+
+    def check_complete(self) -> None:
+        if self._has_values and not self._has_begun:
+            raise refusal(Code.OFFSET_OUT_OF_RANGE, "the beginning of the job's output has been deleted")
+
+
+# ---- _tasks/setup.py
+
+# This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
+_QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
+_SETUP_LABEL = "sidelog.setup"
+_CHECKPOINTS_MS = 30 * 86_400_000
+
+
+class DeclaredCron(NamedTuple):
+    schedule: str | Duration
+    record: Record
+    zone: str
+    skip_while: str
+
+    def matches(self, stored: Cron) -> bool:
+        return (
+            _is_same(self.schedule, stored.schedule)
+            and ((self.zone or "UTC") == (stored.zone or "UTC") or "TZ=" in str(self.schedule))
+            and self.skip_while == (stored.skip_while or "")
+            and stored.record is not None
+            and encode(self.record) == encode(stored.record)
+        )
+
+
+@dataclass
+class QueueSetup:
+    """What the application has declared about a queue."""
+
+    name: str
+    group_settings: GroupChanges
+    log_settings: LogSettings
+    checkpoints_ms: int | None
+    crons: dict[str, DeclaredCron] = field(default_factory=dict)
+
+    def create(self) -> Operation[LogInfo]:
+        """Creates what is missing. It needs no `admin` if everything exists."""
+        try:
+            return (yield from self._create())
+        except Refused as error:
+            advice: dict[int, str] = {
+                Code.UNSUPPORTED_FEATURE: "a queue needs sidelog 0.6 or newer, and active version 5",
+                Code.FORBIDDEN: "if the queue is new, call queue.setup() once with the permission admin",
+            }
+            if error.code in advice:
+                error.args = (f"{error}; {advice[error.code]}",)
+            raise
+
+    def create_journal(self) -> Operation[LogInfo]:
+        name = journal_log_of(self.name)
+        info = yield from unless_refused(_describe(name), Code.LOG_NOT_FOUND)
+        if info is None:
+            retain_ms = _CHECKPOINTS_MS if self.checkpoints_ms is None else self.checkpoints_ms
+            info = yield from _create_marked(name, retain_ms, for_key_index=True)
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES and info.key_index is False:
+            yield from alter_log(name, {"key_index": True})
+        return info
+
+    def apply(self, warn: Warn) -> Operation[LogInfo]:
+        """Creates what is missing, and writes the settings and crons that differ."""
+        info = yield from self.create()
+        for what, update in (("settings", self._update_settings(info)), ("crons", self._update_crons(warn))):
+            try:
+                yield from update
+            except Refused as error:
+                if error.code != Code.FORBIDDEN:
+                    raise
+                warn(f"the queue's {what} could not be updated: {error}")
+        if info.drop_read is False and not (info.retain or info.retain_bytes or info.budget_bytes):
+            warn(
+                "the log keeps finished jobs forever; "
+                f"to delete them, run: sidelog log buffer {self.name} --drop-read"
+            )
+        return info
+
+    def _create(self) -> Operation[LogInfo]:
+        info = yield from unless_refused(_describe(self.name), Code.LOG_NOT_FOUND)
+        if info is None:
+            # A server without fair groups refuses this request, before anything has been created.
+            probe = alter_group(self.name, "version-probe", {"fair": True})
+            yield from unless_refused(probe, Code.LOG_NOT_FOUND, Code.GROUP_NOT_FOUND)
+            info = yield from _create_marked(self.name, 0, for_key_index=False)
+        group = yield from unless_refused(
+            describe_group(self.name, TASK_GROUP), Code.GROUP_NOT_FOUND
+        )
+        if group is None:
+            settings: Any = {"fair": True, **self.group_settings}
+            settings["labels"] = {**settings.get("labels", {}), _SETUP_LABEL: "pending"}
+            define = define_group_request(self.name, TASK_GROUP, settings)
+            yield from unless_refused(send(define), Code.GROUP_EXISTS)
+            group = yield from describe_group(self.name, TASK_GROUP)
+        if _SETUP_LABEL in group.labels:
+            yield from unless_refused(self._finish(info), Code.FORBIDDEN)
+        return info if info.drop_read else (yield from _describe(self.name))
+
+    def _finish(self, info: LogInfo) -> Operation[None]:
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            yield from alter_log(self.name, {**self.log_settings, "drop_read": True})
+        yield from unless_refused(self.create_journal(), Code.FORBIDDEN)
+        yield from alter_group(self.name, TASK_GROUP, {"labels": {_SETUP_LABEL: None}})
+
+    def _update_settings(self, info: LogInfo) -> Operation[None]:
+        group = yield from describe_group(self.name, TASK_GROUP)
+        if _differences(self.group_settings, group):
+            yield from alter_group(self.name, TASK_GROUP, self.group_settings)
+        yield from alter_log(self.name, _differences(self.log_settings, info))
+        if self.checkpoints_ms is not None:
+            journal = yield from self.create_journal()
+            if journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
+                wanted = {"retain": self.checkpoints_ms / 1000}
+                yield from alter_log(journal.name, _differences(wanted, journal))
+
+    def _update_crons(self, warn: Warn) -> Operation[None]:
+        stored = {each.name: each for each in (yield from list_crons(self.name, True))}
+        for name in sorted(stored.keys() - self.crons.keys()):
+            warn(
+                f'this worker does not declare the cron "{name}"; '
+                f"if it is obsolete, run: sidelog cron delete {self.name} {name}"
+            )
+        for name, declared in list(self.crons.items()):
+            if name not in stored or not declared.matches(stored[name]):
+                schedule, record, zone, skip_while = declared
+                yield from set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+
+
+def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
+    """Returns None if the server refuses the operation with one of these codes."""
+    try:
+        return (yield from operation)
+    except Refused as error:
+        if error.code not in codes:
+            raise
+        return None
+
+
+def _describe(log: str) -> Operation[LogInfo]:
+    return describe_log(KnownLogs(), log)
+
+
+def _create_marked(log: str, retain_ms: int, for_key_index: bool) -> Operation[LogInfo]:
+    request = create_log_request(log, retain_ms, _QUEUE_SEGMENT_BYTES, for_key_index)
+    yield from unless_refused(send(request), Code.LOG_EXISTS)
+    return (yield from _describe(log))
+
+
+def _differences(wanted: Mapping[str, Any], stored: object) -> Any:
+    return {name: value for name, value in wanted.items() if not _is_same(value, getattr(stored, name))}
+
+
+def _is_same(wanted: Any, stored: Any) -> bool:
+    if isinstance(stored, timedelta) and isinstance(wanted, (int, float, timedelta)):
+        return timedelta(milliseconds=milliseconds("a duration", wanted, 365_000)) == stored
+    if isinstance(wanted, Mapping):
+        return all(stored.get(label) == value for label, value in wanted.items())
+    return wanted is None or bool(wanted == stored)
+
+
+# ---- _tasks/journal.py
+
+StepNames = Tuple[str, ...]
+NOT_STORED: Any = object()
+_CONFIRMED_FOR = 0.1  # the shortest lease; an attempt assumes for this long that it has no successor
+
+
+class Journal(typing.Protocol):
+    """`enclosing` names the steps inside which the call is made."""
+
+    async def replay(self, name: str, enclosing: StepNames) -> Any:
+        """Returns a stored step's value, and emits its output again. Returns NOT_STORED for a new step."""
+
+    async def store(self, name: str, value: bytes) -> None: ...
+
+    async def emit(self, value: bytes, enclosing: StepNames) -> None: ...
+
+    async def flush(self) -> None: ...
+
+
+def superseded() -> Error:
+    return Error(Code.FENCED, "this attempt no longer holds the job, so it cannot run steps or emit output")
+
+
+class LogJournal:
+    """Must be created and used on the session's loop."""
+
+    def __init__(self, session: Session, setup: QueueSetup, log_uid: bytes, job: Job):
+        self._session, self._setup, self._log_uid, self._job = session, setup, log_uid.hex(), job
+        self._log, self._pin = journal_log_of(setup.name), NO_EXT
+        self._checkpoint_key = checkpoint_key_of(job.record)
+        self._output_key = output_key_of(self._log_uid, job.record.offset)
+        self._steps: dict[str, tuple[Any, list[bytes | None]]] = {}  # each value with its output
+        self._seq = self._since = 0
+        self._confirmed_at = 0.0
+        self._is_marked = self._is_complete = self._has_reset = False
+        self._pending: list[Record] = []
+        self._failure: Exception | None = None
+        self._lock = asyncio.Lock()
+
+    async def replay(self, name: str, enclosing: StepNames) -> Any:
+        await self._perform(self._confirm())
+        if not self._is_complete:
+            raise Dead("the job's checkpoints may have been deleted, so a finished step could run again")
+        value, output = self._steps.pop(name, (NOT_STORED, []))
+        for each in output:
+            self._add_value(each, enclosing)
+        if output:
+            await self.flush()
+        return value
+
+    async def store(self, name: str, value: bytes) -> None:
+        entry = b'{"seq":%d,"step":%b,"value":%b}' % (self._seq, encode_json(name), value)
+        self._seq += 1
+        self._pending.append(Record(entry, self._checkpoint_key))
+        await self.flush()
+
+    async def emit(self, value: bytes, enclosing: StepNames) -> None:
+        self._add_value(value, enclosing)
+        await self.flush()
+
+    async def flush(self) -> None:
+        await self._perform(self._write_pending())
+
+    async def _perform(self, operation: Operation[None]) -> None:
+        """Runs one operation at a time. A canceled caller does not interrupt it, so its outcome is known."""
+
+        async def in_turn() -> None:
+            async with self._lock:
+                try:
+                    while self._failure is None and not self._is_marked:
+                        await self._session.run(self._mark())
+                    if self._failure is None:
+                        await self._session.run(operation)
+                except KeyChanged:
+                    self._failure = superseded()
+                except Exception as error:
+                    is_too_large = isinstance(error, Error) and error.code == Code.BATCH_TOO_LARGE
+                    self._failure = Dead(str(error)) if is_too_large else error
+
+        await asyncio.shield(in_turn())
+        if self._failure is not None:
+            raise self._failure
+
+    def _mark(self) -> Operation[None]:
+        reader = KeyReader(self._log, self._checkpoint_key)
+        records = yield from unless_refused(reader.read_all(), Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
+        if records is None:
+            yield from self._setup.create_journal()
+            records = yield from reader.read_all()
+        entries = {record.offset: decode_json(record.value) for record in records}
+        if any(
+            each.get("logUid") == self._log_uid and each["fence"] > self._job.fence
+            for each in entries.values()
+        ):
+            raise superseded()
+        self._pin, self._since = reader.pin, reader.offset or 0
+        if records:
+            seq = entries[records[-1].offset]["seq"] + 1
+        else:  # starting at 1 records the gap for all later attempts
+            seq = 1 if reader.log_start > 0 and (yield from self._has_expired()) else 0
+        self._is_complete = seq == len(records) and (yield from self._load_steps(entries))
+        mark = encode_json({"seq": seq, "fence": self._job.fence, "logUid": self._log_uid})
+        try:
+            # The output key is no condition, or the output of an older attempt could starve this one.
+            yield from self._append([encode(Record(mark, self._checkpoint_key))], self._checkpoint_key)
+        except KeyChanged:
+            return
+        self._seq, self._is_marked = seq + 1, True
+        if seq > 0:
+            self._add_reset()
+            yield from self._write_pending()
+
+    def _has_expired(self) -> Operation[bool]:
+        retain = (yield from self._setup.create_journal()).retain.total_seconds()
+        return 0 < retain <= time.time() - self._job.record.append_time / 1000
+
+    def _load_steps(self, entries: dict[int, Any]) -> Operation[bool]:
+        """Returns False if retention has deleted records since the checkpoints were read."""
+        outputs: dict[str, list[tuple[Record, list[str]]]] = {}
+        marked_at, log_uid = 0, ""
+        for offset, entry in entries.items():
+            if "fence" in entry:
+                marked_at, log_uid = offset, entry["logUid"]
+            if "step" not in entry:
+                continue
+            if log_uid not in outputs:
+                reader = KeyReader(self._log, output_key_of(log_uid, self._job.record.offset), self._pin)
+                records = yield from reader.read_all()
+                if reader.log_start > min(entries):
+                    return False
+                outputs[log_uid] = [
+                    (each, decode_json(dict(each.headers).get("steps")) or []) for each in records
+                ]
+            name = entry["step"]
+            output = [
+                each.value
+                for each, names in outputs[log_uid]
+                if marked_at < each.offset < offset and name in names
+            ]
+            self._steps[name] = entry.get("value"), output
+        return True
+
+    def _confirm(self) -> Operation[None]:
+        """Keeps a worker that was frozen from starting a step that a newer attempt has already stored."""
+        # This uses the wall clock, because the monotonic clock stops while the machine is suspended.
+        for _ in range(2):  # the second read covers a process that was frozen during the first
+            sent_at = time.time()
+            if abs(sent_at - self._confirmed_at) <= _CONFIRMED_FOR:
+                return
+            if (yield from KeyReader(self._log, self._checkpoint_key, self._pin, self._since).read_page()):
+                raise superseded()
+            self._confirmed_at = sent_at
+
+    def _add_reset(self) -> None:
+        if not self._has_reset:
+            self._has_reset = True
+            self._pending.append(Record(b"null", self._output_key, headers={"type": "reset"}))
+
+    def _add_value(self, value: bytes | None, enclosing: StepNames) -> None:
+        self._add_reset()
+        steps = {"steps": encode_json(enclosing)} if enclosing else {}
+        self._pending.append(Record(value, self._output_key, headers={"type": b"value", **steps}))
+
+    def _write_pending(self) -> Operation[None]:
+        records, self._pending = self._pending, []
+        for batch in encoded_batches(records, self._session.router.max_batch):
+            yield from self._append(batch, self._checkpoint_key, self._output_key)
+
+    def _append(self, batch: list[bytes], *keys: bytes) -> Operation[None]:
+        sent_at, log = time.time(), KeyedLogs(KnownLogs.only(self._log, self._pin))
+        receipt = yield from log.append_if(self._log, batch, dict.fromkeys(keys, self._since), None)
+        self._since, self._confirmed_at = receipt.next_offset, sent_at
+
+
+# ---- _tasks/job.py
+
+if TYPE_CHECKING:
+    from typing_extensions import ParamSpec
+
+    P = ParamSpec("P")
+
+_VALUE_SIZE_MAX = 256 << 10
+_enclosing_steps: ContextVar[StepNames] = ContextVar("sidelog_steps")
+_JournalCall = Callable[[Journal], Awaitable[Any]]
+
+
+class JobOrigin(NamedTuple):
+    """Where a job comes from. The test mode has no loop, because its journal never waits."""
+
+    log_uid: bytes
+    loop: asyncio.AbstractEventLoop | None
+    open_journal: Callable[[], Journal]
+
+
+def run_inline(coroutine: Awaitable[T]) -> T:
+    """Runs a coroutine that never suspends, without an event loop."""
+    try:
+        next(coroutine.__await__())
+    except StopIteration as finished:
+        return cast(T, finished.value)
+    raise AssertionError("the coroutine needs an event loop")
+
+
+class BaseTaskJob:
+    """The logic of both kinds of job. In a `TaskJob`, the coroutines block instead of suspending."""
+
+    def __init__(self, task: str, job: Job, origin: JobOrigin):
+        self.queue, self.task, self.record = job.log, task, job.record
+        self.attempt, self.max_attempts = job.attempt, job.max_attempts
+        self.fence, self.lost = job.fence, job.lost
+        self._origin = origin
+        self._journal: Journal | None = None
+        self._step_names: set[str] = set()
+        self._running_steps: list[str] = []
+        self._failure: Exception | None = None  # fails the attempt even if the function catches it
+
+    @property
+    def id(self) -> str:
+        """The job's permanent id."""
+        return JobRef(self._origin.log_uid, self.record.offset).id
+
+    @property
+    def key(self) -> str | None:
+        return None if self.record.key is None else self.record.key.decode(errors="replace")
+
+    @property
+    def headers(self) -> dict[str, str]:
+        """The headers from `enqueue` and its hook."""
+        return {name: value.decode(errors="replace") for name, value in self.record.headers if name != "task"}
+
+    def step_key(self, name: str) -> str:
+        """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
+        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{name}"
+        return hashlib.sha256(source.encode()).hexdigest()
+
+    async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+        token = _enclosing_steps.set(())
+        try:
+            result = await self._resolve(function(*arguments))
+            if self._journal is not None:
+                await self._use_journal(lambda journal: journal.flush())
+        except Exception:
+            if self._failure is None:
+                raise
+        finally:
+            failure, self._failure = self._failure, RuntimeError("the job's function has already ended")
+            _restore_steps(token)
+        if failure is not None:
+            raise failure
+        return result
+
+    async def _step(self, name: str, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= 200:
+            raise ValueError(f"a step's name must be a str of 1 to 200 bytes, not {name!r:.200}")
+        if not callable(function):
+            raise TypeError(f"the step {name!r} must be given a function, not the result of calling it")
+        if name in self._step_names:
+            raise ValueError(f"the step name {name!r} is used twice; in a loop, add the index to the name")
+        self._step_names.add(name)
+        self._check_lease()
+        enclosing = _enclosing_steps.get(())
+        stored = await self._use_journal(lambda journal: journal.replay(name, enclosing))
+        if stored is not NOT_STORED:
+            return stored
+        self._check_lease()
+        token = _enclosing_steps.set((*enclosing, name))
+        self._running_steps.append(name)
+        try:
+            value = await self._resolve(function(*args, **kwargs))
+        finally:
+            self._running_steps.remove(name)
+            _restore_steps(token)
+        data = self._encode(f"the value of the step {name!r}", value)
+        await self._use_journal(lambda journal: journal.store(name, data))
+        return decode_json(data)
+
+    async def _emit(self, value: object) -> None:
+        self._check_lease()
+        data = self._encode("an emitted value", value)
+        # A thread that a step has started does not inherit the step's context.
+        enclosing = _enclosing_steps.get(tuple(self._running_steps))
+        await self._use_journal(lambda journal: journal.emit(data, enclosing))
+
+    def _check_lease(self) -> None:
+        if self.lost.is_set():
+            self._failure = self._failure or superseded()
+            raise self._failure
+
+    def _encode(self, what: str, value: object) -> bytes:
+        """An invalid value makes the job dead, because every retry would repeat the step's side effect."""
+        try:
+            data = encode_json(value)
+            if len(data) > _VALUE_SIZE_MAX:
+                raise ValueError(f"it has {len(data):,} bytes")
+        except (TypeError, ValueError, RecursionError) as error:
+            self._failure = self._failure or Dead(f"{what} must be JSON of at most 256 KiB: {error}")
+            raise self._failure from None
+        return data
+
+    async def _use_journal(self, call: _JournalCall) -> Any:
+        async def on_worker_loop() -> Any:
+            try:
+                self._journal = self._journal or self._origin.open_journal()
+                return await call(self._journal)
+            except Exception as error:
+                self._failure = self._failure or error
+
+        if self._failure is not None:
+            raise self._failure
+        loop = self._origin.loop
+        value = await (on_worker_loop() if loop is None else self._run_on(loop, on_worker_loop()))
+        if self._failure is not None:
+            raise self._failure
+        return value
+
+    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+        raise NotImplementedError
+
+    async def _resolve(self, value: Any) -> Any:
+        raise NotImplementedError
+
+
+def _restore_steps(token: Any) -> None:
+    with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in another context
+        _enclosing_steps.reset(token)
+
+
+class TaskJob(BaseTaskJob):
+    """The second argument of a task that is declared with `def`."""
+
+    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Calls the function and stores its value, or returns the value that an earlier attempt stored.
+
+        The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`.
+        """
+        return cast(T, run_inline(self._step(name, function, args, kwargs)))
+
+    def emit(self, value: object) -> None:
+        """Appends a JSON value to the job's output, and returns when it is stored."""
+        run_inline(self._emit(value))
+
+    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+        return result_of(asyncio.run_coroutine_threadsafe(coroutine, loop))
+
+    async def _resolve(self, value: Any) -> Any:
+        if inspect.isawaitable(value):
+            raise TypeError(
+                f"the task {self.task!r} must be declared with `async def` to use async functions"
+            )
+        return value
+
+
+class AsyncTaskJob(BaseTaskJob):
+    """The second argument of a task that is declared with `async def`."""
+
+    @overload
+    async def step(
+        self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
+    @overload
+    async def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step(self, name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        """See `TaskJob.step`. The function runs on the event loop, and may return an awaitable."""
+        return await self._step(name, function, args, kwargs)
+
+    async def emit(self, value: object) -> None:
+        """Appends a JSON value to the job's output, and returns when it is stored."""
+        await self._emit(value)
+
+    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+        if loop is asyncio.get_running_loop():
+            return await coroutine
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, loop))
+
+    async def _resolve(self, value: Any) -> Any:
+        return await value if inspect.isawaitable(value) else value
+
+
+# ---- _tasks/dispatch.py
+
+_REPORTED_TASKS_MAX = 100
+_UNKNOWN_TASK_SNOOZE = 10
+_UNKNOWN_TASK_PATIENCE = 3600  # seconds in which a newer worker that knows the task may be deployed
+
+
+class TaskDispatcher(Dispatcher):
+    def __init__(self, queues: Sequence[BaseQueue[Any]]):
+        self.logs = [each.name for each in queues]
+        self._queues = dict(zip(self.logs, queues))
+        self._is_testing = any(each._memory is not None for each in queues)
+        self._reported: set[tuple[str, str]] = set()
+
+    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
+        if self._is_testing:
+            await asyncio.Event().wait()  # the worker stays idle until it is stopped
+        info = await session.run(session.router.on_any_cluster(lambda: self._queues[log]._setup.apply(warn)))
+        return pin_of_uid(bytes.fromhex(info.uid))
+
+    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
+        owner, log_uid = self._queues[job.log], uid_of_pin(pin)
+        open_journal = functools.partial(LogJournal, session, owner._setup, log_uid, job)
+        origin = JobOrigin(log_uid, asyncio.get_running_loop(), open_journal)
+        task = owner._tasks.get(header_text(job.record, "task") or "")
+        if task is not None and task._signature.is_async:
+            return functools.partial(task._run, origin)  # needs no thread
+        return functools.partial(self.handle, origin)
+
+    def handle(self, origin: JobOrigin, job: Job) -> Any:
+        """Runs a plain task, or returns the coroutine of an async task."""
+        owner, name = self._queues[job.log], header_text(job.record, "task")
+        if not name:
+            raise Dead('the record must have the header "task"')
+        task = owner._tasks.get(name) or owner.find_task(name)
+        if task is not None:
+            return task._run(origin, job) if task._signature.is_async else run_inline(task._run(origin, job))
+        problem = f"this worker has no task named {name!r:.200} in the queue {job.log!r}"
+        if self._is_testing or time.time() - job.record.append_time / 1000 >= _UNKNOWN_TASK_PATIENCE:
+            raise LookupError(problem)
+        if (job.log, name) not in self._reported and len(self._reported) < _REPORTED_TASKS_MAX:
+            self._reported.add((job.log, name))
+            logger.warning("%s; its jobs wait up to an hour for another worker", problem)
+        raise Snooze(_UNKNOWN_TASK_SNOOZE)
+
+
+# ---- _tasks/remote.py
+
+_STARTUP_WAIT = 10.0  # seconds that a call waits for a server that the client has never reached
+_OUTPUT_WAIT = 10
+_OUTPUT_POLL_INTERVAL = 0.25
+
+
+class QueueWriter:
+    """The state of enqueueing, which is valid on one event loop of one process."""
+
+    def __init__(self) -> None:
+        self.setup_lock = asyncio.Lock()
+        self.permits = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
+        self.target: tuple[bytes, ProducerPool] | None = None  # the log's uid, and producers for that log
+
+
+class RemoteQueue:
+    """The server's side of a queue, for one call. `MemoryQueue` replaces it in the test mode."""
+
+    def __init__(self, setup: QueueSetup, writer: QueueWriter, session: Session, deadline: float):
+        self._setup, self._writer, self._session, self._deadline = setup, writer, session, deadline
+        self._log = setup.name
+
+    async def setup(self, warn: Warn) -> None:
+        await self._connect()
+        await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
+
+    async def enqueue(self, submission: Submission) -> list[Enqueued]:
+        await self._connect()
+        jobs: list[Enqueued] = []
+        may_retry, writer = True, self._writer
+        async with holding(writer.permits, self._queueing_deadline()):
+            while True:
+                target = writer.target or await self._open()
+                try:
+                    await self._run(self._append(*target, submission, jobs))
+                    return jobs
+                except Error as error:
+                    is_replaced = error.code in REPLACEMENT_CODES
+                    if is_replaced and writer.target is target:
+                        writer.target = None
+                    if jobs:
+                        error.stored, error.retriable = len(jobs), False
+                    if jobs or error.outcome_unknown or not (is_replaced and may_retry):
+                        raise
+                    may_retry = False
+
+    async def wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
+        """Returns when the job has ended or no time is left."""
+        await self._connect()
+        router = self._session.router
+        cluster = router.cluster
+        with self._resolving(ref):
+            try:
+                return await self._wait(ref, time_left)
+            except Refused as error:
+                if error.code != Code.WRONG_CLUSTER:
+                    raise
+            if router.cluster == cluster:  # the id may come from a process that uses the restored server
+                router.accept_new_cluster()
+            return await self._wait(ref, time_left)
+
+    async def cancel(self, ref: JobRef) -> bool:
+        known = self._known_by(ref)
+        while True:
+            ref, job = await self.wait(ref, lambda: 0)
+            if job.outcome is not None:
+                return job.outcome == "canceled"
+            with self._resolving(ref):
+                if not ref.is_delayed:
+                    return bool(await self._run(unless_refused(self._cancel_job(ref), Code.WRONG_STATE)))
+                if await self._run(cancel_scheduled(known, self._log, ref.number)):
+                    return True
+            await asyncio.sleep(0.025)  # the server is appending the job
+
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+        ref, job = await self.wait(ref, lambda: 0)
+        with self._resolving(ref):
+            ref, state = await self._locate(ref, lambda: math.inf)
+        if ref.is_delayed:
+            yield [OutputEvent("end", state=state)]
+            return
+        reader = KeyReader(journal_log_of(self._log), output_key_of(ref.log_uid.hex(), ref.number))
+        decoder = OutputDecoder()
+        ending = asyncio.ensure_future(self.wait(ref, lambda: math.inf))
+        try:
+            while True:
+                outcome = ending.result()[1].outcome if ending.done() else None
+                records = await self._read_output(reader, ending)
+                yield decoder.decode(records or [])
+                if reader.is_at_end:
+                    decoder.check_complete()
+                if outcome is not None and (records is None or reader.is_at_end):
+                    break
+        finally:
+            if not ending.cancel() and not ending.cancelled():
+                ending.exception()  # otherwise asyncio logs an error that the reader has already raised
+        yield [OutputEvent("end", state=outcome)]
+
+    async def _read_output(self, reader: KeyReader, ending: asyncio.Future[Any]) -> list[Record] | None:
+        """Waits for records until the job ends. Returns None if the journal log does not exist yet."""
+        if reader.offset is None:
+            records = await self._run(
+                unless_refused(reader.read_page(), Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
+            )
+            if records is None:
+                await sleep_unless(ending, _OUTPUT_POLL_INTERVAL)
+            return records
+        if ending.done():
+            return await self._run(reader.read_page())
+        reading = asyncio.ensure_future(self._run(reader.read_page(_OUTPUT_WAIT)))
+        try:
+            await asyncio.wait([reading, ending], return_when=asyncio.FIRST_COMPLETED)
+            return reading.result() if reading.done() else []
+        finally:
+            reading.cancel()
+
+    async def _open(self) -> tuple[bytes, ProducerPool]:
+        async with holding(self._writer.setup_lock, self._queueing_deadline()):
+            if self._writer.target is None:
+                try:
+                    info = await self._run(self._session.router.on_any_cluster(self._setup.create))
+                except Error as error:
+                    error.outcome_unknown = False  # callers ask about their jobs, and none was sent
+                    raise
+                log_uid = bytes.fromhex(info.uid)
+                self._writer.target = log_uid, ProducerPool(self._log, pin_of_uid(log_uid))
+            return self._writer.target
+
+    def _append(
+        self, log_uid: bytes, producers: ProducerPool, submission: Submission, jobs: list[Enqueued]
+    ) -> Operation[None]:
+        records, once, due, _ = submission
+        if once is None and due is None:
+            for batch in encoded_batches(records, self._session.router.max_batch):
+                first, _pin = yield from producers.append(*batch)
+                jobs += [Enqueued(JobRef(log_uid, first + index).id) for index in range(len(batch))]
+            return
+        fingerprint = NO_EXT if once is None else untraced_fingerprint(records[0], due)
+        target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
+        receipt, _pin = yield from target.store(encode(records[0]), fingerprint)
+        number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
+        jobs.append(Enqueued(JobRef(log_uid, number, due is not None).id, receipt.duplicate))
+
+    async def _wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
+        ref, state = await self._locate(ref, time_left)
+        if ref.is_delayed:
+            return ref, bare_status(state)
+        return ref, await self._session.waits.wait(self._target_of(ref), time_left, self._deadline)
+
+    async def _locate(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, str]:
+        """Polls until a delayed job is appended or canceled, because the server cannot wait for that."""
+        pause = 0.05
+        while ref.is_delayed:
+            found = await self._run(describe_scheduled(self._known_by(ref), self._log, ref.number))
+            if found.offset is not None:
+                return JobRef(ref.log_uid, found.offset), "appended"
+            if found.state == "unknown":
+                raise UnknownJob("forgotten", f"the server no longer remembers the delayed job {ref.id}")
+            if found.state == "canceled" or time_left() <= 0:
+                return ref, "scheduled" if found.state == "pending" else found.state
+            await asyncio.sleep(min(pause, time_left(), self._deadline - time.monotonic()))
+            pause = min(1.5 * pause, 1)
+        return ref, "appended"
+
+    def _cancel_job(self, ref: JobRef) -> Operation[bool]:
+        yield from change_job(self._target_of(ref), JobAction.CANCEL)
+        return True
+
+    @contextlib.contextmanager
+    def _resolving(self, ref: JobRef) -> Iterator[None]:
+        try:
+            yield
+        except Refused as error:
+            if error.code in (*REPLACEMENT_CODES, Code.OFFSET_OUT_OF_RANGE):
+                raise foreign_job(ref.id, self._log) from None
+            raise
+
+    def _known_by(self, ref: JobRef) -> KnownLogs:
+        return KnownLogs.only(self._log, pin_of_uid(ref.log_uid))
+
+    def _target_of(self, ref: JobRef) -> JobTarget:
+        return job_target(self._known_by(ref), self._log, TASK_GROUP, ref.number)
+
+    def _queueing_deadline(self) -> float:
+        return min(self._deadline, time.monotonic() + self._session.router.patience)
+
+    async def _connect(self) -> None:
+        if self._session.router.cluster == ANY_CLUSTER:
+            await self._session.connect(min(_STARTUP_WAIT, self._session.router.patience), self._deadline)
+
+    def _run(self, operation: Operation[T]) -> Awaitable[T]:
+        return self._session.run(operation, self._deadline)
+
+
+# ---- _tasks/signature.py
+
+NO_INPUT: Any = object()
+# Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
+_SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
+
+
+class TaskSignature:
+    """Recognizes pydantic models by their methods, so that pydantic is not a dependency."""
+
+    def __init__(self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(f"the task {name!r} must not be a generator; use job.emit() for its output")
+        if schema is not None and not callable(schema):
+            raise TypeError(f"schema must be a pydantic model or a function, not {type(schema).__name__}")
+        self._name, self._function, self._given_schema = name, function, schema
+        self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+        self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
+        parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
+        self._input = parameters[0] if parameters else None
+        takes_job = any(each.default is each.empty or each.name == "job" for each in parameters[1:2])
+        self._count = bool(parameters) + takes_job
+        try:
+            self._signature.bind(*range(self._count))
+            if self._input is not None and "TaskJob" in str(self._input.annotation):
+                raise TypeError("the job must be its second parameter")
+        except TypeError as error:
+            raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
+
+    def encode_input(self, value: object) -> bytes | None:
+        """Validates the input as the worker will see it."""
+        data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
+        if self._schema is not None:
+            self._decode_input(data)
+        return data
+
+    def arguments_for(self, data: bytes | None, job: object) -> tuple[Any, ...]:
+        try:
+            return (self._decode_input(data), job)[: self._count]
+        except Exception as error:
+            raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
+
+    def decode_result(self, value: Any) -> Any:
+        model = self._model_in(self._signature.return_annotation)
+        return value if model is None else model.model_validate_json(encode_json(value))
+
+    def _decode_input(self, data: bytes | None) -> Any:
+        if not data and self._input is not None and self._input.default is not self._input.empty:
+            return self._input.default
+        value = decode_json(data)
+        if hasattr(self._schema, "model_validate_json"):
+            return self._schema.model_validate_json(data or b"null")
+        return value if self._schema is None else self._schema(value)
+
+    @functools.cached_property
+    def _schema(self) -> Any:
+        """Is resolved at first use, because a module may define the model after the task."""
+        return self._given_schema or (self._input and self._model_in(self._input.annotation))
+
+    def _model_in(self, annotation: Any) -> Any:
+        holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
+        try:
+            kind = typing.get_type_hints(holder, getattr(inspect.unwrap(self._function), "__globals__", {}))[
+                "value"
+            ]
+        except Exception:  # the annotation is valid only for type checkers
+            return None
+        return kind if hasattr(kind, "model_validate_json") else None
+
+
+def dump_model(value: Any) -> Any:
+    """Converts a pydantic model, and returns any other value unchanged."""
+    if hasattr(type(value), "model_dump"):
+        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+    return value
+
+
+def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes | None:
+    """A task without a schema accepts no models, because its function would receive dicts instead."""
+
+    def convert(item: Any) -> Any:
+        is_dataclass = dataclasses.is_dataclass(type(item))
+        converted = dataclasses.asdict(item) if is_dataclass else dump_model(item)
+        if converted is item:
+            raise TypeError(f"it contains a value of type {type(item).__name__}")
+        if not accepts_models:
+            raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
+        return converted
+
+    try:
+        return None if value is NO_INPUT else encode_json(value, convert)
+    except (TypeError, ValueError) as error:
+        kind = TypeError if isinstance(error, TypeError) else ValueError
+        raise kind(f"the input of the task {task!r} must be JSON: {error}") from None
+
+
+# ---- _tasks/task.py
+
+InputT = TypeVar("InputT")
+ResultT = TypeVar("ResultT")
+PlainFunction = Union[Callable[[InputT, TaskJob], ResultT], Callable[[InputT], ResultT]]
+AsyncFunction = Union[
+    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]], Callable[[InputT], Awaitable[ResultT]]
+]
+
+
+class TaskOptions(TypedDict, total=False):
+    """The keyword arguments of `queue.task`."""
+
+    name: str  # by default the function's name
+    schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
+
+
+class BaseTask(Generic[InputT, ResultT]):
+    def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
+        if not callable(function):
+            raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
+        self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
+        self.function, self.__doc__ = function, function.__doc__
+        self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+
+    def __repr__(self) -> str:
+        return f"<task {self.name} of the queue {self._queue.name}>"
+
+    def cron(
+        self,
+        schedule: str | Duration,
+        input: InputT = NO_INPUT,
+        *,
+        name: str | None = None,
+        zone: str = "",
+        key: str | None = None,
+        skip_if_running: bool = False,
+    ) -> None:
+        """Declares a recurring job, which a worker or `setup` writes to the server when it starts.
+
+        `schedule` is an expression such as "0 3 * * *", or an interval. `name` defaults to the task's.
+        """
+        name, crons = (
+            check_name("a cron's name", self.name if name is None else name),
+            self._queue._setup.crons,
+        )
+        if name in crons:
+            raise ValueError(f"the queue already has a cron named {name!r}; pass another name=")
+        if not isinstance(schedule, str):
+            milliseconds("a schedule that is not an expression", schedule, 366)
+        record = task_record(self.name, self._signature.encode_input(input), key, {})
+        crons[name] = DeclaredCron(schedule, record, zone, TASK_GROUP if skip_if_running else "")
+
+    async def _run(self, origin: JobOrigin, claim: Job) -> Any:
+        """Suspends only if the task's function is async."""
+        job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
+        with hooked(self._queue.around_run, job):
+            arguments = self._signature.arguments_for(claim.value, job)
+            return dump_model(await job._run(self.function, arguments))
+
+
+def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
+    return contextlib.nullcontext() if hook is None else _without_suppression(hook(argument))
+
+
+@contextlib.contextmanager
+def _without_suppression(context: ContextManager[object]) -> Iterator[None]:
+    """A hook that swallows an exception must not turn a failure into a success."""
+    failure = None
+    with context:
+        try:
+            yield
+        except BaseException as error:
+            failure = error
+            raise
+    if failure is not None:
+        raise failure
+
+
+# ---- _tasks/testing.py
+
+_UNFINISHED = ("scheduled", "waiting", "retrying")
+_DEFAULT_MAX_ATTEMPTS = 10
+_RESULT_SIZE_MAX = 256 << 10
+
+
+@dataclass
+class RecordedJob:
+    """A job that was enqueued in the test mode. Its values have been decoded from JSON."""
+
+    id: str
+    task: str
+    input: Any
+    key: str | None
+    headers: dict[str, str]
+    after: Duration | None
+    at: datetime | None
+    state: str
+    attempts: int = 0
+    steps: dict[str, Any] = field(default_factory=dict)
+    output: list[Any] = field(default_factory=list)
+    result: Any = None
+    result_error: str | None = None
+    error: str | None = None
+
+
+class _MemoryJob:
+    """A recorded job with its journal."""
+
+    def __init__(self, record: Record, recorded: RecordedJob):
+        self.record, self.recorded = record, recorded
+        self.claim: Job | None = None
+        self._steps: dict[str, tuple[bytes, list[bytes]]] = {}
+        self._emitted: list[tuple[bytes, StepNames]] = []
+
+    def open_journal(self) -> _MemoryJob:
+        self._emitted, self.recorded.output = [], []
+        return self
+
+    async def replay(self, name: str, enclosing: StepNames) -> Any:
+        if name not in self._steps:
+            return NOT_STORED
+        value, output = self._steps[name]
+        for each in output:
+            await self.emit(each, enclosing)
+        return decode_json(value)
+
+    async def store(self, name: str, value: bytes) -> None:
+        self._steps[name] = value, [each for each, names in self._emitted if name in names]
+        self.recorded.steps[name] = decode_json(value)
+
+    async def emit(self, value: bytes, enclosing: StepNames) -> None:
+        self._emitted.append((value, enclosing))
+        self.recorded.output.append(decode_json(value))
+
+    async def flush(self) -> None:
+        """Every write has already taken effect."""
+
+
+class MemoryQueue:
+    """Has the calls of `RemoteQueue`. None of them waits, because only the test can run a job."""
+
+    def __init__(self, setup: QueueSetup):
+        self.name, self.settings, self.log_uid = setup.name, setup.group_settings, uuid.uuid4().bytes
+        self.jobs: list[_MemoryJob] = []
+        self._by_key: dict[bytes, _MemoryJob] = {}
+        self._lock = threading.Lock()
+
+    def find(self, ref: JobRef) -> _MemoryJob:
+        if ref.log_uid != self.log_uid or ref.number >= len(self.jobs):
+            raise foreign_job(ref.id, self.name)
+        return self.jobs[ref.number]
+
+    async def setup(self, warn: Warn) -> None:
+        """The test mode has nothing to create."""
+
+    async def enqueue(self, submission: Submission) -> list[Enqueued]:
+        with self._lock:
+            return [self._add(record, submission) for record in submission.records]
+
+    async def wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
+        job = self.find(ref).recorded
+        if job.state in _UNFINISHED and time_left() == math.inf:
+            raise RuntimeError(
+                f"the job is {job.state}; in the test mode, call run() before you wait for a job"
+            )
+        found = replace(bare_status(job.state), attempts=job.attempts, error=job.error or "")
+        if job.state == "done" and self.settings.get("results"):
+            state = "missing" if job.result_error else "present"
+            found = replace(found, result=job.result, result_state=state, result_error=job.result_error)
+        return ref._replace(is_delayed=ref.is_delayed and not job.attempts), found
+
+    async def cancel(self, ref: JobRef) -> bool:
+        job = self.find(ref)
+        if job.recorded.state in (*_UNFINISHED, "running"):
+            job.recorded.state = "canceled"
+            if job.claim is not None:
+                job.claim.lost.set()
+        return job.recorded.state == "canceled"
+
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+        yield [OutputEvent("value", value) for value in self.find(ref).recorded.output]
+        _, job = await self.wait(ref, lambda: math.inf)
+        yield [OutputEvent("end", state=job.state)]
+
+    def _add(self, record: Record, submission: Submission) -> Enqueued:
+        _, once, due, options = submission
+        earlier = self._by_key.get(once or b"")
+        if earlier is not None and not options.get("replace"):
+            if (earlier.record[:2], earlier.record.headers[0]) != (record[:2], record.headers[0]):
+                raise refusal(Code.IDEMPOTENCY_KEY_REUSED, "the idempotency key was used for another job")
+            return Enqueued(earlier.recorded.id, duplicate=True)
+        if earlier is not None and earlier.recorded.state == "scheduled":
+            earlier.recorded.state = "canceled"
+        record = record._replace(offset=len(self.jobs))
+        record.append_time = int(time.time() * 1000)
+        headers = {name: value.decode(errors="replace") for name, value in record.headers}
+        recorded = RecordedJob(
+            id=JobRef(self.log_uid, record.offset, due is not None).id,
+            task=headers.pop("task"),
+            input=decode_json(record.value),
+            key=options.get("key"),
+            headers=headers,
+            after=options.get("after"),
+            at=options.get("at"),
+            state="waiting" if due is None else "scheduled",
+        )
+        self.jobs.append(_MemoryJob(record, recorded))
+        if once is not None:
+            self._by_key[once] = self.jobs[-1]
+        return Enqueued(recorded.id)
+
+
+class QueueTester:
+    """Lists and runs the jobs of a queue in the test mode. `queue.testing()` creates it."""
+
+    def __init__(self, memory: MemoryQueue, handle: Callable[[JobOrigin, Job], Any]):
+        self._memory, self._handle = memory, handle
+
+    @property
+    def jobs(self) -> list[RecordedJob]:
+        """All jobs, in the order in which they were enqueued."""
+        return [job.recorded for job in self._memory.jobs]
+
+    def run(self, job_id: str | None = None) -> None:
+        """Runs one attempt of a job, or of every unfinished job, including delayed and newly enqueued ones.
+
+        It raises a task's exception. The next call then retries that job with its stored steps.
+        """
+        with contextlib.ExitStack() as stack:
+            loops: list[asyncio.AbstractEventLoop] = []
+
+            async def block_on(coroutine: Any) -> Any:
+                if asyncio._get_running_loop() is not None:
+                    coroutine.close()
+                    raise RuntimeError("an async test must use `await run_async()` to run an async task")
+                if not loops:  # the jobs share one loop, as they do in a worker
+                    loops.append(stack.enter_context(contextlib.closing(asyncio.new_event_loop())))
+                return loops[0].run_until_complete(coroutine)
+
+            run_inline(self._run(job_id, block_on))
+
+    async def run_async(self, job_id: str | None = None) -> None:
+        """Like `run`, on the caller's event loop."""
+        await self._run(job_id, lambda coroutine: coroutine)
+
+    async def _run(self, job_id: str | None, resolve: Callable[[Any], Awaitable[Any]]) -> None:
+        for job in self._memory.jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+            if job.recorded.state in _UNFINISHED:
+                await self._attempt(job, resolve)
+
+    async def _attempt(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
+        recorded, state = job.recorded, "retrying"
+        recorded.state, recorded.attempts = "running", recorded.attempts + 1
+        max_attempts = self._memory.settings.get("max_attempts") or _DEFAULT_MAX_ATTEMPTS
+        fence = 1 if job.claim is None else job.claim.fence + 1
+        job.claim = Job(job.record, recorded.attempts, max_attempts, fence, log=self._memory.name)
+        try:
+            value = self._handle(JobOrigin(self._memory.log_uid, None, job.open_journal), job.claim)
+            result = encode_result(
+                await resolve(value) if inspect.iscoroutine(value) else value, _RESULT_SIZE_MAX
+            )
+            state, recorded.result = "done", result and decode_result(result)
+            if result is not None and result.kind == ResultKind.MISSING:
+                recorded.result_error = result.data.decode()
+        except Snooze:
+            recorded.attempts -= 1
+        except Exception as error:
+            recorded.error = error_text(error)
+            if isinstance(error, Dead) or recorded.attempts >= max_attempts:
+                state = "dead"
+            raise
+        finally:
+            if recorded.state != "canceled":
+                recorded.state = state
+
+
+# ---- _tasks/base_queue.py
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+ClientT = TypeVar("ClientT")
+_Backend = Union[RemoteQueue, MemoryQueue]
+
+
+class QueueWorkerOptions(TypedDict, total=False):
+    """The keyword arguments of a queue's worker: `then`, and those of `Worker`."""
+
+    then: Sequence[BaseQueue[Any]]  # less urgent queues on the same server, most urgent first
+    parallel: int
+    lease: Duration
+    name: str
+    until_empty: bool
+    shutdown_timeout: Duration | None
+
+
+class BaseQueue(abc.ABC, Generic[ClientT]):
+    group = TASK_GROUP
+    _client_type: type[ClientT]
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        client: ClientT | None = None,
+        checkpoints: Duration | None = None,
+        budget_bytes: int | None = None,
+        idempotency_window: Duration | None = None,
+        around_enqueue: Callable[[EnqueueCall], ContextManager[object]] | None = None,
+        around_run: Callable[[TaskJob | AsyncTaskJob], ContextManager[object]] | None = None,
+        **settings: Unpack[GroupChanges],
+    ):
+        """Defines a queue without any I/O. Its first use creates its logs and its group.
+
+        `checkpoints` is how long steps and output are kept, by default 30 days. `settings` are those of
+        `alter_group`. Each hook returns a context manager that encloses an enqueue call or an attempt.
+        """
+        self.name = self.log = check_name("a queue's name", name, QUEUE_NAME_LENGTH_MAX)
+        self.around_enqueue, self.around_run = around_enqueue, around_run
+        log_settings: Any = {"budget_bytes": budget_bytes, "idempotency_window": idempotency_window}
+        for operation in (alter_group(name, TASK_GROUP, settings), alter_log(name, log_settings)):
+            next(operation, None)  # encoding a request validates its settings
+        checkpoints_ms = None if checkpoints is None else milliseconds("checkpoints", checkpoints, 365_000)
+        self._setup = QueueSetup(name, settings, log_settings, checkpoints_ms)
+        self._tasks: dict[str, BaseTask[Any, Any]] = {}
+        self._writers: weakref.WeakKeyDictionary[Session, QueueWriter] = weakref.WeakKeyDictionary()
+        self._memory: MemoryQueue | None = None
+        self._own_client: ClientT | None = None
+        self._given_client = None if client is None else self._check_client(client)
+
+    @property
+    def client(self) -> ClientT:
+        """The queue's client. The default one reads the SIDELOG_* variables at its first use."""
+        if self._given_client is not None:
+            return self._given_client
+        if self._own_client is None:
+            created = self._new_client()
+            self._own_client = self._own_client or created  # another thread may have been faster
+        return self._own_client
+
+    @client.setter
+    def client(self, client: ClientT) -> None:
+        self._given_client = self._check_client(client)
+
+    def find_task(self, name: str) -> BaseTask[Any, Any] | None:
+        """Returns a task by name. A subclass may define missing tasks here; workers call it in a thread."""
+        return self._tasks.get(name)
+
+    def link(
+        self,
+        job_id: str,
+        *,
+        secret: str,
+        valid_for: Duration | None = None,
+        expires_at: datetime | None = None,
+    ) -> str:
+        """Returns the path of a signed link to a job's output, without any I/O. See `sign_link`."""
+        if decode_job_id(job_id).is_delayed:
+            raise ValueError(
+                "a link needs a permanent id; use the id in the job's status once the job is due"
+            )
+        return format_link("job", self.name, job_id, secret, valid_for, expires_at)
+
+    @contextlib.contextmanager
+    def testing(self) -> Iterator[QueueTester]:
+        """Records jobs in memory instead of sending them to a server. Workers created meanwhile stay idle."""
+        previous, self._memory = self._memory, MemoryQueue(self._setup)
+        try:
+            yield self._tester(self._memory)
+        finally:
+            self._memory = previous
+
+    def _tester(self, memory: MemoryQueue) -> QueueTester:
+        return QueueTester(memory, TaskDispatcher([self]).handle)
+
+    def _define(
+        self, kind: type[BaseTask[Any, Any]], function: Any = None, **options: Unpack[TaskOptions]
+    ) -> Any:
+        check_names("task", options, TaskOptions.__annotations__)
+        if function is None:
+            return functools.partial(self._define, kind, **options)
+        task = kind(self, function, options)
+        if self._tasks.setdefault(task.name, task).function is not function:
+            raise ValueError(f"the queue already has a task named {task.name!r}; pass another name=")
+        return self._tasks[task.name]
+
+    def _worker_arguments(self, options: QueueWorkerOptions) -> dict[str, Any]:
+        check_names("worker", options, QueueWorkerOptions.__annotations__)
+        arguments: dict[str, Any] = dict(options)
+        if self._memory is not None and options.get("until_empty"):
+            raise RuntimeError("a worker stays idle in the test mode; call run() to run the recorded jobs")
+        dispatcher = TaskDispatcher([self, *arguments.pop("then", ())])
+        return {"log": dispatcher.logs, "group": TASK_GROUP, "handler": dispatcher, **arguments}
+
+    async def _apply_setup(self, timeout: Duration | None) -> None:
+        found: list[str] = []
+        await self._call(lambda backend: backend.setup(found.append), deadline_after(timeout))
+        for warning in found:
+            logger.warning("queue %s: %s", self.name, warning)
+
+    async def _enqueue_many(
+        self, name: str, inputs: Iterable[object], options: BatchOptions
+    ) -> list[Enqueued]:
+        check_names("batch", options, BatchOptions.__annotations__)
+        if isinstance(inputs, (str, bytes, dict)):
+            raise TypeError(f"inputs must be a list of inputs, not a {type(inputs).__name__}")
+        return await self._enqueue(name, inputs, cast(EnqueueOptions, options))
+
+    async def _enqueue(self, name: str, inputs: Iterable[object], options: EnqueueOptions) -> list[Enqueued]:
+        check_names("job", options, EnqueueOptions.__annotations__)
+        deadline = deadline_after(options.get("timeout"))
+        once, due = encode_append_options(
+            options.get("at"),
+            options.get("after"),
+            options.get("idempotency_key"),
+            options.get("replace", False),
+        )
+        if name in self._tasks:
+            values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
+        else:
+            check_name("a task's name", name)
+            values = [encode_task_input(name, each, accepts_models=True) for each in inputs]
+        call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
+        with hooked(self.around_enqueue, call):
+            records = [task_record(name, value, call.key, call.headers) for value in values]
+            submission = Submission(records, once, due, options)
+            return await self._call(lambda backend: backend.enqueue(submission), deadline)
+
+    async def _wait(self, job_id: str, max_wait: Duration | None, timeout: Duration | None) -> TaskStatus:
+        ref, time_left = decode_job_id(job_id), countdown("max_wait", max_wait)
+        return task_status(
+            *await self._call(lambda backend: backend.wait(ref, time_left), deadline_after(timeout))
+        )
+
+    async def _result(self, job_id: str, timeout: Duration | None) -> Any:
+        ref, time_left = decode_job_id(job_id), countdown("timeout", timeout)
+        deadline = deadline_after(timeout) + RESPONSE_GRACE
+        _, job = await self._call(lambda backend: backend.wait(ref, time_left), deadline)
+        return result_in(job, job_id)
+
+    async def _cancel(self, job_id: str, timeout: Duration | None) -> bool:
+        ref = decode_job_id(job_id)
+        return await self._call(lambda backend: backend.cancel(ref), deadline_after(timeout))
+
+    def _output_pages(
+        self, job_id: str, timeout: Duration | None
+    ) -> Callable[[], Awaitable[list[OutputEvent] | None]]:
+        """Returns a function that reads the next events. asyncio closes the generator once it is dropped."""
+        ref, deadline = decode_job_id(job_id), deadline_after(timeout)
+        pages: AsyncGenerator[list[OutputEvent], None] | None = None
+
+        async def read(backend: _Backend) -> list[OutputEvent] | None:
+            nonlocal pages
+            pages = pages or backend.output(ref)
+            async for page in pages:
+                return page
+            return None
+
+        return lambda: self._call(read, deadline)
+
+    async def _call(self, call: Callable[[_Backend], Awaitable[T]], deadline: float) -> T:
+        async def on_session(session: Session) -> T:
+            writer = self._writers.get(session) or self._writers.setdefault(session, QueueWriter())
+            return await call(RemoteQueue(self._setup, writer, session, deadline))
+
+        return await (self._on_session(on_session) if self._memory is None else call(self._memory))
+
+    def _check_client(self, client: ClientT) -> ClientT:
+        if not isinstance(client, self._client_type):
+            raise TypeError(
+                f"client must be a sidelog.{self._client_type.__name__}, not {type(client).__name__}"
+            )
+        return client
+
+    @abc.abstractmethod
+    def _new_client(self) -> ClientT: ...
+
+    @abc.abstractmethod
+    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T: ...
+
+
+# ---- _tasks/async_queue.py
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+
+class AsyncTask(BaseTask[InputT, ResultT]):
+    """A named function whose jobs a worker runs. `AsyncQueue.task` creates it."""
+
+    async def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
+        """Stores one job exactly once, even if the request has to be resent."""
+        return (await self._queue._enqueue(self.name, [input], options))[0]
+
+    async def enqueue_many(self, inputs: Iterable[InputT], **options: Unpack[BatchOptions]) -> list[Enqueued]:
+        """Stores jobs in order, in batches. After an Error, the first `error.stored` jobs are enqueued."""
+        return await self._queue._enqueue_many(self.name, inputs, options)
+
+    async def result(self, job_id: str, *, timeout: Duration | None = None) -> ResultT:
+        """Like `AsyncQueue.result`, with the function's return type."""
+        value = await self._queue._result(job_id, timeout)
+        return cast(ResultT, self._signature.decode_result(value))
+
+
+class _AsyncTaskDecorator(typing.Protocol):
+    @overload
+    def __call__(
+        self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
+    ) -> AsyncTask[InputT, ResultT]: ...
+    @overload
+    def __call__(
+        self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
+    ) -> AsyncTask[InputT, ResultT]: ...
+    @overload
+    def __call__(
+        self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
+    ) -> AsyncTask[None, T]: ...
+    @overload
+    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> AsyncTask[None, T]: ...
+    @overload
+    def __call__(self, **options: Unpack[TaskOptions]) -> _AsyncTaskDecorator: ...
+
+
+class AsyncQueue(BaseQueue[AsyncClient]):
+    """A set of tasks and their jobs. It can be created at import time, and used on any event loop."""
+
+    _client_type = AsyncClient
+
+    @property
+    def task(self) -> _AsyncTaskDecorator:
+        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        return functools.partial(self._define, AsyncTask)
+
+    async def enqueue(
+        self, task: str, input: object = NO_INPUT, **options: Unpack[EnqueueOptions]
+    ) -> Enqueued:
+        """Enqueues a job by the name of its task, which another program may define."""
+        return (await self._enqueue(task, [input], options))[0]
+
+    async def status(self, job_id: str, *, timeout: Duration | None = None) -> TaskStatus:
+        """Returns a job's status. Like all calls that accept an id, it may raise UnknownJob."""
+        return await self._wait(job_id, 0, timeout)
+
+    async def wait(
+        self, job_id: str, max_wait: Duration | None = None, *, timeout: Duration | None = None
+    ) -> TaskStatus:
+        """Returns a job's status once the job has ended, or after `max_wait`."""
+        return await self._wait(job_id, max_wait, timeout)
+
+    async def result(self, job_id: str, *, timeout: Duration | None = None) -> Any:
+        """Waits for a job's result, which needs the setting `results`. Raises NoResult or TIMED_OUT."""
+        return await self._result(job_id, timeout)
+
+    async def cancel(self, job_id: str, *, timeout: Duration | None = None) -> bool:
+        """Cancels a job, and signals its function. Returns False if the job has ended in another way."""
+        return await self._cancel(job_id, timeout)
+
+    async def output(self, job_id: str, *, timeout: Duration | None = None) -> AsyncIterator[OutputEvent]:
+        """Yields a job's output from its beginning until the job ends. `timeout` limits the whole loop."""
+        read = self._output_pages(job_id, timeout)
+        while (events := await read()) is not None:
+            for event in events:
+                yield event
+
+    async def setup(self, *, timeout: Duration | None = None) -> None:
+        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        await self._apply_setup(timeout)
+
+    def worker(self, **options: Unpack[QueueWorkerOptions]) -> AsyncWorker:
+        """Returns a worker that has not started yet. It waits for its server, and survives a restore."""
+        return self.client.worker(**self._worker_arguments(options))
+
+    async def work(self, **options: Unpack[QueueWorkerOptions]) -> None:
+        """Runs a worker until SIGTERM or Ctrl-C."""
+        if self._memory is not None and options.get("until_empty"):
+            return await self._tester(self._memory).run_async()
+        await self.worker(**options).run()
+
+    def lifespan(
+        self, **options: Unpack[QueueWorkerOptions]
+    ) -> Callable[[object], AsyncContextManager[None]]:
+        """Returns a lifespan for FastAPI or Starlette, which runs a worker while the application runs."""
+
+        @contextlib.asynccontextmanager
+        async def working(_app: object) -> AsyncIterator[None]:
+            try:
+                async with self.worker(**options):
+                    yield
+            finally:
+                await self.close()
+
+        return working
+
+    async def close(self) -> None:
+        """Closes the queue's default client. Stop its workers first. A later call creates a new client."""
+        client, self._own_client = self._own_client, None
+        if client is not None:
+            await client.close()
+
+    def _new_client(self) -> AsyncClient:
+        return AsyncClient()
+
+    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+        return await call(self.client._state.session)
+
+
+# ---- _tasks/blocking_queue.py
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+
+class Task(BaseTask[InputT, ResultT]):
+    """A named function whose jobs a worker runs. `Queue.task` creates it."""
+
+    def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
+        """Stores one job exactly once, even if the request has to be resent."""
+        return run_inline(self._queue._enqueue(self.name, [input], options))[0]
+
+    def enqueue_many(self, inputs: Iterable[InputT], **options: Unpack[BatchOptions]) -> list[Enqueued]:
+        """Stores jobs in order, in batches. After an Error, the first `error.stored` jobs are enqueued."""
+        return run_inline(self._queue._enqueue_many(self.name, inputs, options))
+
+    def result(self, job_id: str, *, timeout: Duration | None = None) -> ResultT:
+        """Like `Queue.result`, with the function's return type."""
+        value = run_inline(self._queue._result(job_id, timeout))
+        return cast(ResultT, self._signature.decode_result(value))
+
+
+class _TaskDecorator(typing.Protocol):
+    @overload
+    def __call__(
+        self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
+    ) -> Task[InputT, ResultT]: ...
+    @overload
+    def __call__(
+        self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
+    ) -> Task[InputT, ResultT]: ...
+    @overload
+    def __call__(
+        self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
+    ) -> Task[None, T]: ...
+    @overload
+    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> Task[None, T]: ...
+    @overload
+    def __call__(self, **options: Unpack[TaskOptions]) -> _TaskDecorator: ...
+
+
+class Queue(BaseQueue[Client]):
+    """A set of tasks and their jobs. It can be created at import time, and shared by threads and forks."""
+
+    _client_type = Client
+
+    @property
+    def task(self) -> _TaskDecorator:
+        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        return functools.partial(self._define, Task)
+
+    def enqueue(self, task: str, input: object = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
+        """Enqueues a job by the name of its task, which another program may define."""
+        return run_inline(self._enqueue(task, [input], options))[0]
+
+    def status(self, job_id: str, *, timeout: Duration | None = None) -> TaskStatus:
+        """Returns a job's status. Like all calls that accept an id, it may raise UnknownJob."""
+        return run_inline(self._wait(job_id, 0, timeout))
+
+    def wait(
+        self, job_id: str, max_wait: Duration | None = None, *, timeout: Duration | None = None
+    ) -> TaskStatus:
+        """Returns a job's status once the job has ended, or after `max_wait`."""
+        return run_inline(self._wait(job_id, max_wait, timeout))
+
+    def result(self, job_id: str, *, timeout: Duration | None = None) -> Any:
+        """Waits for a job's result, which needs the setting `results`. Raises NoResult or TIMED_OUT."""
+        return run_inline(self._result(job_id, timeout))
+
+    def cancel(self, job_id: str, *, timeout: Duration | None = None) -> bool:
+        """Cancels a job, and signals its function. Returns False if the job has ended in another way."""
+        return run_inline(self._cancel(job_id, timeout))
+
+    def output(self, job_id: str, *, timeout: Duration | None = None) -> Iterator[OutputEvent]:
+        """Yields a job's output from its beginning until the job ends. `timeout` limits the whole loop."""
+        read = self._output_pages(job_id, timeout)
+        while (events := run_inline(read())) is not None:
+            yield from events
+
+    def setup(self, *, timeout: Duration | None = None) -> None:
+        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        run_inline(self._apply_setup(timeout))
+
+    def worker(self, **options: Unpack[QueueWorkerOptions]) -> Worker:
+        """Returns a worker that has not started yet. It waits for its server, and survives a restore."""
+        return Worker(self.client, **self._worker_arguments(options))
+
+    def work(self, **options: Unpack[QueueWorkerOptions]) -> None:
+        """Runs a worker until SIGTERM or Ctrl-C."""
+        if self._memory is not None and options.get("until_empty"):
+            return self._tester(self._memory).run()
+        self.worker(**options).run()
+
+    def close(self) -> None:
+        """Closes the queue's default client. Stop its workers first. A later call creates a new client."""
+        client, self._own_client = self._own_client, None
+        if client is not None:
+            client.close()
+
+    def _new_client(self) -> Client:
+        return connect(wait=0)
+
+    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+        return self.client._wait(call)
+
+
 # ---- __init__.py
 
 __all__ = [
@@ -5806,6 +7789,9 @@ __all__ = [
     "AsyncKeyFollower",
     "AsyncPosition",
     "AsyncProducer",
+    "AsyncQueue",
+    "AsyncTask",
+    "AsyncTaskJob",
     "AsyncWorker",
     "BatchReceipt",
     "Client",
@@ -5813,6 +7799,8 @@ __all__ = [
     "Cron",
     "DamagedBatch",
     "Dead",
+    "EnqueueCall",
+    "Enqueued",
     "Error",
     "GroupChanges",
     "GroupInfo",
@@ -5826,16 +7814,24 @@ __all__ = [
     "LogInfo",
     "LogSettings",
     "NoResult",
+    "OutputEvent",
     "Position",
     "Producer",
+    "Queue",
+    "QueueTester",
     "Receipt",
     "Record",
+    "RecordedJob",
     "Refused",
     "Retry",
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "Task",
+    "TaskJob",
+    "TaskStatus",
     "Unavailable",
+    "UnknownJob",
     "Worker",
     "connect",
     "load_tls",
@@ -5857,6 +7853,7 @@ for _exported in (
     Retry,
     Snooze,
     Unavailable,
+    UnknownJob,
 ):
     _exported.__module__ = __name__
 

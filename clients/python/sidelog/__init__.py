@@ -27,6 +27,12 @@ from ._io.tls import load_tls
 from ._links import sign_link
 from ._lowlevel import *  # noqa: F403
 from ._streams import KeyFollower, Position, Producer
+from ._tasks.async_queue import AsyncQueue, AsyncTask
+from ._tasks.blocking_queue import Queue, Task
+from ._tasks.ids import UnknownJob
+from ._tasks.job import AsyncTaskJob, TaskJob
+from ._tasks.testing import QueueTester, RecordedJob
+from ._tasks.values import EnqueueCall, Enqueued, OutputEvent, TaskStatus
 from ._worker import Worker
 
 __all__ = [
@@ -34,6 +40,9 @@ __all__ = [
     "AsyncKeyFollower",
     "AsyncPosition",
     "AsyncProducer",
+    "AsyncQueue",
+    "AsyncTask",
+    "AsyncTaskJob",
     "AsyncWorker",
     "BatchReceipt",
     "Client",
@@ -41,6 +50,8 @@ __all__ = [
     "Cron",
     "DamagedBatch",
     "Dead",
+    "EnqueueCall",
+    "Enqueued",
     "Error",
     "GroupChanges",
     "GroupInfo",
@@ -54,16 +65,24 @@ __all__ = [
     "LogInfo",
     "LogSettings",
     "NoResult",
+    "OutputEvent",
     "Position",
     "Producer",
+    "Queue",
+    "QueueTester",
     "Receipt",
     "Record",
+    "RecordedJob",
     "Refused",
     "Retry",
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "Task",
+    "TaskJob",
+    "TaskStatus",
     "Unavailable",
+    "UnknownJob",
     "Worker",
     "connect",
     "load_tls",
@@ -85,5 +104,6 @@ for _exported in (
     Retry,
     Snooze,
     Unavailable,
+    UnknownJob,
 ):
     _exported.__module__ = __name__

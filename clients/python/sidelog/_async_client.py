@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import math
 import os
 import ssl
 import time
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterable, Sequence, cast
+from typing import TYPE_CHECKING, Any, AsyncIterator, Iterable, Sequence
 
 from ._async_worker import AsyncWorker
 from ._core import admin, cron, group_info, logs, scheduled, status
 from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.cron import Cron
-from ._core.errors import Error
 from ._core.follow import FollowStart, KeyFollowerState
 from ._core.group_info import GroupInfo
 from ._core.identity import KnownLogs
@@ -32,7 +29,7 @@ from ._core.status import JobStatus
 from ._core.wire import NO_EXT, Duration, Text
 from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
-from ._io.session import Session, countdown, deadline_after, queue_timeout
+from ._io.session import Session, countdown, deadline_after, holding
 from ._replacement import OnLogReplaced, notifier
 from ._work.state import WorkerOptions
 
@@ -49,19 +46,6 @@ class _LoopState:
         self.session = Session(dialer)
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.permits: dict[str, asyncio.Semaphore] = {}
-
-
-@contextlib.asynccontextmanager
-async def _holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
-    limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
-    try:
-        await asyncio.wait_for(lock.acquire(), limit)
-    except asyncio.TimeoutError:
-        raise queue_timeout() from None
-    try:
-        yield
-    finally:
-        lock.release()
 
 
 class AsyncClient:
@@ -210,7 +194,7 @@ class AsyncClient:
         if log not in state.permits:
             state.permits[log] = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
         permits = state.permits[log]
-        async with _holding(permits, min(deadline, time.monotonic() + self._router.patience)):
+        async with holding(permits, min(deadline, time.monotonic() + self._router.patience)):
             operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
             return await self._run_until(operation, deadline)
 
@@ -440,19 +424,7 @@ class AsyncClient:
         return await self._run_until(operation, deadline_after(timeout))
 
     async def _run_until(self, operation: Operation[T], deadline: float) -> T:
-        session = self._state.session
-        try:
-            request = next(operation)
-            while True:
-                request.deadline = deadline
-                try:
-                    response = await session.call(request)
-                except Error as error:
-                    request = operation.throw(error)
-                else:
-                    request = operation.send(response)
-        except StopIteration as finished:
-            return cast(T, finished.value)
+        return await self._state.session.run(operation, deadline)
 
 
 class AsyncKeyFollower(KeyFollowerState):
@@ -484,7 +456,7 @@ class AsyncProducer(ProducerState):
         """Stores the records in order. See `Producer.append`."""
         self._check_process()
         deadline = deadline_after(timeout)
-        async with _holding(self._lock, deadline):
+        async with holding(self._lock, deadline):
             await self.client._run_until(self._append_all(records, self.client._router.max_batch), deadline)
 
 
@@ -505,5 +477,5 @@ class AsyncPosition(PositionState):
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""
         deadline = deadline_after(timeout)
-        async with _holding(self._lock, deadline):
+        async with holding(self._lock, deadline):
             await self.client._run_until(self._store(offset), deadline)

@@ -30,6 +30,12 @@ def sign_link(
     The link expires after `valid_for` (an hour by default) or at `expires_at`, rounded up to a whole second.
     With `stream`, it reads the stream `/v1/stream/LOG/KEY` instead of plain records.
     """
+    return format_link("stream" if stream else "records", log, key, secret, valid_for, expires_at)
+
+
+def format_link(
+    mode: str, log: str, key: Text, secret: str, valid_for: Duration | None, expires_at: datetime | None
+) -> str:
     if not isinstance(secret, str) or not re.fullmatch(r"[!#-&(-~]{32,}", secret):
         raise ValueError(
             "secret must be a str of at least 32 ASCII characters without spaces or quotes: "
@@ -40,7 +46,6 @@ def sign_link(
     key_bytes = to_bytes("key", key)
     if not 0 < len(key_bytes) <= _LINK_KEY_SIZE_MAX:
         raise ValueError(f"the key of a link must have 1 to {_LINK_KEY_SIZE_MAX} bytes, not {len(key_bytes)}")
-    mode = "stream" if stream else "records"
     path = f"/v1/link/{mode}/{log}/{_base64url(key_bytes)}/{_link_expiry(valid_for, expires_at)}"
     return f"{path}/{_base64url(hmac.digest(secret.encode(), path.encode(), 'sha256'))}"
 

@@ -11,6 +11,8 @@ from ._core.wire import Duration
 from ._io.process import stop_on_signal
 from ._io.session import Session
 from ._io.threads import LoopThread, ThreadPool, call_on, result_of
+from ._replacement import logger
+from ._work.dispatcher import Dispatcher
 from ._work.engine import Engine
 from ._work.state import WorkerOptions, seconds_or_none
 
@@ -30,7 +32,7 @@ class Worker:
         client: Client,
         log: str | Sequence[str],
         group: str,
-        handler: Handler,
+        handler: Handler | Dispatcher,
         *,
         parallel: int = 1,
         lease: Duration = 0,
@@ -44,7 +46,7 @@ class Worker:
         )
         self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
         self._stops: list[float | None] = []
-        self._is_started = False
+        self._is_started = self._is_joined = False
         self._ended: Future[None] = Future()
         self._handlers: LoopThread | None = None
 
@@ -65,10 +67,12 @@ class Worker:
 
     def join(self) -> None:
         """Waits until the worker has stopped. Raises the error that stopped it, if any."""
+        self._is_joined = True
         result_of(self._ended)
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
+        self._is_joined = True
         with stop_on_signal(self.stop):
             self.start().join()
 
@@ -89,6 +93,8 @@ class Worker:
             await engine.run()
         except BaseException as error:
             failure = error
+            if not self._is_joined:  # otherwise a background worker would fail silently
+                reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
             reporter.submit(lambda: self._ended.set_exception(failure))
         else:
             reporter.submit(lambda: self._ended.set_result(None))

@@ -82,3 +82,9 @@ def log(client):
     client.create_log(name)
     client.ensure_group(name, "g")
     return name
+
+
+@pytest.fixture
+def queue(client):
+    """A new queue that keeps results and retries at once."""
+    return sidelog.Queue(f"queue-{uuid.uuid4().hex}", client=client, results=60, max_attempts=3, delay=0.001)

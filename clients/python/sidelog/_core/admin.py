@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 from struct import pack
-from typing import Literal, Mapping, Optional, TypedDict, Union
+from typing import Any, Literal, Mapping, Optional, TypedDict, Union
 
 from . import wire
 from .errors import Code, Refused
@@ -69,11 +69,15 @@ def create_group(
     return bool((yield from send(Request(wire.CREATE_GROUP, payload, numbers("B"), Feature.GROUPS)))[0])
 
 
+def define_group_request(log: str, group: str, settings: GroupSettings) -> Request[tuple[Any, ...]]:
+    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
+    payload = text(log) + text(group) + start + _encode_changes(settings)
+    return Request(wire.DEFINE_GROUP, payload, numbers("B"), _features_for(settings))
+
+
 def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
     names, changes = text(log) + text(group), _encode_changes(settings)
-    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
-    needs = _features_for(settings)
-    define = Request(wire.DEFINE_GROUP, names + start + changes, numbers("B"), needs)
+    define = define_group_request(log, group, settings)
     try:
         if (yield from send(define))[0]:
             return True
@@ -85,7 +89,7 @@ def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[boo
             raise
     # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
     if settings.keys() - {"by_key", "start"}:
-        yield Request(wire.ALTER_GROUP, names + changes, Fields.end, needs)
+        yield Request(wire.ALTER_GROUP, names + changes, Fields.end, define.needs)
     return False
 
 

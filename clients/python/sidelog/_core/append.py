@@ -63,17 +63,14 @@ class Appender:
     ) -> Operation[Receipt]:
         record = _record_of(value, key, headers)
         encoded = encode(record)
-        once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
-        due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
-        if replace and (once is None or due is None):
-            raise ValueError("replace needs an idempotency_key, and at or after")
+        once, due = encode_append_options(at, after, idempotency_key, replace)
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
             if due is None and once is None:
                 return (yield from self._append_plain(log, encoded))
             pin = (yield from current_pin(log)) if pin == NO_EXT else pin
-            target = _KeyedAppend(self._known, log, pin, once, due)
+            target = KeyedAppend(self._known, log, pin, once, due)
             fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
             try:
                 return (yield from target.store(encoded, fingerprint))
@@ -139,6 +136,17 @@ def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     return Record(data, None if key is None else to_bytes("key", key), headers=headers)
 
 
+def encode_append_options(
+    at: datetime | None, after: Duration | None, idempotency_key: Text | None, replace: bool
+) -> tuple[bytes | None, bytes | None]:
+    """Returns the encoded idempotency key and due time."""
+    once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
+    due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
+    if replace and (once is None or due is None):
+        raise ValueError("replace needs an idempotency_key, and at or after")
+    return once, due
+
+
 def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
     if after is not None:
         if at is not None:
@@ -148,7 +156,7 @@ def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> byte
 
 
 @dataclass
-class _KeyedAppend:
+class KeyedAppend:
     """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
 
     known: KnownLogs

@@ -22,6 +22,10 @@ _KEY_WAIT_MS = 10_000
 _KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
 
 
+def key_wait_ext(wait_ms: int) -> bytes:
+    return wire.sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms))
+
+
 class KeyFollowerState:
     """The progress of one `follow_key` call. It changes only after a response, so a wait can be canceled."""
 
@@ -75,6 +79,6 @@ class KeyFollowerState:
     def _request(self, offset: int, delay: float) -> Request[KeyPage]:
         # A long wait needs the log's identity and an offset, or a retry could miss a replacement or a trim.
         wait_ms = 1 if self._pin == NO_EXT or self._offset is None else _KEY_WAIT_MS
-        ext = wire.merge_ext(self._pin, wire.sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms)))
+        ext = wire.merge_ext(self._pin, key_wait_ext(wait_ms))
         payload, wait = self._head + pack(">QHI", offset, 0, 0) + ext, wait_ms / 1000
         return Request(wire.FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait, math.inf, delay=delay)

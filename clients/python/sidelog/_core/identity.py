@@ -10,6 +10,9 @@ from .errors import Code, Error, Refused
 from .request import Operation, Request, T, send
 from .wire import NO_EXT, Fields, text
 
+# The errors after which a log or its group must be looked up again, for example after a restore.
+REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.GROUP_NOT_FOUND)
+
 
 class _PinnedNumber(int):
     """An offset or scheduled id from a log other than the one that the client remembers."""
@@ -24,6 +27,12 @@ class KnownLogs:
         self._pins: dict[str, bytes] = {}
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
+
+    @classmethod
+    def only(cls, log: str, pin: bytes) -> KnownLogs:
+        known = cls()
+        known.note(log, pin)
+        return known
 
     def note(self, log: str, pin: bytes) -> None:
         if len(pin) > len(NO_EXT):
@@ -60,6 +69,10 @@ def send_pinned(request: Request[T]) -> Operation[T]:
 
 def pin_of_uid(log_uid: bytes) -> bytes:
     return wire.critical(wire.TLV_LOG_UID, log_uid)
+
+
+def uid_of_pin(pin: bytes) -> bytes:
+    return pin[-16:]
 
 
 def pin_request(log: str) -> Request[bytes]:

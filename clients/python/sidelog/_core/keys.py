@@ -57,6 +57,7 @@ class KeyPage(NamedTuple):
     next_offset: int
     committed_end: int
     pin: bytes
+    log_start: int
 
 
 class KeyedLogs:
@@ -136,9 +137,9 @@ def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]
 
 
 def parse_key_page(fields: Fields) -> KeyPage:
-    next_offset, _log_start, committed_end, count = fields.numbers("3QH")
+    next_offset, log_start, committed_end, count = fields.numbers("3QH")
     records = []
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return KeyPage(records, next_offset, committed_end, wire.log_pin(fields.end()))
+    return KeyPage(records, next_offset, committed_end, wire.log_pin(fields.end()), log_start)

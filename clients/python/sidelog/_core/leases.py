@@ -24,6 +24,7 @@ from .wire import (
     Feature,
     Fields,
     long_bytes,
+    merge_ext,
     ranged,
     sized,
     text,
@@ -154,13 +155,13 @@ class GroupRequests:
     def __init__(self, log: str, group: str, worker_name: str, lease_ms: int):
         ranged("the length of name", len(worker_name.encode()), 1, 200)
         self.label = f"log {log}, group {group}"
-        self._log, self._names, self._lease_ms = log, text(log) + text(group), lease_ms
+        self.log, self._names, self._lease_ms = log, text(log) + text(group), lease_ms
         self._name_ext = sized("ext", pack(">H", _TLV_WORKER_NAME) + sized("name", text(worker_name)))
 
-    def claim(self, limit: int, wait: float) -> Request[Claimed]:
+    def claim(self, limit: int, wait: float, pin: bytes) -> Request[Claimed]:
         head = self._names + pack(">HIII", limit, 0, int(wait * 1000), self._lease_ms)
-        named = head + self._name_ext
-        return Request(CLAIM, head + NO_EXT, self._parse_claim, Feature.GROUPS, wait, 2, jobs_payload=named)
+        named = head + merge_ext(pin, self._name_ext)
+        return Request(CLAIM, head + pin, self._parse_claim, Feature.GROUPS, wait, 2, jobs_payload=named)
 
     def extend(self, leases: list[Lease]) -> Request[bytes]:
         head = self._names + pack(">H", len(leases)) + b"".join(lease.token for lease in leases)
@@ -178,7 +179,7 @@ class GroupRequests:
         for _ in range(count):
             token, offset, append_time, _, attempt, flags = fields.numbers("40sQQQHB")
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
-            job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self._log)
+            job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
             leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
         ext = fields.end()

@@ -55,6 +55,8 @@ class LogInfo:
     key_index: bool | None = None
     idempotency_window: timedelta | None = None
 
+    segment_bytes: int = 0  # the size of a segment file
+
 
 def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
     # This check comes first, so that a server without key indexes is not left with a new log.
@@ -67,6 +69,13 @@ def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[b
     if settings.get("key_index"):
         settings = {"compressions": ["none"], **settings}
     return _create_or_alter(known, log, settings)
+
+
+def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
+    """Sets the retention and the segment size atomically with the log's creation."""
+    compressions = _COMPRESSIONS["none"] if for_key_index else 0
+    fields = pack(">BBIQQQB", _FSYNC, 0, 0, 0, retain_ms, segment_bytes, compressions)
+    return Request(wire.CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"))
 
 
 def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
@@ -194,7 +203,7 @@ def _parse_log(fields: Fields) -> LogInfo:
     log_uid, log_start, committed_end, _fence, size, created, _term = fields.numbers("16s6Q")
     leader = fields.text()
     _replicas = [(fields.text(), fields.number("B")) for _ in range(fields.number("H"))]
-    durability, replication, _, retain_bytes, retain_ms, _, mask = fields.numbers("BBIQQQB")
+    durability, replication, _, retain_bytes, retain_ms, segment_bytes, mask = fields.numbers("BBIQQQB")
     return LogInfo(
         name=name,
         uid=log_uid.hex(),
@@ -208,4 +217,5 @@ def _parse_log(fields: Fields) -> LogInfo:
         compressions=[name for name, bit in _COMPRESSIONS.items() if mask & bit],
         retain=timedelta(milliseconds=retain_ms),
         retain_bytes=retain_bytes,
+        segment_bytes=segment_bytes,
     )

@@ -37,7 +37,7 @@ class ProducerState:
 
     def _append_all(self, records: Iterable[Record], max_batch: int) -> Operation[None]:
         stored = 0
-        for batch in _batches(records, max_batch):
+        for batch in encoded_batches(records, max_batch):
             try:
                 yield from self._append_batch(batch)
             except Error as error:
@@ -79,19 +79,20 @@ class ProducerState:
 class ProducerPool:
     """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
 
-    def __init__(self, log: str):
-        self._log = log
+    def __init__(self, log: str, pin: bytes = NO_EXT):
+        self._log, self._pin = log, pin
         self._idle: list[ProducerState] = []
 
-    def append(self, record: bytes) -> Operation[tuple[int, bytes]]:
-        """Returns the offset of the record and the pin of the log that stored it."""
+    def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
+        """Returns the offset of the first record and the pin of the log that stored it."""
         try:
             producer = self._idle.pop()
         except IndexError:
             producer = ProducerState(self._log)
+            producer.same_log = self._pin
             yield from producer._register()
         try:
-            offset = yield from producer._append_batch([record])
+            offset = yield from producer._append_batch(list(records))
         except Refused as error:
             if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
                 self._idle.clear()  # the other producers also belong to the old log
@@ -100,7 +101,7 @@ class ProducerPool:
         return offset, producer.same_log
 
 
-def _batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
+def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
     batch: list[bytes] = []
     size = BATCH_HEADER_SIZE
     for record in map(encode, records):

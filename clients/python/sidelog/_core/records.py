@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import struct
 import zlib
 from struct import pack, unpack_from
-from typing import Any, Iterable, Mapping, NamedTuple, Optional, Tuple, Union
+from typing import Any, Callable, Iterable, Mapping, NamedTuple, Optional, Tuple, Union
 
 from .errors import Code, DamagedBatch
 from .wire import MAX_FRAME, Fields, Text, ranged, sized, text, to_bytes
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
-_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_JSON = _new_encoder()
 
 Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
 
@@ -56,9 +58,10 @@ class Record(_RecordFields):
         return None if self.value is None else json.loads(self.value)
 
 
-def encode_json(value: object) -> bytes:
+def encode_json(value: object, convert: Callable[[Any], Any] | None = None) -> bytes:
     """Returns compact UTF-8. A lone surrogate has no UTF-8 form, so it becomes a JSON escape."""
-    return _JSON.encode(value).encode("utf-8", "backslashreplace")
+    encoder = _JSON if convert is None else _new_encoder(default=convert)
+    return encoder.encode(value).encode("utf-8", "backslashreplace")
 
 
 def encode(record: Record) -> bytes:

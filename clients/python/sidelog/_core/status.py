@@ -37,7 +37,7 @@ _STATES = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not
 _OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
 _RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
 _NO_RESULT_REASONS = {
-    None: "its group keeps no results; pass results= to ensure_group",
+    None: "its group keeps no results; pass results= to ensure_group or to the queue",
     "forbidden": "reading results needs the permission consume",
 }
 
@@ -67,8 +67,8 @@ class JobStatus:
 class NoResult(Error):
     """The job has ended without succeeding, or its result is not available. `status` has the details."""
 
-    def __init__(self, status: JobStatus, why: str):
-        super().__init__(Code.WRONG_STATE, f"job {status.offset} has no result: {why}")
+    def __init__(self, status: JobStatus, why: str, job_id: str = ""):
+        super().__init__(Code.WRONG_STATE, f"job {job_id or status.offset} has no result: {why}")
         self.status = status
 
 
@@ -164,18 +164,22 @@ def _parse_found(fields: Fields) -> tuple[list[JobStatus], bytes]:
     return jobs, fields.sized("I")
 
 
-def result_in(status: JobStatus) -> Any:
+def result_in(status: JobStatus, job_id: str = "") -> Any:
     """Returns the result at the end of a wait, or raises the reason why there is none."""
     if status.outcome is None:
         raise TimedOut(
-            Code.TIMED_OUT, f"job {status.offset} has not ended in time; its state is {status.state}", True
+            Code.TIMED_OUT,
+            f"job {job_id or status.offset} has not ended in time; its state is {status.state}",
+            True,
         )
     if status.outcome != "done":
         cause = f"; its last error was {status.error}" if status.error else ""
-        raise NoResult(status, f"its outcome is {status.outcome}{cause}")
+        raise NoResult(status, f"its outcome is {status.outcome}{cause}", job_id)
     if status.result_state not in ("present", "empty"):
         raise NoResult(
-            status, status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing")
+            status,
+            status.result_error or _NO_RESULT_REASONS.get(status.result_state, "it is missing"),
+            job_id,
         )
     return status.result
 

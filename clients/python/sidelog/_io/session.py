@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import time
-from typing import Any, Callable
+from typing import Any, AsyncIterator, Callable, cast
 
 from .._core.errors import Code, Error, TimedOut, client_closed, clone, refusal
-from .._core.request import Request, T
+from .._core.request import Operation, Request, T
 from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
 from .connection import Connection
@@ -30,6 +31,19 @@ def queue_timeout() -> TimedOut:
     return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
 
 
+@contextlib.asynccontextmanager
+async def holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+    limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
+    try:
+        await asyncio.wait_for(lock.acquire(), limit)
+    except asyncio.TimeoutError:
+        raise queue_timeout() from None
+    try:
+        yield
+    finally:
+        lock.release()
+
+
 class Session:
     """The current connection of a client. All methods must be called on the same event loop."""
 
@@ -49,6 +63,20 @@ class Session:
 
     async def call(self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
+
+    async def run(self, operation: Operation[T], deadline: float = math.inf) -> T:
+        try:
+            request = next(operation)
+            while True:
+                request.deadline = deadline
+                try:
+                    response = await self.call(request)
+                except Error as error:
+                    request = operation.throw(error)
+                else:
+                    request = operation.send(response)
+        except StopIteration as finished:
+            return cast(T, finished.value)
 
     async def call_linked(
         self, request: Request[T], cancel: asyncio.Future[None] | None = None
@@ -81,15 +109,15 @@ class Session:
                 if delay is None or await sleep_unless(cancel, delay):
                     raise
 
-    async def connect(self, wait: float) -> None:
+    async def connect(self, wait: float, deadline: float = math.inf) -> None:
         """Connects now, and waits up to `wait` seconds for a server that is starting."""
-        deadline = time.monotonic() + wait
+        last_try_at = min(time.monotonic() + wait, deadline - 0.1)
         while True:
             try:
-                await self.connection()
+                await self.connection(deadline)
                 return
             except Error as error:
-                if not error.retriable or time.monotonic() >= deadline:
+                if not error.retriable or time.monotonic() >= last_try_at:
                     raise
             await asyncio.sleep(0.1)
 

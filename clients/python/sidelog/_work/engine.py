@@ -35,7 +35,9 @@ class Engine:
         self._router, self._options = session.router, options
         self._handler_loop, self._cancels_lost_jobs = handler_loop, cancels_lost_jobs
         self._state = WorkerState(run_logging)
-        self._sources = [Source(session, group, self._state, self._on_lost) for group in options.groups]
+        self._sources = [
+            Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
+        ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
         self._threads = ThreadPool("sidelog-worker")
         self._detector = BlockingDetector()
@@ -83,7 +85,7 @@ class Engine:
             return
         on_end = functools.partial(self._finish, source, lease)
         self._attempts[lease] = Attempt(
-            self._options.handler, lease, self._threads, self._handler_loop, on_end, self._detector
+            source.handler_for(lease), lease, self._threads, self._handler_loop, on_end, self._detector
         )
         source.held.add(lease)
 

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import math
 import time
-from typing import Callable
+from typing import Any, Callable
 
 from .._core.errors import Code, Error
+from .._core.identity import REPLACEMENT_CODES
+from .._core.job import Handler
 from .._core.leases import ALREADY_SETTLED, OK, Action, Claimed, GroupRequests, Lease, Settlement, loss_reason
 from .._core.results import missing_result
+from .._core.wire import NO_EXT
 from .._io.session import Session
+from .dispatcher import Dispatcher
 from .state import WorkerState
 
 _SETTLEMENTS_PER_REQUEST = 50
@@ -19,22 +24,43 @@ _RESULTS_SIZE_PER_REQUEST = 60 << 10  # fits the smallest frame; a larger result
 
 class Source:
     def __init__(
-        self, session: Session, requests: GroupRequests, state: WorkerState, on_lost: Callable[[Lease], None]
+        self,
+        session: Session,
+        requests: GroupRequests,
+        handler: Handler | Dispatcher,
+        state: WorkerState,
+        on_lost: Callable[[Lease], None],
     ):
         self.held: set[Lease] = set()  # until their handlers have ended
         self.settlements: list[Settlement] = []  # until the server has responded
         self._session, self._requests, self._state, self._on_lost = session, requests, state, on_lost
+        self._handler = handler
+        self._pin = NO_EXT  # of the log that a dispatcher has prepared
+        self._is_prepared = False
+
+    def handler_for(self, lease: Lease) -> Handler:
+        if isinstance(self._handler, Dispatcher):
+            return self._handler.handler_for(self._session, self._pin, lease.job)
+        return self._handler
 
     def label_of(self, lease: Lease) -> str:
         return f"{self._requests.label}, offset {lease.job.record.offset}, attempt {lease.job.attempt}"
 
     async def claim(self, limit: int, wait: float, cancel: asyncio.Future[None]) -> Claimed | None:
         """Returns None after a transient failure or a cancellation."""
+        if isinstance(self._handler, Dispatcher) and not self._is_prepared:
+            await self._prepare(self._handler)
+            if cancel.done() or not self._is_prepared:
+                return None
         sent_at = time.monotonic()
         try:
-            claimed, link = await self._session.call_linked(self._requests.claim(limit, wait), cancel)
+            claimed, link = await self._session.call_linked(
+                self._requests.claim(limit, wait, self._pin), cancel
+            )
         except Error as error:
-            if not error.retriable and error.code != Code.CANCELED:
+            if self._survives(error):
+                self._is_prepared = False
+            elif not error.retriable and error.code != Code.CANCELED:
                 raise
             if not cancel.done():
                 await self._state.back_off(self._requests.label, error)
@@ -83,9 +109,36 @@ class Source:
                 if error.retriable and not self._state.stopping.done():
                     await self._state.back_off(self._requests.label, error)
                     continue
-                self._state.fail(error)
+                self._give_up([each.lease for each in batch], error)
             self.settlements = [each for each in self.settlements if each not in batch]
             self._state.notify()
+
+    async def _prepare(self, dispatcher: Dispatcher) -> None:
+        warn = functools.partial(self._state.warn_once, self._requests.label)
+        preparing: asyncio.Future[Any] = asyncio.ensure_future(
+            dispatcher.prepare(self._session, self._requests.log, warn)
+        )
+        try:
+            await asyncio.wait([preparing, self._state.stopping], return_when=asyncio.FIRST_COMPLETED)
+            if preparing.done():
+                self._pin, self._is_prepared = preparing.result(), True
+        except Error as error:
+            # After a replacement, the worker waits even for a log that only another client may create.
+            if not error.retriable and not self._survives(error) and self._pin == NO_EXT:
+                raise
+            await self._state.back_off(self._requests.label, error)
+        finally:
+            preparing.cancel()
+
+    def _survives(self, error: Error) -> bool:
+        return isinstance(self._handler, Dispatcher) and error.code in REPLACEMENT_CODES
+
+    def _give_up(self, leases: list[Lease], error: Error) -> None:
+        if not self._survives(error):
+            return self._state.fail(error)
+        for lease in leases:
+            lease.is_refused = True
+            self.lose(lease, "the job's log or group was restored or deleted")
 
     def _next_batch(self) -> list[Settlement]:
         batch: list[Settlement] = []
@@ -133,7 +186,7 @@ class Source:
             outcomes, link = await self._session.call_linked(self._requests.extend(leases))
         except Error as error:
             if not error.retriable:
-                self._state.fail(error)
+                self._give_up(leases, error)
             return False
         for lease, outcome in zip(leases, outcomes):
             if outcome == OK:

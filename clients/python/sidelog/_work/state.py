@@ -16,6 +16,7 @@ from .._core.leases import GroupRequests
 from .._core.wire import Duration, milliseconds, ranged
 from .._io.session import sleep_unless
 from .._replacement import logger
+from .dispatcher import Dispatcher
 
 _WARNING_INTERVAL = 30.0  # seconds between warnings about an unreachable server
 
@@ -31,14 +32,14 @@ class WorkerOptions:
         self,
         log: str | Sequence[str],
         group: str,
-        handler: Handler,
+        handler: Handler | Dispatcher,
         parallel: int,
         lease: Duration,
         name: str,
         until_empty: bool,
         shutdown_timeout: Duration | None,
     ):
-        if not callable(handler):
+        if not callable(handler) and not isinstance(handler, Dispatcher):
             raise TypeError("handler must be a function that takes a job")
         logs = [log] if isinstance(log, str) else list(log)
         if not logs or len(set(logs)) != len(logs):

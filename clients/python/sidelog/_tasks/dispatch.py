@@ -1,0 +1,63 @@
+"""Connects queues to the worker, which then runs each job with the task that its header names."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import time
+from typing import TYPE_CHECKING, Any, Sequence
+
+from .._core.identity import pin_of_uid, uid_of_pin
+from .._core.job import Dead, Handler, Job, Snooze
+from .._io.session import Session
+from .._replacement import logger
+from .._work.dispatcher import Dispatcher, Warn
+from .format import header_text
+from .job import JobOrigin, run_inline
+from .journal import LogJournal
+
+if TYPE_CHECKING:
+    from .base_queue import BaseQueue
+
+_REPORTED_TASKS_MAX = 100
+_UNKNOWN_TASK_SNOOZE = 10
+_UNKNOWN_TASK_PATIENCE = 3600  # seconds in which a newer worker that knows the task may be deployed
+
+
+class TaskDispatcher(Dispatcher):
+    def __init__(self, queues: Sequence[BaseQueue[Any]]):
+        self.logs = [each.name for each in queues]
+        self._queues = dict(zip(self.logs, queues))
+        self._is_testing = any(each._memory is not None for each in queues)
+        self._reported: set[tuple[str, str]] = set()
+
+    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
+        if self._is_testing:
+            await asyncio.Event().wait()  # the worker stays idle until it is stopped
+        info = await session.run(session.router.on_any_cluster(lambda: self._queues[log]._setup.apply(warn)))
+        return pin_of_uid(bytes.fromhex(info.uid))
+
+    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
+        owner, log_uid = self._queues[job.log], uid_of_pin(pin)
+        open_journal = functools.partial(LogJournal, session, owner._setup, log_uid, job)
+        origin = JobOrigin(log_uid, asyncio.get_running_loop(), open_journal)
+        task = owner._tasks.get(header_text(job.record, "task") or "")
+        if task is not None and task._signature.is_async:
+            return functools.partial(task._run, origin)  # needs no thread
+        return functools.partial(self.handle, origin)
+
+    def handle(self, origin: JobOrigin, job: Job) -> Any:
+        """Runs a plain task, or returns the coroutine of an async task."""
+        owner, name = self._queues[job.log], header_text(job.record, "task")
+        if not name:
+            raise Dead('the record must have the header "task"')
+        task = owner._tasks.get(name) or owner.find_task(name)
+        if task is not None:
+            return task._run(origin, job) if task._signature.is_async else run_inline(task._run(origin, job))
+        problem = f"this worker has no task named {name!r:.200} in the queue {job.log!r}"
+        if self._is_testing or time.time() - job.record.append_time / 1000 >= _UNKNOWN_TASK_PATIENCE:
+            raise LookupError(problem)
+        if (job.log, name) not in self._reported and len(self._reported) < _REPORTED_TASKS_MAX:
+            self._reported.add((job.log, name))
+            logger.warning("%s; its jobs wait up to an hour for another worker", problem)
+        raise Snooze(_UNKNOWN_TASK_SNOOZE)

@@ -1,0 +1,175 @@
+"""Creates a queue's logs and group, and writes its settings and crons.
+
+Any process can finish a setup that another one has begun. Only a log that a queue created gets deletion.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import Any, Mapping, NamedTuple
+
+from .._core import admin, cron, group_info, logs
+from .._core.admin import GroupChanges
+from .._core.cron import Cron
+from .._core.errors import Code, Refused
+from .._core.identity import KnownLogs
+from .._core.logs import LogInfo, LogSettings
+from .._core.records import Record, encode
+from .._core.request import Operation, T, send
+from .._core.wire import Duration, milliseconds
+from .._work.dispatcher import Warn
+from .format import TASK_GROUP, journal_log_of
+
+# This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
+_QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
+_SETUP_LABEL = "sidelog.setup"
+_CHECKPOINTS_MS = 30 * 86_400_000
+
+
+class DeclaredCron(NamedTuple):
+    schedule: str | Duration
+    record: Record
+    zone: str
+    skip_while: str
+
+    def matches(self, stored: Cron) -> bool:
+        return (
+            _is_same(self.schedule, stored.schedule)
+            and ((self.zone or "UTC") == (stored.zone or "UTC") or "TZ=" in str(self.schedule))
+            and self.skip_while == (stored.skip_while or "")
+            and stored.record is not None
+            and encode(self.record) == encode(stored.record)
+        )
+
+
+@dataclass
+class QueueSetup:
+    """What the application has declared about a queue."""
+
+    name: str
+    group_settings: GroupChanges
+    log_settings: LogSettings
+    checkpoints_ms: int | None
+    crons: dict[str, DeclaredCron] = field(default_factory=dict)
+
+    def create(self) -> Operation[LogInfo]:
+        """Creates what is missing. It needs no `admin` if everything exists."""
+        try:
+            return (yield from self._create())
+        except Refused as error:
+            advice: dict[int, str] = {
+                Code.UNSUPPORTED_FEATURE: "a queue needs sidelog 0.6 or newer, and active version 5",
+                Code.FORBIDDEN: "if the queue is new, call queue.setup() once with the permission admin",
+            }
+            if error.code in advice:
+                error.args = (f"{error}; {advice[error.code]}",)
+            raise
+
+    def create_journal(self) -> Operation[LogInfo]:
+        name = journal_log_of(self.name)
+        info = yield from unless_refused(_describe(name), Code.LOG_NOT_FOUND)
+        if info is None:
+            retain_ms = _CHECKPOINTS_MS if self.checkpoints_ms is None else self.checkpoints_ms
+            info = yield from _create_marked(name, retain_ms, for_key_index=True)
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES and info.key_index is False:
+            yield from logs.alter_log(name, {"key_index": True})
+        return info
+
+    def apply(self, warn: Warn) -> Operation[LogInfo]:
+        """Creates what is missing, and writes the settings and crons that differ."""
+        info = yield from self.create()
+        for what, update in (("settings", self._update_settings(info)), ("crons", self._update_crons(warn))):
+            try:
+                yield from update
+            except Refused as error:
+                if error.code != Code.FORBIDDEN:
+                    raise
+                warn(f"the queue's {what} could not be updated: {error}")
+        if info.drop_read is False and not (info.retain or info.retain_bytes or info.budget_bytes):
+            warn(
+                "the log keeps finished jobs forever; "
+                f"to delete them, run: sidelog log buffer {self.name} --drop-read"
+            )
+        return info
+
+    def _create(self) -> Operation[LogInfo]:
+        info = yield from unless_refused(_describe(self.name), Code.LOG_NOT_FOUND)
+        if info is None:
+            # A server without fair groups refuses this request, before anything has been created.
+            probe = admin.alter_group(self.name, "version-probe", {"fair": True})
+            yield from unless_refused(probe, Code.LOG_NOT_FOUND, Code.GROUP_NOT_FOUND)
+            info = yield from _create_marked(self.name, 0, for_key_index=False)
+        group = yield from unless_refused(
+            group_info.describe_group(self.name, TASK_GROUP), Code.GROUP_NOT_FOUND
+        )
+        if group is None:
+            settings: Any = {"fair": True, **self.group_settings}
+            settings["labels"] = {**settings.get("labels", {}), _SETUP_LABEL: "pending"}
+            define = admin.define_group_request(self.name, TASK_GROUP, settings)
+            yield from unless_refused(send(define), Code.GROUP_EXISTS)
+            group = yield from group_info.describe_group(self.name, TASK_GROUP)
+        if _SETUP_LABEL in group.labels:
+            yield from unless_refused(self._finish(info), Code.FORBIDDEN)
+        return info if info.drop_read else (yield from _describe(self.name))
+
+    def _finish(self, info: LogInfo) -> Operation[None]:
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            yield from logs.alter_log(self.name, {**self.log_settings, "drop_read": True})
+        yield from unless_refused(self.create_journal(), Code.FORBIDDEN)
+        yield from admin.alter_group(self.name, TASK_GROUP, {"labels": {_SETUP_LABEL: None}})
+
+    def _update_settings(self, info: LogInfo) -> Operation[None]:
+        group = yield from group_info.describe_group(self.name, TASK_GROUP)
+        if _differences(self.group_settings, group):
+            yield from admin.alter_group(self.name, TASK_GROUP, self.group_settings)
+        yield from logs.alter_log(self.name, _differences(self.log_settings, info))
+        if self.checkpoints_ms is not None:
+            journal = yield from self.create_journal()
+            if journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
+                wanted = {"retain": self.checkpoints_ms / 1000}
+                yield from logs.alter_log(journal.name, _differences(wanted, journal))
+
+    def _update_crons(self, warn: Warn) -> Operation[None]:
+        stored = {each.name: each for each in (yield from cron.list_crons(self.name, True))}
+        for name in sorted(stored.keys() - self.crons.keys()):
+            warn(
+                f'this worker does not declare the cron "{name}"; '
+                f"if it is obsolete, run: sidelog cron delete {self.name} {name}"
+            )
+        for name, declared in list(self.crons.items()):
+            if name not in stored or not declared.matches(stored[name]):
+                schedule, record, zone, skip_while = declared
+                yield from cron.set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+
+
+def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
+    """Returns None if the server refuses the operation with one of these codes."""
+    try:
+        return (yield from operation)
+    except Refused as error:
+        if error.code not in codes:
+            raise
+        return None
+
+
+def _describe(log: str) -> Operation[LogInfo]:
+    return logs.describe_log(KnownLogs(), log)
+
+
+def _create_marked(log: str, retain_ms: int, for_key_index: bool) -> Operation[LogInfo]:
+    request = logs.create_log_request(log, retain_ms, _QUEUE_SEGMENT_BYTES, for_key_index)
+    yield from unless_refused(send(request), Code.LOG_EXISTS)
+    return (yield from _describe(log))
+
+
+def _differences(wanted: Mapping[str, Any], stored: object) -> Any:
+    return {name: value for name, value in wanted.items() if not _is_same(value, getattr(stored, name))}
+
+
+def _is_same(wanted: Any, stored: Any) -> bool:
+    if isinstance(stored, timedelta) and isinstance(wanted, (int, float, timedelta)):
+        return timedelta(milliseconds=milliseconds("a duration", wanted, 365_000)) == stored
+    if isinstance(wanted, Mapping):
+        return all(stored.get(label) == value for label, value in wanted.items())
+    return wanted is None or bool(wanted == stored)

@@ -1,0 +1,108 @@
+"""Converts between JSON and the arguments and result of a task's function."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import inspect
+import sys
+import types
+import typing
+from typing import Any, Callable
+
+from .._core.job import Dead
+from .._core.records import encode_json
+from .format import decode_json
+
+NO_INPUT: Any = object()
+# Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
+_SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
+
+
+class TaskSignature:
+    """Recognizes pydantic models by their methods, so that pydantic is not a dependency."""
+
+    def __init__(self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(f"the task {name!r} must not be a generator; use job.emit() for its output")
+        if schema is not None and not callable(schema):
+            raise TypeError(f"schema must be a pydantic model or a function, not {type(schema).__name__}")
+        self._name, self._function, self._given_schema = name, function, schema
+        self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+        self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
+        parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
+        self._input = parameters[0] if parameters else None
+        takes_job = any(each.default is each.empty or each.name == "job" for each in parameters[1:2])
+        self._count = bool(parameters) + takes_job
+        try:
+            self._signature.bind(*range(self._count))
+            if self._input is not None and "TaskJob" in str(self._input.annotation):
+                raise TypeError("the job must be its second parameter")
+        except TypeError as error:
+            raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
+
+    def encode_input(self, value: object) -> bytes | None:
+        """Validates the input as the worker will see it."""
+        data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
+        if self._schema is not None:
+            self._decode_input(data)
+        return data
+
+    def arguments_for(self, data: bytes | None, job: object) -> tuple[Any, ...]:
+        try:
+            return (self._decode_input(data), job)[: self._count]
+        except Exception as error:
+            raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
+
+    def decode_result(self, value: Any) -> Any:
+        model = self._model_in(self._signature.return_annotation)
+        return value if model is None else model.model_validate_json(encode_json(value))
+
+    def _decode_input(self, data: bytes | None) -> Any:
+        if not data and self._input is not None and self._input.default is not self._input.empty:
+            return self._input.default
+        value = decode_json(data)
+        if hasattr(self._schema, "model_validate_json"):
+            return self._schema.model_validate_json(data or b"null")
+        return value if self._schema is None else self._schema(value)
+
+    @functools.cached_property
+    def _schema(self) -> Any:
+        """Is resolved at first use, because a module may define the model after the task."""
+        return self._given_schema or (self._input and self._model_in(self._input.annotation))
+
+    def _model_in(self, annotation: Any) -> Any:
+        holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
+        try:
+            kind = typing.get_type_hints(holder, getattr(inspect.unwrap(self._function), "__globals__", {}))[
+                "value"
+            ]
+        except Exception:  # the annotation is valid only for type checkers
+            return None
+        return kind if hasattr(kind, "model_validate_json") else None
+
+
+def dump_model(value: Any) -> Any:
+    """Converts a pydantic model, and returns any other value unchanged."""
+    if hasattr(type(value), "model_dump"):
+        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+    return value
+
+
+def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes | None:
+    """A task without a schema accepts no models, because its function would receive dicts instead."""
+
+    def convert(item: Any) -> Any:
+        is_dataclass = dataclasses.is_dataclass(type(item))
+        converted = dataclasses.asdict(item) if is_dataclass else dump_model(item)
+        if converted is item:
+            raise TypeError(f"it contains a value of type {type(item).__name__}")
+        if not accepts_models:
+            raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
+        return converted
+
+    try:
+        return None if value is NO_INPUT else encode_json(value, convert)
+    except (TypeError, ValueError) as error:
+        kind = TypeError if isinstance(error, TypeError) else ValueError
+        raise kind(f"the input of the task {task!r} must be JSON: {error}") from None

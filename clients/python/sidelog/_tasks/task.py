@@ -1,0 +1,104 @@
+"""What `Task` and `AsyncTask` share: a task's definition, and how one of its jobs runs."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Awaitable,
+    Callable,
+    ContextManager,
+    Generic,
+    Iterator,
+    TypedDict,
+    TypeVar,
+    Union,
+)
+
+from .._core.job import Job
+from .._core.request import T
+from .._core.wire import Duration, milliseconds
+from .format import TASK_GROUP, check_name, task_record
+from .job import AsyncTaskJob, JobOrigin, TaskJob
+from .setup import DeclaredCron
+from .signature import NO_INPUT, TaskSignature, dump_model
+
+if TYPE_CHECKING:
+    from .base_queue import BaseQueue
+
+InputT = TypeVar("InputT")
+ResultT = TypeVar("ResultT")
+PlainFunction = Union[Callable[[InputT, TaskJob], ResultT], Callable[[InputT], ResultT]]
+AsyncFunction = Union[
+    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]], Callable[[InputT], Awaitable[ResultT]]
+]
+
+
+class TaskOptions(TypedDict, total=False):
+    """The keyword arguments of `queue.task`."""
+
+    name: str  # by default the function's name
+    schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
+
+
+class BaseTask(Generic[InputT, ResultT]):
+    def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
+        if not callable(function):
+            raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
+        self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
+        self.function, self.__doc__ = function, function.__doc__
+        self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+
+    def __repr__(self) -> str:
+        return f"<task {self.name} of the queue {self._queue.name}>"
+
+    def cron(
+        self,
+        schedule: str | Duration,
+        input: InputT = NO_INPUT,
+        *,
+        name: str | None = None,
+        zone: str = "",
+        key: str | None = None,
+        skip_if_running: bool = False,
+    ) -> None:
+        """Declares a recurring job, which a worker or `setup` writes to the server when it starts.
+
+        `schedule` is an expression such as "0 3 * * *", or an interval. `name` defaults to the task's.
+        """
+        name, crons = (
+            check_name("a cron's name", self.name if name is None else name),
+            self._queue._setup.crons,
+        )
+        if name in crons:
+            raise ValueError(f"the queue already has a cron named {name!r}; pass another name=")
+        if not isinstance(schedule, str):
+            milliseconds("a schedule that is not an expression", schedule, 366)
+        record = task_record(self.name, self._signature.encode_input(input), key, {})
+        crons[name] = DeclaredCron(schedule, record, zone, TASK_GROUP if skip_if_running else "")
+
+    async def _run(self, origin: JobOrigin, claim: Job) -> Any:
+        """Suspends only if the task's function is async."""
+        job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
+        with hooked(self._queue.around_run, job):
+            arguments = self._signature.arguments_for(claim.value, job)
+            return dump_model(await job._run(self.function, arguments))
+
+
+def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
+    return contextlib.nullcontext() if hook is None else _without_suppression(hook(argument))
+
+
+@contextlib.contextmanager
+def _without_suppression(context: ContextManager[object]) -> Iterator[None]:
+    """A hook that swallows an exception must not turn a failure into a success."""
+    failure = None
+    with context:
+        try:
+            yield
+        except BaseException as error:
+            failure = error
+            raise
+    if failure is not None:
+        raise failure

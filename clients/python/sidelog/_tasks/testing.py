@@ -1,0 +1,223 @@
+"""The test mode: a queue in memory, whose jobs run when the test asks for it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import math
+import threading
+import time
+import uuid
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any, AsyncGenerator, Awaitable, Callable
+
+from .._core.errors import Code, refusal
+from .._core.job import Dead, Job, Snooze, error_text
+from .._core.records import Record
+from .._core.results import ResultKind, decode_result, encode_result
+from .._core.status import JobStatus
+from .._core.wire import Duration
+from .._work.dispatcher import Warn
+from .format import decode_json
+from .ids import JobRef, decode_job_id, foreign_job
+from .job import JobOrigin, run_inline
+from .journal import NOT_STORED, StepNames
+from .setup import QueueSetup
+from .values import Enqueued, OutputEvent, Submission, bare_status
+
+_UNFINISHED = ("scheduled", "waiting", "retrying")
+_DEFAULT_MAX_ATTEMPTS = 10
+_RESULT_SIZE_MAX = 256 << 10
+
+
+@dataclass
+class RecordedJob:
+    """A job that was enqueued in the test mode. Its values have been decoded from JSON."""
+
+    id: str
+    task: str
+    input: Any
+    key: str | None
+    headers: dict[str, str]
+    after: Duration | None
+    at: datetime | None
+    state: str
+    attempts: int = 0
+    steps: dict[str, Any] = field(default_factory=dict)
+    output: list[Any] = field(default_factory=list)
+    result: Any = None
+    result_error: str | None = None
+    error: str | None = None
+
+
+class _MemoryJob:
+    """A recorded job with its journal."""
+
+    def __init__(self, record: Record, recorded: RecordedJob):
+        self.record, self.recorded = record, recorded
+        self.claim: Job | None = None
+        self._steps: dict[str, tuple[bytes, list[bytes]]] = {}
+        self._emitted: list[tuple[bytes, StepNames]] = []
+
+    def open_journal(self) -> _MemoryJob:
+        self._emitted, self.recorded.output = [], []
+        return self
+
+    async def replay(self, name: str, enclosing: StepNames) -> Any:
+        if name not in self._steps:
+            return NOT_STORED
+        value, output = self._steps[name]
+        for each in output:
+            await self.emit(each, enclosing)
+        return decode_json(value)
+
+    async def store(self, name: str, value: bytes) -> None:
+        self._steps[name] = value, [each for each, names in self._emitted if name in names]
+        self.recorded.steps[name] = decode_json(value)
+
+    async def emit(self, value: bytes, enclosing: StepNames) -> None:
+        self._emitted.append((value, enclosing))
+        self.recorded.output.append(decode_json(value))
+
+    async def flush(self) -> None:
+        """Every write has already taken effect."""
+
+
+class MemoryQueue:
+    """Has the calls of `RemoteQueue`. None of them waits, because only the test can run a job."""
+
+    def __init__(self, setup: QueueSetup):
+        self.name, self.settings, self.log_uid = setup.name, setup.group_settings, uuid.uuid4().bytes
+        self.jobs: list[_MemoryJob] = []
+        self._by_key: dict[bytes, _MemoryJob] = {}
+        self._lock = threading.Lock()
+
+    def find(self, ref: JobRef) -> _MemoryJob:
+        if ref.log_uid != self.log_uid or ref.number >= len(self.jobs):
+            raise foreign_job(ref.id, self.name)
+        return self.jobs[ref.number]
+
+    async def setup(self, warn: Warn) -> None:
+        """The test mode has nothing to create."""
+
+    async def enqueue(self, submission: Submission) -> list[Enqueued]:
+        with self._lock:
+            return [self._add(record, submission) for record in submission.records]
+
+    async def wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
+        job = self.find(ref).recorded
+        if job.state in _UNFINISHED and time_left() == math.inf:
+            raise RuntimeError(
+                f"the job is {job.state}; in the test mode, call run() before you wait for a job"
+            )
+        found = replace(bare_status(job.state), attempts=job.attempts, error=job.error or "")
+        if job.state == "done" and self.settings.get("results"):
+            state = "missing" if job.result_error else "present"
+            found = replace(found, result=job.result, result_state=state, result_error=job.result_error)
+        return ref._replace(is_delayed=ref.is_delayed and not job.attempts), found
+
+    async def cancel(self, ref: JobRef) -> bool:
+        job = self.find(ref)
+        if job.recorded.state in (*_UNFINISHED, "running"):
+            job.recorded.state = "canceled"
+            if job.claim is not None:
+                job.claim.lost.set()
+        return job.recorded.state == "canceled"
+
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+        yield [OutputEvent("value", value) for value in self.find(ref).recorded.output]
+        _, job = await self.wait(ref, lambda: math.inf)
+        yield [OutputEvent("end", state=job.state)]
+
+    def _add(self, record: Record, submission: Submission) -> Enqueued:
+        _, once, due, options = submission
+        earlier = self._by_key.get(once or b"")
+        if earlier is not None and not options.get("replace"):
+            if (earlier.record[:2], earlier.record.headers[0]) != (record[:2], record.headers[0]):
+                raise refusal(Code.IDEMPOTENCY_KEY_REUSED, "the idempotency key was used for another job")
+            return Enqueued(earlier.recorded.id, duplicate=True)
+        if earlier is not None and earlier.recorded.state == "scheduled":
+            earlier.recorded.state = "canceled"
+        record = record._replace(offset=len(self.jobs))
+        record.append_time = int(time.time() * 1000)
+        headers = {name: value.decode(errors="replace") for name, value in record.headers}
+        recorded = RecordedJob(
+            id=JobRef(self.log_uid, record.offset, due is not None).id,
+            task=headers.pop("task"),
+            input=decode_json(record.value),
+            key=options.get("key"),
+            headers=headers,
+            after=options.get("after"),
+            at=options.get("at"),
+            state="waiting" if due is None else "scheduled",
+        )
+        self.jobs.append(_MemoryJob(record, recorded))
+        if once is not None:
+            self._by_key[once] = self.jobs[-1]
+        return Enqueued(recorded.id)
+
+
+class QueueTester:
+    """Lists and runs the jobs of a queue in the test mode. `queue.testing()` creates it."""
+
+    def __init__(self, memory: MemoryQueue, handle: Callable[[JobOrigin, Job], Any]):
+        self._memory, self._handle = memory, handle
+
+    @property
+    def jobs(self) -> list[RecordedJob]:
+        """All jobs, in the order in which they were enqueued."""
+        return [job.recorded for job in self._memory.jobs]
+
+    def run(self, job_id: str | None = None) -> None:
+        """Runs one attempt of a job, or of every unfinished job, including delayed and newly enqueued ones.
+
+        It raises a task's exception. The next call then retries that job with its stored steps.
+        """
+        with contextlib.ExitStack() as stack:
+            loops: list[asyncio.AbstractEventLoop] = []
+
+            async def block_on(coroutine: Any) -> Any:
+                if asyncio._get_running_loop() is not None:
+                    coroutine.close()
+                    raise RuntimeError("an async test must use `await run_async()` to run an async task")
+                if not loops:  # the jobs share one loop, as they do in a worker
+                    loops.append(stack.enter_context(contextlib.closing(asyncio.new_event_loop())))
+                return loops[0].run_until_complete(coroutine)
+
+            run_inline(self._run(job_id, block_on))
+
+    async def run_async(self, job_id: str | None = None) -> None:
+        """Like `run`, on the caller's event loop."""
+        await self._run(job_id, lambda coroutine: coroutine)
+
+    async def _run(self, job_id: str | None, resolve: Callable[[Any], Awaitable[Any]]) -> None:
+        for job in self._memory.jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+            if job.recorded.state in _UNFINISHED:
+                await self._attempt(job, resolve)
+
+    async def _attempt(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
+        recorded, state = job.recorded, "retrying"
+        recorded.state, recorded.attempts = "running", recorded.attempts + 1
+        max_attempts = self._memory.settings.get("max_attempts") or _DEFAULT_MAX_ATTEMPTS
+        fence = 1 if job.claim is None else job.claim.fence + 1
+        job.claim = Job(job.record, recorded.attempts, max_attempts, fence, log=self._memory.name)
+        try:
+            value = self._handle(JobOrigin(self._memory.log_uid, None, job.open_journal), job.claim)
+            result = encode_result(
+                await resolve(value) if inspect.iscoroutine(value) else value, _RESULT_SIZE_MAX
+            )
+            state, recorded.result = "done", result and decode_result(result)
+            if result is not None and result.kind == ResultKind.MISSING:
+                recorded.result_error = result.data.decode()
+        except Snooze:
+            recorded.attempts -= 1
+        except Exception as error:
+            recorded.error = error_text(error)
+            if isinstance(error, Dead) or recorded.attempts >= max_attempts:
+                state = "dead"
+            raise
+        finally:
+            if recorded.state != "canceled":
+                recorded.state = state

@@ -1,0 +1,114 @@
+"""The arguments and results of a queue's calls."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal, Mapping, NamedTuple, Optional, TypedDict
+
+from .._core.records import Record
+from .._core.status import JobStatus
+from .._core.wire import Duration, Text
+from .ids import JobRef
+
+_TASK_STATES = {"not-reached": "waiting", "held": "running", "delayed": "retrying", "dying": "running"}
+
+
+class BatchOptions(TypedDict, total=False):
+    """The keyword arguments of `enqueue_many`."""
+
+    key: str | None  # the tenant; keys share the workers fairly
+    headers: Mapping[str, str] | None
+    timeout: Duration | None
+
+
+class EnqueueOptions(BatchOptions, total=False):
+    """The keyword arguments of `enqueue`. They have the same meaning as in `Client.append`."""
+
+    after: Duration | None
+    at: datetime | None
+    idempotency_key: Text | None
+    replace: bool
+
+
+@dataclass(frozen=True)
+class EnqueueCall:
+    """The argument of the hook `around_enqueue`, which may change `headers`."""
+
+    queue: str
+    task: str
+    key: str | None
+    headers: dict[str, str]
+
+
+class Submission(NamedTuple):
+    """The validated arguments of one call that enqueues. With `once` or `due`, it has one record."""
+
+    records: list[Record]
+    once: bytes | None
+    due: bytes | None
+    options: EnqueueOptions
+
+
+@dataclass(frozen=True)
+class Enqueued:
+    """The result of `enqueue`."""
+
+    id: str
+    duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
+
+
+# FastAPI evaluates the annotations of a response, and Python 3.8 cannot evaluate `str | None`.
+# ruff: noqa: UP045
+@dataclass(frozen=True)
+class TaskStatus:
+    """The state of a job.
+
+    A job is scheduled, waiting, running or retrying, and ends as done, dead, canceled, discarded or lost.
+    The state is "unknown" if the job has ended and the server no longer remembers how.
+    """
+
+    id: str  # the permanent id, unless the job is still scheduled
+    state: str
+    attempts: int  # for a job that has ended, 0 means unknown
+    error: Optional[str]  # of the last failed attempt
+    result: Any
+    result_error: Optional[str]  # why the result is missing
+    due_at: Optional[datetime]  # of the next retry
+    started_at: Optional[datetime]  # of the attempt that is running or has succeeded
+    ended_at: Optional[datetime]
+    worker: Optional[str]
+    offset: Optional[int]
+    scheduled_id: Optional[int]  # only while the job has no offset
+
+
+@dataclass(frozen=True)
+class OutputEvent:
+    """An emitted `value`, a reset that discards all earlier values, or the end with the job's `state`."""
+
+    type: Literal["value", "reset", "end"]
+    value: Any = None
+    state: Optional[str] = None
+
+
+def task_status(ref: JobRef, job: JobStatus) -> TaskStatus:
+    return TaskStatus(
+        id=ref.id,
+        state=job.outcome or _TASK_STATES.get(job.state, job.state),
+        attempts=job.attempts,
+        error=job.error or job.reason,
+        result=job.result,
+        result_error=job.result_error,
+        due_at=job.due_at,
+        started_at=job.held_since or job.claimed_at,
+        ended_at=job.settled_at or job.died_at,
+        worker=job.worker,
+        offset=None if ref.is_delayed else ref.number,
+        scheduled_id=ref.number if ref.is_delayed else None,
+    )
+
+
+def bare_status(state: str) -> JobStatus:
+    """Returns the status of a job that is not in a log."""
+    outcome = state if state in ("done", "dead", "canceled") else None
+    return JobStatus(-1, state, 0, "", None, None, None, None, None, outcome)
