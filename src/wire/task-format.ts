@@ -18,6 +18,9 @@ export function outputKeyOf(logUid: string, offset: number): string {
   return `output/${logUid}/${offset}`;
 }
 
+/** Each value under this key is a Unix time up to which an earlier, shorter retention may have deleted checkpoints. */
+export const EXPIRED_BEFORE_KEY = 'expired-before';
+
 type Headers = readonly (readonly [string, Buffer])[];
 
 /** Returns the text of the first header with this name. */

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { encodeJobId } from '../../wire/job-id.ts';
-import { journalLogOf } from '../../wire/task-format.ts';
+import { EXPIRED_BEFORE_KEY, journalLogOf } from '../../wire/task-format.ts';
 import { Client } from '../client.ts';
 import { TIMER_MS_MAX } from '../options.ts';
 import type { Producer } from '../producer.ts';
@@ -133,7 +133,12 @@ export class Session {
       append: (records, unchangedSince) => client.produce(log, records, { unchangedSince, logUid }),
       hasExpired: async (appendTime) => {
         const { retainMs } = await client.logs.describe(log);
-        return retainMs > 0 && Date.now() - appendTime >= retainMs;
+        if (retainMs > 0 && Date.now() - appendTime >= retainMs) return true;
+        const { records } = await client.fetchKey(log, EXPIRED_BEFORE_KEY, {
+          from: 'earliest',
+          linearizable: true,
+        });
+        return records.some(({ value }) => appendTime <= Number(String(value)));
       },
       nowMs: () => performance.now(),
     };

@@ -3,7 +3,7 @@
 // Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
 // queue has created.
 import { ProtocolError } from '../../wire/errors.ts';
-import { journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
+import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
 import type { Client } from '../client.ts';
 import type { Cron, CronOptions } from '../cron/types.ts';
 import type { ErrorCode } from '../errors.ts';
@@ -90,6 +90,18 @@ export async function applySettings(client: Client, queue: QueueDefinition): Pro
   await client.ensureGroup(name, TASK_GROUP, settings).catch(warnIfForbidden('settings'));
   await applyRetention(client, queue).catch(warnIfForbidden('checkpointsMs'));
   await applyCrons(client, queue).catch(warnIfForbidden('crons'));
+  await warnOfRetention(client, queue);
+}
+
+async function warnOfRetention(client: Client, queue: QueueDefinition): Promise<void> {
+  const { name } = queue;
+  const journal = await client.logs
+    .settings(journalLogOf(name))
+    .catch(nullIf('LOG_NOT_FOUND', 'FORBIDDEN', 'UNSUPPORTED_FEATURE'));
+  if (journal?.retainBytes || journal?.dropRead) {
+    const problem = 'has a size limit or drop-read, so stored steps can be deleted early and run again';
+    queue.warnOnce(`the log ${journalLogOf(name)} ${problem}; give it only a time limit`);
+  }
   const log = await client.logs.settings(name).catch(nullIf('UNSUPPORTED_FEATURE'));
   if (log !== null && !(log.dropRead || log.retainMs || log.retainBytes || log.budgetBytes)) {
     const advice = `to delete them, run "sidelog log buffer ${name} --drop-read"`;
@@ -102,8 +114,14 @@ async function applyRetention(client: Client, queue: QueueDefinition): Promise<v
   if (retainMs === undefined) return;
   const log = await createJournal(client, queue);
   if (log.retainMs === retainMs) return;
-  if (isOwn(log)) await client.logs.alter(log.log, { retainMs });
-  else queue.warnOnce(`checkpointsMs is ignored, because no queue created the log ${log.log}`);
+  if (!isOwn(log))
+    return queue.warnOnce(`checkpointsMs is ignored, because no queue created the log ${log.log}`);
+  if (log.retainMs > 0 && log.retainMs < retainMs) {
+    // Otherwise a job whose checkpoints have expired would appear young enough to have none.
+    const record = { key: EXPIRED_BEFORE_KEY, value: String(Date.now() - log.retainMs) };
+    await client.produce(log.log, record, { logUid: log.logUid });
+  }
+  await client.logs.alter(log.log, { retainMs });
 }
 
 async function applyCrons(client: Client, queue: QueueDefinition): Promise<void> {
