@@ -28,7 +28,7 @@ test('concurrent jobs each have their own id and result, and write no checkpoint
 
 test('a delayed job keeps its id, also after its record is deleted, and can be canceled', async () => {
   const queue = app.queue('delayed');
-  const task = queue.task('t', (_: void, job) => job.emit('x').then(() => job.id));
+  const task = queue.task('t', (_, job) => job.emit('x').then(() => job.id));
   const at = new Date(Date.now() + 3_600_000);
   const later = await task.enqueue(undefined, { at, idempotencyKey: 'k' });
   assert.equal(await task.enqueue(undefined, { at, idempotencyKey: 'k' }), { id: later.id, duplicate: true });
@@ -49,8 +49,12 @@ test('retries end with one copy of the output, in order, and repeat only the int
   const runs: string[] = [];
   const keys = new Set();
   const outside = new AsyncResource('listener');
-  const task = queue.task('t', async (_: void, { step, emit, attempt }) => {
-    const say = (text: string) => step(text, () => void (runs.push(text), emit(text)));
+  const task = queue.task('t', async (_, { step, emit, attempt }) => {
+    const say = (text: string) =>
+      step(text, () => {
+        runs.push(text);
+        void emit(text);
+      });
     void emit('a');
     await Promise.all([say('b'), say('c')]);
     void emit('d');
@@ -75,7 +79,7 @@ test('retries end with one copy of the output, in order, and repeat only the int
 test('unawaited emits that exceed a batch are all stored before the job is done', async () => {
   const queue = app.queue('many');
   const parts = Array.from({ length: 2_000 }, (_, i) => String(i).padEnd(1_000));
-  const { id } = await queue.task('t', (_: void, job) => parts.forEach(job.emit)).enqueue();
+  const { id } = await queue.task('t', (_, job) => parts.forEach(job.emit)).enqueue();
   await drain(queue);
   assert.ok((await finalOutput(queue, id)) === `${parts.join('')}[done]`);
 });
@@ -83,7 +87,7 @@ test('unawaited emits that exceed a batch are all stored before the job is done'
 test('retry-dead keeps the steps, and a trimmed history makes the job dead', async () => {
   const queue = app.queue('dead', { maxAttempts: 1 });
   let runs = 0;
-  const task = queue.task('t', async (_: void, job) => {
+  const task = queue.task('t', async (_, job) => {
     throw new Error(`run ${await job.step('charge', () => ++runs)}`);
   });
   const { id } = await task.enqueue();
@@ -98,7 +102,7 @@ test('retry-dead keeps the steps, and a trimmed history makes the job dead', asy
 
 test('a handler that catches the error of a fenced write does not finish its job', async () => {
   const queue = app.queue('fenced', { maxAttempts: 1 });
-  const task = queue.task('t', async (_: void, job) => {
+  const task = queue.task('t', async (_, job) => {
     await job.step('first', () => 1);
     const [mark] = (await app.client.fetch('fenced.tasks.steps')).records;
     const successor = { ...JSON.parse(String(mark.value)), seq: 2, fence: job.fence + 1 };
@@ -154,7 +158,7 @@ test('a shutdown stores the running step, and the next worker continues without 
   const queue = app.queue('shutdown', { maxAttempts: 1 });
   const started = gate();
   const runs: string[] = [];
-  const task = queue.task('t', async (_: void, job) => {
+  const task = queue.task('t', async (_, job) => {
     await job.step('first', async () => {
       started.open();
       await once(job.signal, 'abort');
