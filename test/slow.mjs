@@ -104,6 +104,7 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/releases/older-backups',
   'test/apps/chat',
   'test/page/on-call',
   'test/client/fake-timers',
