@@ -43,8 +43,8 @@ async function start(command: string, processes: number, site: MockSite) {
   return { server, app, address: await network.publish(host, 8000) };
 }
 
-suiteTest('the app has no more lines of code than the same app with arq', () => {
-  assert.ok(APP.split('\n').filter(Boolean).length <= ARQ_LINES);
+suiteTest('the app has fewer lines of code than the same app with arq', () => {
+  assert.ok(APP.split('\n').filter(Boolean).length < ARQ_LINES);
 });
 
 for (const { command, processes } of SERVERS) {
@@ -52,22 +52,23 @@ for (const { command, processes } of SERVERS) {
     const site = new MockSite();
     const { server, app, address } = await start(command, processes, site);
     const jobs: string[] = [];
-    const enqueue = async (log: string, to: string) => {
-      jobs.push(`/jobs/${log}/${await json(address, `/jobs/${log}?to=${to}`, '')}`);
+    const enqueue = async (tenant: string, to: string) => {
+      const { id } = await json(address, `/jobs?tenant=${tenant}&to=${to}`, '');
+      jobs.push(`/jobs/${id}`);
     };
     site.hold();
-    await Promise.all(Array.from({ length: JOBS }, (_, number) => enqueue('normal', `user-${number}`)));
+    await Promise.all(Array.from({ length: JOBS }, (_, number) => enqueue('large', `user-${number}`)));
     await site.untilHeld(PARALLEL * processes);
-    await enqueue('urgent', 'ada');
+    await enqueue('small', 'ada');
     site.held.shift()!();
     await site.untilHeld(PARALLEL * processes);
     assert.match(site.requests[PARALLEL * processes]!.body, 'ada');
 
     await server.stop('SIGKILL');
     site.release();
-    await Promise.all([enqueue('normal', 'grace'), server.start().healthy()]);
+    await Promise.all([enqueue('large', 'grace'), server.start().healthy()]);
     for (const job of jobs) {
-      assert.is(await until(async () => (await json(address, job)).outcome, 60_000), 'done', app.output);
+      await until(async () => (await json(address, job)).state === 'done', 60_000);
     }
     assert.is(new Set(site.requests.map(({ body }) => body)).size, jobs.length);
     assert.ok(site.connections < site.requests.length, 'the jobs did not reuse any connection');

@@ -41,17 +41,14 @@ async function checkApp(command, port, env) {
 test('Python: it installs with its types, and the code prints what the guide says', async () => {
   if (!real.skipUnless(existsSync(join(TOOLS, 'mypy')), 'it needs what .ci/run fetches for Python')) return;
   const page = 'docs/guides/python.md';
-  const [folder, port, server] = [real.temporaryFolder(), await real.freePort(), await real.serve()];
+  const [folder, server] = [real.temporaryFolder(), await real.serve()];
   const env = { SIDELOG_TO: server.address, PYTHONPATH: join(folder, 'packages') };
   const offline = `--no-index --no-build-isolation --disable-pip-version-check --target packages`;
   const install = blocksOf(page, 'sh')[0].trim().replace('/path/to/sidelog', `'${process.cwd()}'`);
   await outputOf(`'${TOOLS}'/${install} ${offline}`, folder);
-  // FastAPI is not among the test tools.
-  const [app, ...pieces] = blocksOf(page, 'python').filter((code) => !code.includes('fastapi'));
-  assert.ok(app.trim().split('\n').length <= 20, 'the app has at most 20 lines');
-  writeFileSync(join(folder, 'app.py'), app.replace('8000', port));
+  // test/apps/fastapi-guide.test.ts runs the FastAPI app.
+  const pieces = blocksOf(page, 'python').filter((code) => !code.includes('fastapi'));
   writeFileSync(join(folder, 'pieces.py'), pieces.join(''));
-  await checkApp(['python3', join(folder, 'app.py')], port, env);
   assert.is(await outputOf('python3 pieces.py', folder, env), promisedBy(pieces.join('')));
   assert.ok(existsSync(join(folder, 'packages/sidelog/py.typed')));
   await outputOf(`'${TOOLS}/mypy' --strict --python-version 3.8 pieces.py packages/sidelog`, folder);

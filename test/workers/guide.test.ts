@@ -74,12 +74,11 @@ test('the commands and programs of the guide print what it shows', async () => {
   }
   assert.equal(printed.match(/sent [a-z]+?(?=\n|sent)/g).sort(), ['sent ada', 'sent grace', 'sent linus']);
 
-  const [worker, withResult, byHand] = blocksOf('js').map((source, i) => {
+  const [worker, byHand] = blocksOf('js').map((source, i) => {
     writeFileSync(join(cwd, `${i}.mjs`), source);
     return { cwd, env, program: [process.execPath, `${i}.mjs`] };
   });
   assert.is((await real.run([], byHand)).stdout, '0 ok\n1 ok\n2 ok\n3 ok\n');
-  assert.is((await real.run([], withResult)).stdout, 'done { width: 640 }\n');
   const child = real.spawnSidelog([], worker);
   let said = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (said += chunk));
