@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { ComposeProject } from '../support/containers/compose.ts';
 import { hasContainers } from '../support/containers/image.ts';
 import { shareLoopbackPort } from '../support/network.ts';
-import { endAll } from '../support/sidecar.ts';
+import { endAll, until } from '../support/sidecar.ts';
 import { json, MockSite, send } from '../support/traffic.ts';
 
 const suiteTest = suite('apps/fastapi-jobs');
@@ -19,9 +19,10 @@ let address: string;
 let sitePort: number;
 
 /** Each path has a different length, so each job has a different result. */
-async function enqueue(queue = 'normal'): Promise<string> {
+async function enqueue(tenant = 'large'): Promise<string> {
   const path = `/${'x'.repeat(jobs.length)}`;
-  const { location } = await json(address, `/checks/${queue}?url=http://127.0.0.1:${sitePort}${path}`, '');
+  const url = `http://127.0.0.1:${sitePort}${path}`;
+  const { location } = await json(address, `/checks?tenant=${tenant}&url=${url}`, '');
   jobs.push({ location, path });
   return path;
 }
@@ -36,8 +37,8 @@ async function fillWorker(): Promise<void> {
 async function assertAllResults(): Promise<void> {
   site.release();
   for (const { location, path } of jobs) {
-    const { outcome, result } = await json(address, `${location}?wait=50`);
-    assert.equal({ outcome, result }, { outcome: 'done', result: { status: 200, bytes: path.length } });
+    const { state, result } = await json(address, `${location}?wait=50`);
+    assert.equal({ state, result }, { state: 'done', result: { status: 200, bytes: path.length } });
   }
 }
 
@@ -55,16 +56,16 @@ test('the Compose file starts an app that runs a job and rejects invalid request
   address = await project.published(8000);
   await enqueue();
   await assertAllResults();
-  assert.is((await send(address, '/checks/normal/999')).status, 404);
-  assert.is((await send(address, '/checks/normal?url=nonsense', '')).status, 422);
+  assert.is((await send(address, '/checks/nonsense')).status, 404);
+  assert.is((await send(address, '/checks?tenant=large&url=nonsense', '')).status, 422);
 });
 
-test('an urgent job overtakes the waiting jobs', async () => {
+test("a small tenant's job overtakes a large tenant's waiting jobs", async () => {
   await fillWorker();
-  const urgent = await enqueue('urgent');
+  const small = await enqueue('small');
   site.held.shift()!();
   await site.untilHeld(PARALLEL);
-  assert.is(site.requests.at(-1)!.path, urgent);
+  assert.is(site.requests.at(-1)!.path, small);
   await assertAllResults();
 });
 
@@ -89,9 +90,11 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
 }
 
 test('after the restarts the nightly job is still scheduled, and the app can run it', async () => {
-  assert.match(JSON.stringify(await sidelog('cron', 'list', 'normal')), '"0 3 * * *"');
-  const { offset } = await sidelog('cron', 'run', 'normal', 'nightly');
-  assert.is((await json(address, `/checks/normal/${offset}?wait=30`)).result.status, 200);
+  assert.match(JSON.stringify(await sidelog('cron', 'list', 'checks')), '"0 3 * * *"');
+  const { offset } = await sidelog('cron', 'run', 'checks', 'nightly');
+  const showJob = () => sidelog('job', 'show', 'checks', 'tasks', String(offset));
+  const result = await until(async () => (await showJob()).result, 60_000);
+  assert.is(result.status, 200);
 });
 
 suiteTest.run();
