@@ -13,6 +13,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/judges.sh
 source .ci/judges-libraries.sh
 source .ci/judges-test-runners.sh
+source .ci/judges-task-guides.sh
 source .ci/judges-codegen.sh
 source .ci/judges-web-servers.sh
 
