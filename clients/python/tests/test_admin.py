@@ -131,3 +131,12 @@ def test_an_ignored_argument_causes_one_warning(client, log, caplog):
     for _ in range(2):
         client.fetch_key(log, "a", last=True, limit=5)
     assert caplog.text.count("limit is ignored") == 1
+
+
+@pytest.mark.parametrize("only", [{}, {"error": "Dead"}])
+def test_listed_jobs_have_their_keys_and_tasks(client, log, only):
+    client.append(log, "job", key="café", headers={"task": "mail"})
+    client.append(log, "job")
+    client.work(log, "g", die, until_empty=True)
+    jobs = client.list_jobs(log, "g", "dead", **only)
+    assert [(job.key, job.task) for job in jobs] == [("café", "mail"), (None, None)]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from struct import pack
 from typing import Any, Literal, NamedTuple
@@ -31,6 +31,7 @@ RESPONSE_GRACE = 1.0  # seconds for the response that reports the end of a wait
 ListedState = Literal["waiting", "held", "running", "delayed", "retrying", "dying", "dead"]
 _LISTED_STATES = {"waiting": 1, "held": 2, "running": 2, "delayed": 3, "retrying": 3, "dying": 4, "dead": 5}
 _NOT_REACHED_BIT = 1 << 5
+_FOUND_HAS_KEY = 1
 _PAGE_SIZE = 1000
 _TLV_COMPLETION = 0x10
 _STATES = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
@@ -62,6 +63,9 @@ class JobStatus:
     # The start and the end of the attempt that succeeded. Only a group that keeps results knows them.
     claimed_at: datetime | None = None
     settled_at: datetime | None = None
+    # The first 1,024 bytes of the key and of the header "task". Only `list_jobs` with `consume` sets them.
+    key: str | None = field(default=None, compare=False)
+    task: str | None = field(default=None, compare=False)
 
 
 class NoResult(Error):
@@ -128,9 +132,14 @@ def list_jobs(
 
     if state not in _LISTED_STATES:
         raise ValueError(f"state must be one of {', '.join(_LISTED_STATES)}, not {state!r}")
-    if only != JobFilter():
-        states = 1 << (_LISTED_STATES[state] - 1) | (_NOT_REACHED_BIT if state == "waiting" else 0)
+    has_filter = only != JobFilter()
+    states = 1 << (_LISTED_STATES[state] - 1) | (_NOT_REACHED_BIT if has_filter and state == "waiting" else 0)
+    try:
         return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
+    except Refused as error:
+        # LIST_JOBS lacks keys and tasks, but works with an older server and without the permission consume.
+        if has_filter or error.retriable:
+            raise
     jobs: list[JobStatus] = []
     count_max, cursor = wire.count_limit(limit), 0
     while cursor != NONE and len(jobs) < count_max:
@@ -158,8 +167,9 @@ def _find_jobs(search: bytes, limit: int | None) -> Operation[list[JobStatus]]:
 def _parse_found(fields: Fields) -> tuple[list[JobStatus], bytes]:
     jobs = []
     for _ in range(fields.number("H")):
-        jobs.append(_with_outcome(_parse_job(fields)))
-        _flags, _key, _task, _append_time = fields.take(1), fields.sized("I"), fields.text(), fields.take(8)
+        job, flags = _with_outcome(_parse_job(fields)), fields.number("B")
+        key, task, _append_time = fields.sized("I").decode(errors="replace"), fields.text(), fields.take(8)
+        jobs.append(replace(job, key=key if flags & _FOUND_HAS_KEY else None, task=task or None))
     _scanned, _selection = fields.number("I"), fields.sized("I")
     return jobs, fields.sized("I")
 
