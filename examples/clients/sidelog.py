@@ -6211,6 +6211,7 @@ class OutputDecoder:
 # This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
 _QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
 _SETUP_LABEL = "sidelog.setup"
+_EXPIRED_BEFORE_KEY = b"expired-before"
 _CHECKPOINTS_MS = 30 * 86_400_000
 
 
@@ -6239,6 +6240,7 @@ class QueueSetup:
     log_settings: LogSettings
     checkpoints_ms: int | None
     crons: dict[str, DeclaredCron] = field(default_factory=dict)
+    _checked: tuple[bytes, bytes] | None = None
 
     def create(self) -> Operation[LogInfo]:
         """Creates what is missing. It needs no `admin` if everything exists."""
@@ -6266,7 +6268,12 @@ class QueueSetup:
     def apply(self, warn: Warn) -> Operation[LogInfo]:
         """Creates what is missing, and writes the settings and crons that differ."""
         info = yield from self.create()
-        for what, update in (("settings", self._update_settings(info)), ("crons", self._update_crons(warn))):
+        updates = {
+            "settings": self._update_settings(info),
+            "checkpoint retention": self._update_journal(warn),
+            "crons": self._update_crons(warn),
+        }
+        for what, update in updates.items():
             try:
                 yield from update
             except Refused as error:
@@ -6279,6 +6286,20 @@ class QueueSetup:
                 f"to delete them, run: sidelog log buffer {self.name} --drop-read"
             )
         return info
+
+    def has_expired(self, job: Record) -> Operation[bool]:
+        """Returns True if retention may have deleted all checkpoints of the job."""
+        info = yield from _describe(journal_log_of(self.name))
+        if info.retain and job.append_time <= _expiry_ms(info):
+            return True
+        limits = yield from KeyReader(info.name, _EXPIRED_BEFORE_KEY).read_all()
+        return any(job.append_time <= each.json() for each in limits)
+
+    def check_current(self, log_uid: bytes, journal_pin: bytes) -> Operation[None]:
+        """Keeps an attempt from before a restore out of the restored journal, by raising LOG_CHANGED."""
+        if self._checked != (log_uid, journal_pin):
+            yield Request(DESCRIBE_BUDGET, text(self.name) + pin_of_uid(log_uid), raw, Feature.BUDGET)
+            self._checked = log_uid, journal_pin
 
     def _create(self) -> Operation[LogInfo]:
         info = yield from unless_refused(_describe(self.name), Code.LOG_NOT_FOUND)
@@ -6311,11 +6332,27 @@ class QueueSetup:
         if _differences(self.group_settings, group):
             yield from alter_group(self.name, TASK_GROUP, self.group_settings)
         yield from alter_log(self.name, _differences(self.log_settings, info))
+
+    def _update_journal(self, warn: Warn) -> Operation[None]:
         if self.checkpoints_ms is not None:
-            journal = yield from self.create_journal()
-            if journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
-                wanted = {"retain": self.checkpoints_ms / 1000}
-                yield from alter_log(journal.name, _differences(wanted, journal))
+            yield from self._set_retention(self.checkpoints_ms, warn)
+        info = yield from unless_refused(
+            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+        )
+        if info is not None and (info.retain_bytes or info.drop_read):
+            warn(f"steps may run again, because the log {info.name} has a size limit or drop-read")
+
+    def _set_retention(self, retain_ms: int, warn: Warn) -> Operation[None]:
+        info = yield from self.create_journal()
+        if _is_same(retain_ms / 1000, info.retain):
+            return
+        if info.segment_bytes != _QUEUE_SEGMENT_BYTES:
+            return warn(f"the setting checkpoints is ignored, because no queue created the log {info.name}")
+        if info.retain:
+            # Otherwise a job whose checkpoints have expired could appear young enough to have none.
+            record = Record(b"%d" % _expiry_ms(info), _EXPIRED_BEFORE_KEY)
+            yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
+        yield from alter_log(info.name, {"retain": retain_ms / 1000})
 
     def _update_crons(self, warn: Warn) -> Operation[None]:
         stored = {each.name: each for each in (yield from list_crons(self.name, True))}
@@ -6338,6 +6375,10 @@ def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]
         if error.code not in codes:
             raise
         return None
+
+
+def _expiry_ms(info: LogInfo) -> int:
+    return int((time.time() - info.retain.total_seconds()) * 1000)
 
 
 def _describe(log: str) -> Operation[LogInfo]:
@@ -6452,6 +6493,7 @@ class LogJournal:
         if records is None:
             yield from self._setup.create_journal()
             records = yield from reader.read_all()
+        yield from self._setup.check_current(bytes.fromhex(self._log_uid), reader.pin)
         entries = {record.offset: decode_json(record.value) for record in records}
         if any(
             each.get("logUid") == self._log_uid and each["fence"] > self._job.fence
@@ -6462,7 +6504,7 @@ class LogJournal:
         if records:
             seq = entries[records[-1].offset]["seq"] + 1
         else:  # starting at 1 records the gap for all later attempts
-            seq = 1 if reader.log_start > 0 and (yield from self._has_expired()) else 0
+            seq = 1 if reader.log_start > 0 and (yield from self._setup.has_expired(self._job.record)) else 0
         self._is_complete = seq == len(records) and (yield from self._load_steps(entries))
         mark = encode_json({"seq": seq, "fence": self._job.fence, "logUid": self._log_uid})
         try:
@@ -6474,10 +6516,6 @@ class LogJournal:
         if seq > 0:
             self._add_reset()
             yield from self._write_pending()
-
-    def _has_expired(self) -> Operation[bool]:
-        retain = (yield from self._setup.create_journal()).retain.total_seconds()
-        return 0 < retain <= time.time() - self._job.record.append_time / 1000
 
     def _load_steps(self, entries: dict[int, Any]) -> Operation[bool]:
         """Returns False if retention has deleted records since the checkpoints were read."""

@@ -112,6 +112,7 @@ class LogJournal:
         if records is None:
             yield from self._setup.create_journal()
             records = yield from reader.read_all()
+        yield from self._setup.check_current(bytes.fromhex(self._log_uid), reader.pin)
         entries = {record.offset: decode_json(record.value) for record in records}
         if any(
             each.get("logUid") == self._log_uid and each["fence"] > self._job.fence
@@ -122,7 +123,7 @@ class LogJournal:
         if records:
             seq = entries[records[-1].offset]["seq"] + 1
         else:  # starting at 1 records the gap for all later attempts
-            seq = 1 if reader.log_start > 0 and (yield from self._has_expired()) else 0
+            seq = 1 if reader.log_start > 0 and (yield from self._setup.has_expired(self._job.record)) else 0
         self._is_complete = seq == len(records) and (yield from self._load_steps(entries))
         mark = encode_json({"seq": seq, "fence": self._job.fence, "logUid": self._log_uid})
         try:
@@ -134,10 +135,6 @@ class LogJournal:
         if seq > 0:
             self._add_reset()
             yield from self._write_pending()
-
-    def _has_expired(self) -> Operation[bool]:
-        retain = (yield from self._setup.create_journal()).retain.total_seconds()
-        return 0 < retain <= time.time() - self._job.record.append_time / 1000
 
     def _load_steps(self, entries: dict[int, Any]) -> Operation[bool]:
         """Returns False if retention has deleted records since the checkpoints were read."""

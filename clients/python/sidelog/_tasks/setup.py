@@ -5,6 +5,7 @@ Any process can finish a setup that another one has begun. Only a log that a que
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Mapping, NamedTuple
@@ -13,17 +14,20 @@ from .._core import admin, cron, group_info, logs
 from .._core.admin import GroupChanges
 from .._core.cron import Cron
 from .._core.errors import Code, Refused
-from .._core.identity import KnownLogs
+from .._core.identity import KnownLogs, pin_of_uid
 from .._core.logs import LogInfo, LogSettings
+from .._core.producer import ProducerPool
 from .._core.records import Record, encode
-from .._core.request import Operation, T, send
-from .._core.wire import Duration, milliseconds
+from .._core.request import Operation, Request, T, raw, send
+from .._core.wire import DESCRIBE_BUDGET, Duration, Feature, milliseconds, text
 from .._work.dispatcher import Warn
 from .format import TASK_GROUP, journal_log_of
+from .reading import KeyReader
 
 # This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
 _QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
 _SETUP_LABEL = "sidelog.setup"
+_EXPIRED_BEFORE_KEY = b"expired-before"
 _CHECKPOINTS_MS = 30 * 86_400_000
 
 
@@ -52,6 +56,7 @@ class QueueSetup:
     log_settings: LogSettings
     checkpoints_ms: int | None
     crons: dict[str, DeclaredCron] = field(default_factory=dict)
+    _checked: tuple[bytes, bytes] | None = None
 
     def create(self) -> Operation[LogInfo]:
         """Creates what is missing. It needs no `admin` if everything exists."""
@@ -79,7 +84,12 @@ class QueueSetup:
     def apply(self, warn: Warn) -> Operation[LogInfo]:
         """Creates what is missing, and writes the settings and crons that differ."""
         info = yield from self.create()
-        for what, update in (("settings", self._update_settings(info)), ("crons", self._update_crons(warn))):
+        updates = {
+            "settings": self._update_settings(info),
+            "checkpoint retention": self._update_journal(warn),
+            "crons": self._update_crons(warn),
+        }
+        for what, update in updates.items():
             try:
                 yield from update
             except Refused as error:
@@ -92,6 +102,20 @@ class QueueSetup:
                 f"to delete them, run: sidelog log buffer {self.name} --drop-read"
             )
         return info
+
+    def has_expired(self, job: Record) -> Operation[bool]:
+        """Returns True if retention may have deleted all checkpoints of the job."""
+        info = yield from _describe(journal_log_of(self.name))
+        if info.retain and job.append_time <= _expiry_ms(info):
+            return True
+        limits = yield from KeyReader(info.name, _EXPIRED_BEFORE_KEY).read_all()
+        return any(job.append_time <= each.json() for each in limits)
+
+    def check_current(self, log_uid: bytes, journal_pin: bytes) -> Operation[None]:
+        """Keeps an attempt from before a restore out of the restored journal, by raising LOG_CHANGED."""
+        if self._checked != (log_uid, journal_pin):
+            yield Request(DESCRIBE_BUDGET, text(self.name) + pin_of_uid(log_uid), raw, Feature.BUDGET)
+            self._checked = log_uid, journal_pin
 
     def _create(self) -> Operation[LogInfo]:
         info = yield from unless_refused(_describe(self.name), Code.LOG_NOT_FOUND)
@@ -124,11 +148,27 @@ class QueueSetup:
         if _differences(self.group_settings, group):
             yield from admin.alter_group(self.name, TASK_GROUP, self.group_settings)
         yield from logs.alter_log(self.name, _differences(self.log_settings, info))
+
+    def _update_journal(self, warn: Warn) -> Operation[None]:
         if self.checkpoints_ms is not None:
-            journal = yield from self.create_journal()
-            if journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
-                wanted = {"retain": self.checkpoints_ms / 1000}
-                yield from logs.alter_log(journal.name, _differences(wanted, journal))
+            yield from self._set_retention(self.checkpoints_ms, warn)
+        info = yield from unless_refused(
+            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+        )
+        if info is not None and (info.retain_bytes or info.drop_read):
+            warn(f"steps may run again, because the log {info.name} has a size limit or drop-read")
+
+    def _set_retention(self, retain_ms: int, warn: Warn) -> Operation[None]:
+        info = yield from self.create_journal()
+        if _is_same(retain_ms / 1000, info.retain):
+            return
+        if info.segment_bytes != _QUEUE_SEGMENT_BYTES:
+            return warn(f"the setting checkpoints is ignored, because no queue created the log {info.name}")
+        if info.retain:
+            # Otherwise a job whose checkpoints have expired could appear young enough to have none.
+            record = Record(b"%d" % _expiry_ms(info), _EXPIRED_BEFORE_KEY)
+            yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
+        yield from logs.alter_log(info.name, {"retain": retain_ms / 1000})
 
     def _update_crons(self, warn: Warn) -> Operation[None]:
         stored = {each.name: each for each in (yield from cron.list_crons(self.name, True))}
@@ -151,6 +191,10 @@ def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]
         if error.code not in codes:
             raise
         return None
+
+
+def _expiry_ms(info: LogInfo) -> int:
+    return int((time.time() - info.retain.total_seconds()) * 1000)
 
 
 def _describe(log: str) -> Operation[LogInfo]:

@@ -156,3 +156,28 @@ async def test_readers_get_live_output_of_concurrent_steps_and_leave_no_tasks_be
     while asyncio.all_tasks() - before:
         await asyncio.sleep(0.01)
     await live.close()
+
+
+def test_raising_the_retention_does_not_hide_expired_checkpoints(queue, client, monkeypatch):
+    charges = []
+    job_id = run(queue, lambda _, job: job.step("charge", charges.append, 1) or 1 / 0).id
+    client.trim_log(journal_of(queue), client.describe_log(journal_of(queue)).committed_end)
+    monkeypatch.setattr(time, "time", lambda: time.time_ns() / 1e9 + 31 * 86400)
+    sidelog.Queue(queue.name, client=client, checkpoints=90 * 86400).setup()
+    client.retry_dead(queue.log, queue.group)
+    queue.work(until_empty=True)
+    assert charges == [1] and "checkpoints" in queue.status(job_id).error
+
+
+def test_an_attempt_from_a_replaced_log_runs_no_step(queue, client):
+    charges = []
+
+    @queue.task
+    def charge(_, job):
+        client.delete_log(queue.log)
+        client.delete_log(journal_of(queue))
+        job.step("charge", charges.append, 1)
+
+    charge.enqueue()
+    queue.work(until_empty=True)
+    assert charges == []
