@@ -1,4 +1,5 @@
 // The steps that requests about groups add to serve/request.ts: checking the leader and finding the group.
+import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Place } from '../../node/directory.ts';
 import type { RoomFor } from '../../replica/context.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
@@ -36,7 +37,8 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
 
   /**
    * On a single node, skips the active version check for a request that only reads, or that will fail anyway
-   * because no group can exist yet. A missing log is reported before a version that is too low.
+   * because no group can exist yet. A missing log is reported before a version that is too low, except for
+   * the version that task queues need: the libraries test for it before they create a queue's log.
    */
   override checkVersion(): boolean {
     if (!this.lacksVersion) return true;
@@ -44,6 +46,7 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
     if (mayRaise) return super.checkVersion();
     const isHarmless = version === GROUPS.activeVersion || traitsOf(this.op).effect === 'none';
     if (isHarmless && this.service.parts.directory.cluster === null) return true;
+    if (version >= TASKS_VERSION) return super.checkVersion();
     if (this.findLog() !== null) this.repeatWithVersion();
     return false;
   }
