@@ -2,7 +2,7 @@
 // a minimal Redis client. Redis runs with `appendfsync always`. Each case runs on this disk, and again with 2 ms
 // added to every sync, which needs Linux and a C compiler. The first run installs the rivals into the CI cache.
 //
-//   node bench/apps.mjs --redis PATH [--case cold,single,concurrent,python,go,logs] [--rounds N]
+//   node bench/apps.mjs --redis PATH [--case NAME,…] [--rounds N]
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -26,6 +26,20 @@ const CASES = {
     warmUpJobs: [10_000, 3000],
     loads: [{ concurrency: 50, jobs: [1000, 500] }],
   },
+  tasks: {
+    client: nodeClient,
+    libraries: ['tasks', 'bullmq'],
+    warmUpJobs: [10_000, 5000],
+    loads: [{ concurrency: 50, jobs: [9000, 2000] }],
+  },
+  'python-tasks': {
+    client: pythonClient,
+    libraries: ['tasks', 'arq'],
+    warmUpJobs: [10_000, 3000],
+    loads: [{ concurrency: 50, jobs: [2000, 1000] }],
+  },
+  syncs: { client: nodeClient, countsSyncs: true },
+  'python-syncs': { client: pythonClient, countsSyncs: true },
   go: {
     client: goClient,
     libraries: ['sidelog', 'asynq'],
@@ -48,13 +62,37 @@ const SHARES = { rq: 0.05, arq: 0.5 };
 /** V8 recompiles much of the server when it sees a second connection, a second log or a different load. */
 const WARM_ROUNDS = 2;
 const DISKS = ['this disk', '2 ms added to each sync'];
+const STEP_COUNTS = [0, 1, 2, 10];
 
 const { values, wanted, processes, rounds } = begin('apps', Object.keys(CASES), ['redis'], { rounds: 3 });
 let queueCount = 0;
 
 for (const name of wanted) {
   const command = CASES[name].client();
-  for (const disk of DISKS.keys()) await runCase(name, command, disk);
+  if (CASES[name].countsSyncs) await reportSyncs(name, command);
+  else for (const disk of DISKS.keys()) await runCase(name, command, disk);
+}
+
+async function reportSyncs(name, command) {
+  const print = (label, count) => console.log(`  ${label.padEnd(36)}${count.toFixed(2).padStart(10)}`);
+  console.log(`${name}: syncs to enqueue and run one job, 1 at once`);
+  print('plain job', await syncsPerJob({ label: 'sidelog', command }));
+  for (const steps of STEP_COUNTS)
+    print(`task, steps: ${steps}`, await syncsPerJob({ label: 'tasks', command }, steps));
+}
+
+/** Subtracts a short run from a long one, so that the syncs that create a queue do not count. */
+async function syncsPerJob(side, steps) {
+  const system = await startSystem({ ...side, isOurs: true, disk: 0 });
+  const totals = [];
+  for (const jobs of [10, 10, 210]) {
+    await system.measure({ concurrency: 1, jobs: [jobs], steps });
+    const metrics = await (await fetch(`http://127.0.0.1:${system.port}/metrics`)).text();
+    totals.push(Number(/^sidelog_fsync_seconds_count\S* (\d+)/m.exec(metrics)[1]));
+  }
+  await system.end();
+  const [short, long] = [totals[1] - totals[0], totals[2] - totals[1]];
+  return (long - short) / (200 * system.share);
 }
 
 async function runCase(name, command, disk) {
@@ -109,7 +147,7 @@ async function startSystem({ label, isOurs, command, disk }) {
     await closed;
     await server.end();
   };
-  return { measure, end };
+  return { measure, end, share, port: server.port };
 }
 
 async function startServer(isOurs, disk) {

@@ -11,7 +11,7 @@ const JOB = { text: 'x'.repeat(90) };
 const VALUE = 'x'.repeat(100);
 /** The reply to XADD is a bulk string, which has exactly one dollar sign. */
 const REPLY_START = '$'.charCodeAt(0);
-const LIBRARIES = { sidelog, bullmq, produce, xadd };
+const LIBRARIES = { sidelog, tasks, bullmq, produce, xadd };
 const createdLogs = new Set();
 
 for await (const line of createInterface(process.stdin)) {
@@ -49,6 +49,23 @@ async function sidelog(request) {
   const options = { parallel: concurrency, signal: stop.signal };
   const work = await rate(jobs, () => client.work(queue, 'workers', handler, options));
   await client.close();
+  return { enqueue, work };
+}
+
+async function tasks(request) {
+  const { port, jobs, concurrency, steps = 0 } = request;
+  const { Queue } = require(product);
+  const queue = new Queue(request.queue, { connection: `127.0.0.1:${port}` });
+  const stop = new AbortController();
+  let left = jobs;
+  const task = queue.task('job', async (_input, job) => {
+    for (let step = 0; step < steps; step++) await job.step(`step${step}`, () => step);
+    if (--left === 0) stop.abort();
+  });
+  await queue.setup();
+  const enqueue = await sendRate(request, () => task.enqueue(JOB));
+  const work = await rate(jobs, () => queue.work({ parallel: concurrency, signal: stop.signal }));
+  await queue.close();
   return { enqueue, work };
 }
 

@@ -45,6 +45,28 @@ async def run_sidelog(port, queue, jobs, concurrency):
         return {"enqueue": enqueue, "work": await rate(jobs, worker.run())}
 
 
+async def run_tasks(port, queue, jobs, concurrency, steps=0):
+    done = 0
+
+    async def compute():
+        return 1
+
+    async def handle(value, job):
+        nonlocal done
+        for step in range(steps):
+            await job.step(f"step{step}", compute)
+        done += 1
+
+    async with sidelog.AsyncClient(f"127.0.0.1:{port}") as client:
+        tasks = sidelog.AsyncQueue(queue, client=client)
+        task = tasks.task(handle)
+        await tasks.setup()
+        enqueue = await rate(jobs, send_all(jobs, concurrency, lambda: task.enqueue(JOB)))
+        work = await rate(jobs, tasks.worker(parallel=concurrency, until_empty=True).run())
+        assert done == jobs
+        return {"enqueue": enqueue, "work": work}
+
+
 async def run_arq(port, queue, jobs, concurrency):
     async def handle(context, job):
         pass
@@ -81,7 +103,7 @@ async def run_rq(port, queue, jobs, concurrency):
     return {"enqueue": jobs / (enqueued - start), "work": jobs / (end - enqueued)}
 
 
-LIBRARIES = {"sidelog": run_sidelog, "arq": run_arq, "rq": run_rq}
+LIBRARIES = {"sidelog": run_sidelog, "tasks": run_tasks, "arq": run_arq, "rq": run_rq}
 
 for line in sys.stdin:
     request = json.loads(line)
