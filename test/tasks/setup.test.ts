@@ -55,7 +55,7 @@ test('an existing queue needs only produce and consume, and differences cause wa
 
 test('a worker waits for its server, and an enqueue works after an earlier one could not connect', async () => {
   const address = await freeAddress();
-  const queue = openQueue('q', { connection: { address, connectTimeoutMs: 3_000, backoff: { maxMs: 50 } } });
+  const queue = openQueue('q', { connection: { address, backoff: { maxMs: 50 } } });
   const task = queue.task('t', (_, job) => job.emit('x'));
   await queue.work({ signal: AbortSignal.timeout(1) });
   const reported = gate();

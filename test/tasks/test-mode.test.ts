@@ -1,5 +1,6 @@
 // The test mode, hooks, and the rules of an attempt that need no server.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Queue } from '../../src/client/client.ts';
@@ -101,6 +102,14 @@ test('a step that outlives its failed attempt is stored only if none of its outp
     await mode.run();
     assert.equal([mode.jobs[0].result, mode.jobs[0].output], emits ? [2, ['late']] : [1, []]);
   }
+});
+
+test('the idempotency key of a step depends on the key and input of its job', async () => {
+  const { task, mode } = define((_, job) => job.step('charge', (step) => step.idempotencyKey));
+  await task.enqueue(7, { key: 'acme', afterMs: 0 });
+  const source = `q/0/${mode.jobs[0].dueAt}/61636d65/37/charge`;
+  await mode.run();
+  assert.is(mode.jobs[0].result, createHash('sha256').update(source).digest('hex'));
 });
 
 test('wrong arguments are refused, and enqueue nothing', async () => {

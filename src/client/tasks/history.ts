@@ -35,6 +35,9 @@ export interface JournalJob {
   readonly logUid: string;
   readonly offset: number;
   readonly appendTime: number;
+  /** The key and value of the job's record. */
+  readonly key?: Buffer | null;
+  readonly value?: Buffer | null;
   readonly fence: number;
   readonly signal?: AbortSignal | undefined;
 }

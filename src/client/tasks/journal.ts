@@ -118,9 +118,11 @@ export class Journal {
     if (this.#mayBeStale()) await this.#confirm();
     if (this.#mayBeStale()) await this.#confirm();
     this.#demandActive();
-    const { queue, offset, appendTime } = this.#job;
+    const job = this.#job;
     const value = await scopes.run({ journal: this, steps }, run, {
-      idempotencyKey: createHash('sha256').update(`${queue}/${offset}/${appendTime}/${name}`).digest('hex'),
+      get idempotencyKey() {
+        return idempotencyKeyOf(job, name);
+      },
       emit: (output: unknown) => this.emit(output, steps),
     });
     // The step's output may be incomplete, and the next attempt would replay it.
@@ -259,6 +261,12 @@ export class Journal {
     this.#failure ??= error as Error;
     return this.#failure;
   }
+}
+
+/** The record's content distinguishes jobs that have the same offset and time on separate servers. */
+function idempotencyKeyOf({ queue, offset, appendTime, key, value }: JournalJob, step: string): string {
+  const parts = [queue, offset, appendTime, key?.toString('hex') ?? '', value?.toString('hex') ?? '', step];
+  return createHash('sha256').update(parts.join('/')).digest('hex');
 }
 
 function superseded(): Error {

@@ -104,8 +104,13 @@ class RunningJob implements TaskJob {
     return this.#claim.signal;
   }
 
-  readonly step: TaskJob['step'] = (name, run) => this.#openJournal().step(name, run) as Promise<never>;
-  readonly emit: TaskJob['emit'] = (value) => this.#openJournal().emit(value);
+  get step(): TaskJob['step'] {
+    return (name, run) => this.#openJournal().step(name, run) as Promise<never>;
+  }
+
+  get emit(): TaskJob['emit'] {
+    return (value) => this.#openJournal().emit(value);
+  }
 
   async run({ schema, handler }: TaskDefinition): Promise<unknown> {
     let input = this.#parseInput();
@@ -134,13 +139,15 @@ class RunningJob implements TaskJob {
   #openJournal(): Journal {
     if (this.#journal !== null) return this.#journal;
     const { queue, fence, signal } = this;
-    const { offset, appendTime } = this.#record;
+    const { offset, appendTime, key, value } = this.#record;
     const { logUid } = this.#source;
     this.#journal = new Journal(this.#source.openStore(), {
       queue,
       logUid,
       offset,
       appendTime,
+      key,
+      value,
       fence,
       signal,
     });

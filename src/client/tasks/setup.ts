@@ -36,7 +36,7 @@ export async function createQueue(session: Session): Promise<string> {
   // A session that has seen the log must not recreate it, because its client would switch to the new uid.
   let log = await session.describe().catch(session.logUid === null ? nullIf('LOG_NOT_FOUND') : undefined);
   if (log === null) {
-    // A server checks its active version before it looks for the log, so this request changes nothing.
+    // This request changes nothing, but fails with UNSUPPORTED_FEATURE if the active version is too low.
     await client.groups
       .alter(name, 'version-probe', { fair: true })
       .catch(nullIf('LOG_NOT_FOUND', 'GROUP_NOT_FOUND'))
