@@ -1,0 +1,12 @@
+"""A backend for `django.tasks`, which needs Django 6. `import sidelog` does not load this package."""
+
+import django
+
+if django.VERSION < (6, 0):
+    raise ImportError(f"sidelog.django needs Django 6.0 or newer, not {django.get_version()}")
+
+from ._backend import Backend
+from ._context import aemit, astep, current_job, emit, step, tenant
+from ._results import Result
+
+__all__ = ["Backend", "Result", "aemit", "astep", "current_job", "emit", "step", "tenant"]

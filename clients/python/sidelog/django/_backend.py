@@ -1,0 +1,118 @@
+"""Implements Django's backend interface."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+from functools import cached_property
+from typing import Any
+
+from django.core.checks import CheckMessage
+from django.tasks import Task
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
+from django.tasks.signals import task_enqueued
+from django.utils.json import normalize_json
+
+from .. import Queue, UnknownJob
+from .._tasks.format import check_name as check_task_name
+from ._call import Call, as_stored, is_result_id, new_result_id
+from ._checks import check_backend
+from ._context import current_key
+from ._history import History
+from ._options import check_name, parse_options
+from ._registry import find_task, import_tasks, register
+from ._results import UNFINISHED_STATES, Result, django_time, result_of, result_with_status
+from ._store import Store, store_for
+
+
+class Backend(BaseTaskBackend):
+    """Enqueues a task immediately, regardless of any database transaction."""
+
+    supports_defer = True
+    supports_async_task = True
+
+    @property
+    def supports_get_result(self) -> bool:
+        return bool(self.store.options.results)
+
+    @cached_property
+    def store(self) -> Store:
+        return store_for(self.alias, parse_options(self.alias, self.options))
+
+    def queue(self, name: str = "default") -> Queue:
+        """Returns the sidelog queue. Its `wait`, `cancel`, `output` and `link` accept a result's `job_id`."""
+        return self.store.queue(name)
+
+    def validate_task(self, task: Task) -> None:
+        if task.priority != 0:
+            raise InvalidTask("sidelog does not support priorities. Use a separate queue for urgent tasks.")
+        if isinstance(task.run_after, timedelta):
+            # Django documents a timedelta, but its own validation accepts only a datetime.
+            return self.validate_task(replace(task, run_after=None))
+        if not isinstance(task.run_after, (datetime, type(None))):
+            raise InvalidTask(f"run_after must be a datetime or a timedelta, not {task.run_after!r}")
+        super().validate_task(task)
+        try:
+            check_name("queue_name", task.queue_name)
+            check_task_name("a task's dotted path", task.module_path)
+        except ValueError as error:
+            raise InvalidTask(str(error)) from None
+        register(task)
+
+    def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Result:
+        self.validate_task(task)
+        now = datetime.now(timezone.utc)
+        run_after = now + task.run_after if isinstance(task.run_after, timedelta) else task.run_after
+        call = Call(
+            # A delayed job gets a second id when it is due, but Django needs one id throughout.
+            id=new_result_id() if run_after else None,
+            task=task.module_path,
+            queue=task.queue_name,
+            args=as_stored(normalize_json(args)),
+            kwargs=as_stored(normalize_json(kwargs)),
+            key=current_key.get(),
+            enqueued_at=now,
+            run_after=run_after and run_after.astimezone(timezone.utc),
+        )
+        result = result_of(task, self._submit(call))
+        task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> Result:
+        if not self.supports_get_result:
+            raise NotImplementedError("This backend keeps no results, because its option 'results' is 0.")
+        if not is_result_id(result_id):
+            raise TaskResultDoesNotExist(result_id)
+        return self._look_up(result_id)
+
+    def check(self, **kwargs: Any) -> list[CheckMessage]:
+        return list(check_backend(self))
+
+    def _submit(self, call: Call) -> History:
+        return self.store.send(call)
+
+    def _look_up(self, result_id: str) -> Result:
+        history = self.store.history.read(result_id)
+        if history is None:
+            raise TaskResultDoesNotExist(result_id)
+        task = self._task_of(history.call)
+        try:
+            status = self.queue(task.queue_name).status(history.job_id, timeout=self.store.options.timeout)
+        except UnknownJob as error:
+            raise TaskResultDoesNotExist(result_id) from error
+        if status.state not in UNFINISHED_STATES:  # the last attempt may have ended after the first read
+            history = self.store.history.read(result_id) or history
+        return result_with_status(task, history, status)
+
+    def _task_of(self, call: Call) -> Task:
+        import_tasks(tuple(self.store.options.imports))
+        task = find_task(call.task)
+        if task is None or (self.queues and call.queue not in self.queues):
+            raise TaskResultDoesNotExist(
+                f"{call.id} belongs to the task {call.task!r} in the queue {call.queue!r}, "
+                "which this process does not declare"
+            )
+        run_after = django_time(call.run_after)
+        return replace(task, backend=self.alias, queue_name=call.queue, priority=0, run_after=run_after)

@@ -1,0 +1,65 @@
+"""One call of a task, in the forms that the queue, the history and the outbox store."""
+
+from __future__ import annotations
+
+import json
+import re
+import secrets
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from .._core.records import encode_json
+
+
+@dataclass(frozen=True)
+class Call:
+    id: str | None  # the id of the result; None means that the job's id is used
+    task: str
+    queue: str
+    args: list[Any]
+    kwargs: dict[str, Any]
+    key: str | None
+    enqueued_at: datetime
+    run_after: datetime | None = None
+
+    def to_input(self) -> dict[str, Any]:
+        return {"args": self.args, "kwargs": self.kwargs, **({"id": self.id} if self.id else {})}
+
+    def to_json(self) -> dict[str, Any]:
+        run_after = self.run_after and self.run_after.isoformat()
+        return {**vars(self), "enqueued_at": self.enqueued_at.isoformat(), "run_after": run_after}
+
+    @classmethod
+    def from_json(cls, value: dict[str, Any]) -> Call:
+        return cls(
+            **{name: value[name] for name in ("id", "task", "queue", "args", "kwargs", "key")},
+            enqueued_at=datetime.fromisoformat(value["enqueued_at"]),
+            run_after=value["run_after"] and datetime.fromisoformat(value["run_after"]),
+        )
+
+
+def as_stored(value: Any) -> Any:
+    """Returns the value that a reader will decode. Raises an error for a value such as NaN."""
+    return json.loads(encode_json(value))
+
+
+def new_result_id() -> str:
+    return f"task_{secrets.token_hex(16)}"
+
+
+def is_result_id(value: object) -> bool:
+    return isinstance(value, str) and re.fullmatch(r"[A-Za-z0-9_-]{1,63}", value) is not None
+
+
+def parse_input(value: Any) -> dict[str, Any]:
+    """Validates a job's input, which another program may have written, and fills in the defaults."""
+    defaults = {"args": [], "kwargs": {}, "id": None}
+    if value is None:
+        return defaults
+    if isinstance(value, dict) and value.keys() <= defaults.keys():
+        value = {**defaults, **value}
+        has_valid_id = value["id"] is None or is_result_id(value["id"])
+        if isinstance(value["args"], list) and isinstance(value["kwargs"], dict) and has_valid_id:
+            return value
+    raise ValueError('the input of a Django task must have the form {"args": [...], "kwargs": {...}}')

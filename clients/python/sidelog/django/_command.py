@@ -1,0 +1,18 @@
+"""What the management commands share."""
+
+from __future__ import annotations
+
+from django.core.management import CommandError
+from django.tasks import task_backends
+
+from ._backend import Backend
+
+
+def backend_named(alias: str, kind: type[Backend]) -> Backend:
+    suitable = [name for name in task_backends if isinstance(task_backends[name], kind)]
+    if alias not in suitable:
+        raise CommandError(
+            f"--backend must name a sidelog {kind.__name__} in TASKS, not {alias!r} "
+            f"(configured: {', '.join(suitable) or 'none'})"
+        )
+    return task_backends[alias]

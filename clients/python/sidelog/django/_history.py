@@ -1,0 +1,136 @@
+"""Stores the parts of a TaskResult that a queue does not keep: the arguments, and each attempt's details.
+
+One indexed log holds these events under the result's id. The history never determines whether a job runs, so
+a failed write is only logged.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+from django.tasks.base import TaskError
+
+from .. import Client, Code, Error, Record
+from .._core.request import T
+from .._core.wire import milliseconds
+from ._call import Call
+from ._options import Options
+
+_REPLACED = (Code.LOG_CHANGED, Code.WRONG_CLUSTER)
+
+logger = logging.getLogger("sidelog.django")
+
+
+@dataclass
+class Attempt:
+    number: int
+    worker: str
+    started_at: datetime
+    error: TaskError | None = None
+
+
+@dataclass
+class History:
+    call: Call
+    job_id: str | None = None
+    attempts: list[Attempt] = field(default_factory=list)
+
+    def add(self, attempt: Attempt) -> None:
+        last = self.attempts[-1] if self.attempts else None
+        if last and last.number == attempt.number and last.error is None:
+            self.attempts.pop()  # a snooze or a shutdown does not use an attempt
+        self.attempts.append(attempt)
+
+
+def time_of(unix_ms: int) -> datetime:
+    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+
+
+class HistoryLog:
+    def __init__(self, client: Client, options: Options):
+        self._client, self._timeout = client, options.timeout
+        self._log = f"{options.namespace}-history"
+        self._retain = timedelta(milliseconds=milliseconds("results", options.results, 3650))
+        self._is_prepared = False
+
+    def on_log_replaced(self, log: str) -> None:
+        """The new log may lack the index and the retention."""
+        logger.warning("log %s was replaced by a new log", log)
+        self._is_prepared = False
+
+    def write(self, result_id: str, event: str, **details: Any) -> None:
+        def append() -> None:
+            self.prepare()
+            self._client.append(self._log, {"event": event, **details}, key=result_id, timeout=self._timeout)
+
+        if not self._retain:
+            return
+        try:
+            self._retry_on((*_REPLACED, Code.LOG_NOT_FOUND), append)
+        except (Error, ValueError) as error:
+            logger.warning("could not write the history of task %s to %s: %s", result_id, self._log, error)
+
+    def read(self, result_id: str) -> History | None:
+        history: History | None = None
+        by_fence: dict[int, Attempt] = {}
+        for record in self._fetch(result_id) if self._retain else []:
+            event = record.json()
+            if event["event"] == "enqueued":  # a worker may have written "started" first
+                history = history or History(Call.from_json(event["call"]), event["job"])
+                history.call = Call.from_json(event["call"])
+            elif event["event"] == "started":
+                history = history or History(Call.from_json(event["call"]))
+                history.job_id = event["job"]
+                attempt = Attempt(event["attempt"], event["worker"], time_of(record.append_time))
+                by_fence[event["fence"]] = attempt
+                history.add(attempt)
+            elif event["event"] == "failed" and event["fence"] in by_fence:
+                by_fence[event["fence"]].error = TaskError(**event["error"])
+        return history
+
+    def _fetch(self, result_id: str) -> list[Record]:
+        def fetch() -> list[Record]:
+            return self._client.fetch_key(
+                self._log, result_id, start="earliest", timeout=self._timeout
+            ).records
+
+        try:
+            return self._retry_on(_REPLACED, fetch)
+        except Error as error:
+            if error.code in (Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX):  # nothing has been written yet
+                return []
+            raise
+
+    def _retry_on(self, codes: tuple[Code, ...], call: Callable[[], T]) -> T:
+        try:
+            return call()
+        except Error as error:
+            if error.code not in codes:
+                raise
+        self._client.forget(self._log)
+        self._is_prepared = False
+        return call()
+
+    def prepare(self) -> None:
+        """Needs `admin` only for a change. The retention never shrinks, because backends share the log."""
+        if self._is_prepared or not self._retain:
+            return
+        try:
+            info = self._client.describe_log(self._log, timeout=self._timeout)
+        except Error as error:
+            if error.code != Code.LOG_NOT_FOUND:
+                raise
+            info = None
+        is_usable = info is not None and info.key_index
+        if not is_usable or info.retain < self._retain:
+            try:
+                self._client.ensure_log(self._log, key_index=True, retain=self._retain, timeout=self._timeout)
+            except Error as error:
+                if not is_usable or error.code != Code.FORBIDDEN:
+                    raise
+                logger.warning("could not set the retention of %s: %s", self._log, error)
+        self._is_prepared = True

@@ -1,0 +1,63 @@
+"""The client, queues and history of a backend.
+
+Django creates a backend for each thread and for each ASGI request. They all share one store, and so one
+connection per process.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from .. import Queue, connect
+from ._call import Call
+from ._history import History, HistoryLog
+from ._options import Options, check_name
+
+_stores: dict[str, Store] = {}
+
+
+class Store:
+    def __init__(self, options: Options):
+        self.options = options
+        self.client = connect(
+            options.address,
+            token=options.token,
+            tls=options.tls,
+            wait=0,
+            on_log_replaced=lambda log: self.history.on_log_replaced(log),
+        )
+        self.history = HistoryLog(self.client, options)
+        self._queues: dict[str, Queue] = {}
+
+    def queue(self, name: str) -> Queue:
+        return self._queues.get(name) or self._queues.setdefault(name, Queue(**self.queue_arguments(name)))
+
+    def queue_arguments(self, name: str) -> dict[str, Any]:
+        check_name("a queue's name", name)
+        return {
+            "name": f"{self.options.namespace}.{name}",
+            "client": self.client,
+            "results": self.options.results,
+            **self.options.queue_settings,
+        }
+
+    def send(self, call: Call, idempotency_key: str | None = None) -> History:
+        job = self.queue(call.queue).enqueue(
+            call.task,
+            call.to_input(),
+            key=call.key,
+            at=call.run_after,
+            idempotency_key=idempotency_key,
+            timeout=self.options.timeout,
+        )
+        call = replace(call, id=call.id or job.id)
+        self.history.write(call.id, "enqueued", job=job.id, call=call.to_json())
+        return History(call, job.id)
+
+
+def store_for(alias: str, options: Options) -> Store:
+    store = _stores.get(alias) or _stores.setdefault(alias, Store(options))
+    if store.options != options:  # a test has overridden the settings
+        store = _stores[alias] = Store(options)
+    return store
