@@ -193,6 +193,7 @@ export const LONG = [
   'test/sim/push',
   'test/sim/sim',
   'test/sim/tasks/bugs',
+  'test/tasks/setup',
   'test/tasks/faults/creation',
   'test/tasks/faults/limits',
   'test/tasks/faults/recovery',

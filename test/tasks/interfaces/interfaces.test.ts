@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { suite } from 'uvu';
-import { Queue } from '../../../src/client/tasks/queue.ts';
+import { Queue } from '../../../src/client/client.ts';
 import { succeed } from '../../clients/foreign.ts';
 import { LIBRARIES } from '../../libraries/support.ts';
 import { Browser, hasBrowser } from '../../page/browser.ts';
