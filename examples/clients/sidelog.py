@@ -8,7 +8,7 @@ For example:
     client.append("jobs", {"to": "ada"})
     client.work("jobs", "mail", lambda job: print(job.json()))
 
-`AsyncClient` offers the same operations for asyncio.
+`AsyncClient` offers the same operations for asyncio. `Queue` and `AsyncQueue` run named functions as jobs.
 """
 
 from __future__ import annotations
@@ -3809,6 +3809,7 @@ def _parse_log(fields: Fields) -> LogInfo:
 _STATES_scheduled = {1: "pending", 2: "appended", 3: "canceled"}
 _APPLIED, _NOT_YOURS = 0, 2
 _HAS_MORE_scheduled = 1
+_TLV_SCHEDULED_ID = 8
 _PAGE_SIZE_scheduled = 1000
 
 
@@ -3856,6 +3857,14 @@ def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[l
                 ScheduledRecord(known.issue(log, last_id, pin), datetime_of(due_ms), owner, record)
             )
     return found
+
+
+def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
+    """Returns None if the record is no longer pending."""
+    only = critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
+    payload = text(log) + pack(">QQH", 0, 0, 1) + merge_ext(pin, only)
+    rows, _, _ = yield Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)
+    return datetime_of(rows[0][1]) if rows else None
 
 
 def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
@@ -6102,7 +6111,7 @@ class TaskStatus:
     error: Optional[str]  # of the last failed attempt
     result: Any
     result_error: Optional[str]  # why the result is missing
-    due_at: Optional[datetime]  # of the next retry
+    due_at: Optional[datetime]  # of a scheduled job, or of the next retry
     started_at: Optional[datetime]  # of the attempt that is running or has succeeded
     ended_at: Optional[datetime]
     worker: Optional[str]
@@ -6222,9 +6231,15 @@ class DeclaredCron(NamedTuple):
     skip_while: str
 
     def matches(self, stored: Cron) -> bool:
+        schedule, zone = self.schedule, self.zone
+        if isinstance(schedule, str):  # the server stores an expression in a normal form
+            words = schedule.split()
+            if words and not zone and "TZ=" in words[0]:
+                zone = words.pop(0).partition("=")[2]
+            schedule = " ".join(words)
         return (
-            _is_same(self.schedule, stored.schedule)
-            and ((self.zone or "UTC") == (stored.zone or "UTC") or "TZ=" in str(self.schedule))
+            _is_same(schedule, stored.schedule)
+            and (zone or "UTC") == (stored.zone or "UTC")
             and self.skip_while == (stored.skip_while or "")
             and stored.record is not None
             and encode(self.record) == encode(stored.record)
@@ -6633,7 +6648,9 @@ class BaseTaskJob:
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
-        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{name}"
+        # The content separates the jobs of different servers that have the same offset and time.
+        content = "/".join((each or b"").hex() for each in (self.record.key, self.record.value))
+        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{content}/{name}"
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
@@ -6888,7 +6905,7 @@ class RemoteQueue:
             return await self._wait(ref, time_left)
 
     async def cancel(self, ref: JobRef) -> bool:
-        known = self._known_by(ref)
+        known, give_up_at = self._known_by(ref), self._queueing_deadline()
         while True:
             ref, job = await self.wait(ref, lambda: 0)
             if job.outcome is not None:
@@ -6898,10 +6915,12 @@ class RemoteQueue:
                     return bool(await self._run(unless_refused(self._cancel_job(ref), Code.WRONG_STATE)))
                 if await self._run(cancel_scheduled(known, self._log, ref.number)):
                     return True
-            await asyncio.sleep(0.025)  # the server is appending the job
+            if time.monotonic() >= give_up_at:
+                raise TimedOut(Code.TIMED_OUT, "the job is being appended to its queue; try again", True)
+            await asyncio.sleep(0.05)
 
     async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
-        ref, job = await self.wait(ref, lambda: 0)
+        ref, _ = await self.wait(ref, lambda: 0)  # refuses a foreign id before any output is read
         with self._resolving(ref):
             ref, state = await self._locate(ref, lambda: math.inf)
         if ref.is_delayed:
@@ -6972,7 +6991,10 @@ class RemoteQueue:
     async def _wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         ref, state = await self._locate(ref, time_left)
         if ref.is_delayed:
-            return ref, bare_status(state)
+            due = due_time_of(self._log, pin_of_uid(ref.log_uid), ref.number)
+            return ref, replace(
+                bare_status(state), due_at=await self._run(unless_refused(due, Code.FORBIDDEN))
+            )
         return ref, await self._session.waits.wait(self._target_of(ref), time_left, self._deadline)
 
     async def _locate(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, str]:
@@ -7023,6 +7045,7 @@ class RemoteQueue:
 # ---- _tasks/signature.py
 
 NO_INPUT: Any = object()
+_DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
 # Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
 _SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
 
@@ -7062,24 +7085,40 @@ class TaskSignature:
         except Exception as error:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
 
+    def dump_result(self, value: Any) -> Any:
+        try:
+            if self._result_adapter is None:
+                return _dump_model(value)
+            return self._result_adapter.dump_python(value, **_DUMP_OPTIONS)
+        except ValueError:  # the job has succeeded, so the worker only reports its result as missing
+            return value
+
     def decode_result(self, value: Any) -> Any:
-        model = self._model_in(self._signature.return_annotation)
-        return value if model is None else model.model_validate_json(encode_json(value))
+        return (
+            value if self._result_adapter is None else self._result_adapter.validate_json(encode_json(value))
+        )
 
     def _decode_input(self, data: bytes | None) -> Any:
         if not data and self._input is not None and self._input.default is not self._input.empty:
             return self._input.default
         value = decode_json(data)
-        if hasattr(self._schema, "model_validate_json"):
-            return self._schema.model_validate_json(data or b"null")
+        if hasattr(self._schema, "validate_json"):
+            return self._schema.validate_json(data or b"null")
         return value if self._schema is None else self._schema(value)
 
     @functools.cached_property
     def _schema(self) -> Any:
         """Is resolved at first use, because a module may define the model after the task."""
-        return self._given_schema or (self._input and self._model_in(self._input.annotation))
+        if self._given_schema is not None:
+            return self._adapter_for(self._given_schema) or self._given_schema
+        return self._input and self._adapter_for(self._input.annotation)
 
-    def _model_in(self, annotation: Any) -> Any:
+    @functools.cached_property
+    def _result_adapter(self) -> Any:
+        return self._adapter_for(self._signature.return_annotation)
+
+    def _adapter_for(self, annotation: Any) -> Any:
+        """Returns a TypeAdapter for a type such as `Model` or `list[Model]`, and otherwise None."""
         holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
         try:
             kind = typing.get_type_hints(holder, getattr(inspect.unwrap(self._function), "__globals__", {}))[
@@ -7087,13 +7126,17 @@ class TaskSignature:
             ]
         except Exception:  # the annotation is valid only for type checkers
             return None
-        return kind if hasattr(kind, "model_validate_json") else None
+        return sys.modules["pydantic"].TypeAdapter(kind) if _has_model(kind) else None
 
 
-def dump_model(value: Any) -> Any:
+def _has_model(kind: Any) -> bool:
+    return hasattr(kind, "model_validate_json") or any(map(_has_model, typing.get_args(kind)))
+
+
+def _dump_model(value: Any) -> Any:
     """Converts a pydantic model, and returns any other value unchanged."""
     if hasattr(type(value), "model_dump"):
-        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        return value.model_dump(**_DUMP_OPTIONS)
     return value
 
 
@@ -7102,7 +7145,7 @@ def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes |
 
     def convert(item: Any) -> Any:
         is_dataclass = dataclasses.is_dataclass(type(item))
-        converted = dataclasses.asdict(item) if is_dataclass else dump_model(item)
+        converted = dataclasses.asdict(item) if is_dataclass else _dump_model(item)
         if converted is item:
             raise TypeError(f"it contains a value of type {type(item).__name__}")
         if not accepts_models:
@@ -7174,7 +7217,7 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            return dump_model(await job._run(self.function, arguments))
+            return self._signature.dump_result(await job._run(self.function, arguments))
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
@@ -7603,6 +7646,8 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+_CHECK_TIMEOUT = 5.0
+
 
 class AsyncTask(BaseTask[InputT, ResultT]):
     """A named function whose jobs a worker runs. `AsyncQueue.task` creates it."""
@@ -7703,6 +7748,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
         @contextlib.asynccontextmanager
         async def working(_app: object) -> AsyncIterator[None]:
             try:
+                await self._check_setup()
                 async with self.worker(**options):
                     yield
             finally:
@@ -7715,6 +7761,14 @@ class AsyncQueue(BaseQueue[AsyncClient]):
         client, self._own_client = self._own_client, None
         if client is not None:
             await client.close()
+
+    async def _check_setup(self) -> None:
+        """Fails an application's startup if its worker cannot run. The worker itself waits out an outage."""
+        try:
+            await self._call(lambda backend: backend.setup(lambda _: None), deadline_after(_CHECK_TIMEOUT))
+        except Error as error:
+            if not error.retriable:
+                raise
 
     def _new_client(self) -> AsyncClient:
         return AsyncClient()
@@ -7832,6 +7886,7 @@ class Queue(BaseQueue[Client]):
 
 # ---- __init__.py
 
+# `Queue` and `Task` are omitted, so that `import *` does not hide the classes of the standard library.
 __all__ = [
     "AsyncClient",
     "AsyncKeyFollower",
@@ -7865,7 +7920,6 @@ __all__ = [
     "OutputEvent",
     "Position",
     "Producer",
-    "Queue",
     "QueueTester",
     "Receipt",
     "Record",
@@ -7875,7 +7929,6 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
-    "Task",
     "TaskJob",
     "TaskStatus",
     "Unavailable",

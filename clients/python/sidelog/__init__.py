@@ -6,7 +6,7 @@ For example:
     client.append("jobs", {"to": "ada"})
     client.work("jobs", "mail", lambda job: print(job.json()))
 
-`AsyncClient` offers the same operations for asyncio.
+`AsyncClient` offers the same operations for asyncio. `Queue` and `AsyncQueue` run named functions as jobs.
 """
 
 from ._async_client import AsyncClient, AsyncKeyFollower, AsyncPosition, AsyncProducer
@@ -28,13 +28,15 @@ from ._links import sign_link
 from ._lowlevel import *  # noqa: F403
 from ._streams import KeyFollower, Position, Producer
 from ._tasks.async_queue import AsyncQueue, AsyncTask
-from ._tasks.blocking_queue import Queue, Task
+from ._tasks.blocking_queue import Queue as Queue
+from ._tasks.blocking_queue import Task as Task
 from ._tasks.ids import UnknownJob
 from ._tasks.job import AsyncTaskJob, TaskJob
 from ._tasks.testing import QueueTester, RecordedJob
 from ._tasks.values import EnqueueCall, Enqueued, OutputEvent, TaskStatus
 from ._worker import Worker
 
+# `Queue` and `Task` are omitted, so that `import *` does not hide the classes of the standard library.
 __all__ = [
     "AsyncClient",
     "AsyncKeyFollower",
@@ -68,7 +70,6 @@ __all__ = [
     "OutputEvent",
     "Position",
     "Producer",
-    "Queue",
     "QueueTester",
     "Receipt",
     "Record",
@@ -78,7 +79,6 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
-    "Task",
     "TaskJob",
     "TaskStatus",
     "Unavailable",

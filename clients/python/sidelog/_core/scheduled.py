@@ -17,6 +17,7 @@ from .wire import NO_EXT, U64_MAX, Feature, Fields, Text, long_bytes, ranged, te
 _STATES = {1: "pending", 2: "appended", 3: "canceled"}
 _APPLIED, _NOT_YOURS = 0, 2
 _HAS_MORE = 1
+_TLV_SCHEDULED_ID = 8
 _PAGE_SIZE = 1000
 
 
@@ -64,6 +65,14 @@ def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[l
                 ScheduledRecord(known.issue(log, last_id, pin), wire.datetime_of(due_ms), owner, record)
             )
     return found
+
+
+def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
+    """Returns None if the record is no longer pending."""
+    only = wire.critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
+    payload = text(log) + pack(">QQH", 0, 0, 1) + wire.merge_ext(pin, only)
+    rows, _, _ = yield Request(wire.LIST_SCHEDULED, payload, _parse_page, Feature.SCHEDULES)
+    return wire.datetime_of(rows[0][1]) if rows else None
 
 
 def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:

@@ -20,9 +20,10 @@ from typing import (
 
 from .._async_client import AsyncClient
 from .._async_worker import AsyncWorker
+from .._core.errors import Error
 from .._core.request import T
 from .._core.wire import Duration
-from .._io.session import Session
+from .._io.session import Session, deadline_after
 from .base_queue import BaseQueue, QueueWorkerOptions
 from .signature import NO_INPUT
 from .task import AsyncFunction, BaseTask, InputT, PlainFunction, ResultT, TaskOptions
@@ -30,6 +31,8 @@ from .values import BatchOptions, Enqueued, EnqueueOptions, OutputEvent, TaskSta
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
+
+_CHECK_TIMEOUT = 5.0
 
 
 class AsyncTask(BaseTask[InputT, ResultT]):
@@ -131,6 +134,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
         @contextlib.asynccontextmanager
         async def working(_app: object) -> AsyncIterator[None]:
             try:
+                await self._check_setup()
                 async with self.worker(**options):
                     yield
             finally:
@@ -143,6 +147,14 @@ class AsyncQueue(BaseQueue[AsyncClient]):
         client, self._own_client = self._own_client, None
         if client is not None:
             await client.close()
+
+    async def _check_setup(self) -> None:
+        """Fails an application's startup if its worker cannot run. The worker itself waits out an outage."""
+        try:
+            await self._call(lambda backend: backend.setup(lambda _: None), deadline_after(_CHECK_TIMEOUT))
+        except Error as error:
+            if not error.retriable:
+                raise
 
     def _new_client(self) -> AsyncClient:
         return AsyncClient()

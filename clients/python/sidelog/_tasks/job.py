@@ -73,7 +73,9 @@ class BaseTaskJob:
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
-        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{name}"
+        # The content separates the jobs of different servers that have the same offset and time.
+        content = "/".join((each or b"").hex() for each in (self.record.key, self.record.value))
+        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{content}/{name}"
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:

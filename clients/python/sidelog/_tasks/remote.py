@@ -6,11 +6,12 @@ import asyncio
 import contextlib
 import math
 import time
+from dataclasses import replace
 from typing import Any, AsyncGenerator, Awaitable, Callable, Iterator, cast
 
 from .._core import scheduled, status
 from .._core.append import CONCURRENT_APPENDS_MAX, KeyedAppend
-from .._core.errors import Code, Error, Refused
+from .._core.errors import Code, Error, Refused, TimedOut
 from .._core.fingerprint import untraced_fingerprint
 from .._core.identity import REPLACEMENT_CODES, KnownLogs, pin_of_uid
 from .._core.producer import ProducerPool, encoded_batches
@@ -88,7 +89,7 @@ class RemoteQueue:
             return await self._wait(ref, time_left)
 
     async def cancel(self, ref: JobRef) -> bool:
-        known = self._known_by(ref)
+        known, give_up_at = self._known_by(ref), self._queueing_deadline()
         while True:
             ref, job = await self.wait(ref, lambda: 0)
             if job.outcome is not None:
@@ -98,10 +99,12 @@ class RemoteQueue:
                     return bool(await self._run(unless_refused(self._cancel_job(ref), Code.WRONG_STATE)))
                 if await self._run(scheduled.cancel_scheduled(known, self._log, ref.number)):
                     return True
-            await asyncio.sleep(0.025)  # the server is appending the job
+            if time.monotonic() >= give_up_at:
+                raise TimedOut(Code.TIMED_OUT, "the job is being appended to its queue; try again", True)
+            await asyncio.sleep(0.05)
 
     async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
-        ref, job = await self.wait(ref, lambda: 0)
+        ref, _ = await self.wait(ref, lambda: 0)  # refuses a foreign id before any output is read
         with self._resolving(ref):
             ref, state = await self._locate(ref, lambda: math.inf)
         if ref.is_delayed:
@@ -172,7 +175,10 @@ class RemoteQueue:
     async def _wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         ref, state = await self._locate(ref, time_left)
         if ref.is_delayed:
-            return ref, bare_status(state)
+            due = scheduled.due_time_of(self._log, pin_of_uid(ref.log_uid), ref.number)
+            return ref, replace(
+                bare_status(state), due_at=await self._run(unless_refused(due, Code.FORBIDDEN))
+            )
         return ref, await self._session.waits.wait(self._target_of(ref), time_left, self._deadline)
 
     async def _locate(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, str]:

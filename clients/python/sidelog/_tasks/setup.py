@@ -38,9 +38,15 @@ class DeclaredCron(NamedTuple):
     skip_while: str
 
     def matches(self, stored: Cron) -> bool:
+        schedule, zone = self.schedule, self.zone
+        if isinstance(schedule, str):  # the server stores an expression in a normal form
+            words = schedule.split()
+            if words and not zone and "TZ=" in words[0]:
+                zone = words.pop(0).partition("=")[2]
+            schedule = " ".join(words)
         return (
-            _is_same(self.schedule, stored.schedule)
-            and ((self.zone or "UTC") == (stored.zone or "UTC") or "TZ=" in str(self.schedule))
+            _is_same(schedule, stored.schedule)
+            and (zone or "UTC") == (stored.zone or "UTC")
             and self.skip_while == (stored.skip_while or "")
             and stored.record is not None
             and encode(self.record) == encode(stored.record)

@@ -15,6 +15,7 @@ from .._core.records import encode_json
 from .format import decode_json
 
 NO_INPUT: Any = object()
+_DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
 # Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
 _SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
 
@@ -54,24 +55,40 @@ class TaskSignature:
         except Exception as error:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
 
+    def dump_result(self, value: Any) -> Any:
+        try:
+            if self._result_adapter is None:
+                return _dump_model(value)
+            return self._result_adapter.dump_python(value, **_DUMP_OPTIONS)
+        except ValueError:  # the job has succeeded, so the worker only reports its result as missing
+            return value
+
     def decode_result(self, value: Any) -> Any:
-        model = self._model_in(self._signature.return_annotation)
-        return value if model is None else model.model_validate_json(encode_json(value))
+        return (
+            value if self._result_adapter is None else self._result_adapter.validate_json(encode_json(value))
+        )
 
     def _decode_input(self, data: bytes | None) -> Any:
         if not data and self._input is not None and self._input.default is not self._input.empty:
             return self._input.default
         value = decode_json(data)
-        if hasattr(self._schema, "model_validate_json"):
-            return self._schema.model_validate_json(data or b"null")
+        if hasattr(self._schema, "validate_json"):
+            return self._schema.validate_json(data or b"null")
         return value if self._schema is None else self._schema(value)
 
     @functools.cached_property
     def _schema(self) -> Any:
         """Is resolved at first use, because a module may define the model after the task."""
-        return self._given_schema or (self._input and self._model_in(self._input.annotation))
+        if self._given_schema is not None:
+            return self._adapter_for(self._given_schema) or self._given_schema
+        return self._input and self._adapter_for(self._input.annotation)
 
-    def _model_in(self, annotation: Any) -> Any:
+    @functools.cached_property
+    def _result_adapter(self) -> Any:
+        return self._adapter_for(self._signature.return_annotation)
+
+    def _adapter_for(self, annotation: Any) -> Any:
+        """Returns a TypeAdapter for a type such as `Model` or `list[Model]`, and otherwise None."""
         holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
         try:
             kind = typing.get_type_hints(holder, getattr(inspect.unwrap(self._function), "__globals__", {}))[
@@ -79,13 +96,17 @@ class TaskSignature:
             ]
         except Exception:  # the annotation is valid only for type checkers
             return None
-        return kind if hasattr(kind, "model_validate_json") else None
+        return sys.modules["pydantic"].TypeAdapter(kind) if _has_model(kind) else None
 
 
-def dump_model(value: Any) -> Any:
+def _has_model(kind: Any) -> bool:
+    return hasattr(kind, "model_validate_json") or any(map(_has_model, typing.get_args(kind)))
+
+
+def _dump_model(value: Any) -> Any:
     """Converts a pydantic model, and returns any other value unchanged."""
     if hasattr(type(value), "model_dump"):
-        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        return value.model_dump(**_DUMP_OPTIONS)
     return value
 
 
@@ -94,7 +115,7 @@ def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes |
 
     def convert(item: Any) -> Any:
         is_dataclass = dataclasses.is_dataclass(type(item))
-        converted = dataclasses.asdict(item) if is_dataclass else dump_model(item)
+        converted = dataclasses.asdict(item) if is_dataclass else _dump_model(item)
         if converted is item:
             raise TypeError(f"it contains a value of type {type(item).__name__}")
         if not accepts_models:

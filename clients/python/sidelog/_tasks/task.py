@@ -22,7 +22,7 @@ from .._core.wire import Duration, milliseconds
 from .format import TASK_GROUP, check_name, task_record
 from .job import AsyncTaskJob, JobOrigin, TaskJob
 from .setup import DeclaredCron
-from .signature import NO_INPUT, TaskSignature, dump_model
+from .signature import NO_INPUT, TaskSignature
 
 if TYPE_CHECKING:
     from .base_queue import BaseQueue
@@ -83,7 +83,7 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            return dump_model(await job._run(self.function, arguments))
+            return self._signature.dump_result(await job._run(self.function, arguments))
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:

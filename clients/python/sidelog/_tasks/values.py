@@ -74,7 +74,7 @@ class TaskStatus:
     error: Optional[str]  # of the last failed attempt
     result: Any
     result_error: Optional[str]  # why the result is missing
-    due_at: Optional[datetime]  # of the next retry
+    due_at: Optional[datetime]  # of a scheduled job, or of the next retry
     started_at: Optional[datetime]  # of the attempt that is running or has succeeded
     ended_at: Optional[datetime]
     worker: Optional[str]

@@ -54,6 +54,7 @@ def test_a_delayed_job_gets_a_permanent_id_when_it_is_due(queue, client):
     job_id = queue.task(lambda _, job: job.id, name="own-id").enqueue(after=3600).id
     pending = queue.wait(job_id, 0.01)
     assert (pending.id, pending.state, pending.offset) == (job_id, "scheduled", None)
+    assert pending.due_at == client.list_scheduled(queue.log)[0].due
     with pytest.raises(ValueError, match="permanent id"):
         queue.link(job_id, secret="s" * 32)
     worker = queue.worker().start()
