@@ -26,10 +26,13 @@ class Server:
             self.address = f"127.0.0.1:{probe.getsockname()[1]}"
         self._folder = folder
 
-    def start(self):
-        command = ["node", str(PROGRAM), "serve", "--listen", self.address]
+    def start(self, *arguments):
+        command = ["node", str(PROGRAM), "serve", "--listen", self.address, *arguments]
         self._process = subprocess.Popen(command, cwd=self._folder, stdout=subprocess.PIPE)
         assert self._process.stdout.readline(), "the server exited before it was ready"
+
+    def run_command(self, *arguments):
+        subprocess.run(["node", str(PROGRAM), *arguments], cwd=self._folder, check=True)
 
     def kill(self):
         self._process.kill()
@@ -67,6 +70,16 @@ def server(tmp_path_factory):
         patch.setenv("SIDELOG_TO", server.address)
         yield server
         server.kill()
+
+
+@pytest.fixture
+def own_server(server, tmp_path, monkeypatch):
+    """A running server for one test, with its data in `tmp_path`."""
+    own = Server(tmp_path)
+    own.start()
+    monkeypatch.setenv("SIDELOG_TO", own.address)
+    yield own
+    own.kill()
 
 
 @pytest.fixture

@@ -1,0 +1,62 @@
+"""The Python side of python.test.ts. Usage: peer.py QUEUE FUNCTION ARGUMENTS_JSON"""
+
+import json
+import sys
+from datetime import datetime, timezone
+
+import sidelog
+
+queue = sidelog.Queue(sys.argv[1], results=600)
+BIG = 2**64 + 1
+
+
+@queue.task
+def echo(value):
+    return value
+
+
+@queue.task
+def relay(value, job):
+    def produce():
+        job.step("inner", job.emit, "python")
+        job.emit(value)
+        job.emit(BIG)
+        return {"by": "python", "value": value, "key": job.step_key("étape 🚚")}
+
+    stored = job.step("étape 🚚", produce)
+    job.step("no value", lambda: None)
+    if stored["by"] == "python":
+        raise sidelog.Dead("the other language continues")
+    assert stored.pop("key") == job.step_key("étape 🚚")
+    return {**stored, "id": job.id, "tenant": job.key, "headers": job.headers}
+
+
+def enqueue(task, values, options):
+    return [vars(queue.enqueue(task, value, **options)) for value in values]
+
+
+def work():
+    queue.work(until_empty=True)
+
+
+def results(ids):
+    return [queue.result(each) for each in ids]
+
+
+def cancel(job_id):
+    return queue.cancel(job_id)
+
+
+def output(job_id):
+    return ["exact" if each.value == BIG else each.value or each.state or each.type for each in queue.output(job_id)]
+
+
+def link(job_id, secret, expires_ms):
+    return queue.link(job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, timezone.utc))
+
+
+def enqueue_nan():
+    echo.enqueue(float("nan"))
+
+
+print(json.dumps(globals()[sys.argv[2]](*json.loads(sys.argv[3]))))
