@@ -2,6 +2,7 @@
 // They take many seconds each: clusters of real processes, compilers, browsers, installs, long random runs.
 // Every folder keeps a file in `npm test`, which prints its costliest files to show what belongs here.
 export const SLOW = [
+  'test/job-ids/interfaces',
   'test/http/links/cluster-jobs',
   'conformance/test/cli',
   'conformance/test/run',
@@ -104,6 +105,8 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/tasks/interfaces/interfaces',
+  'test/job-ids/dashboard',
   'test/releases/older-backups',
   'test/apps/chat',
   'test/page/on-call',
