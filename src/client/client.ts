@@ -54,6 +54,8 @@ import { Crons } from './cron/crons.ts';
 import { Schedules } from './schedules/schedules.ts';
 import type { ScheduleOptions, ScheduleReceipt } from './schedules/types.ts';
 import { Subscription } from './subscription.ts';
+import { BaseQueue } from './tasks/queue.ts';
+import type { QueueOptions } from './tasks/types.ts';
 import type {
   AppendOptions, CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProducerOptions, Receipt,
   RecordInput, ServerInfo, SubscribeOptions,
@@ -76,7 +78,7 @@ export { signLink } from './sign-link.ts';
 export type { SignLinkOptions } from './sign-link.ts';
 export { Subscription } from './subscription.ts';
 export { JobIdError } from '../wire/job-id.ts';
-export { JobFailedError, Queue } from './tasks/queue.ts';
+export { JobFailedError } from './tasks/queue.ts';
 export type { Task } from './tasks/task.ts';
 export type * from './tasks/types.ts';
 export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
@@ -124,6 +126,14 @@ export async function connect(options?: string | readonly string[] | ConnectOpti
     throw error;
   }
   return client;
+}
+
+/** A queue of typed tasks. */
+export class Queue extends BaseQueue {
+  /** Does no I/O. The queue connects, and creates its logs, at first use. */
+  constructor(name: string, options?: QueueOptions) {
+    super(name, options, (connection) => new Client(connection));
+  }
 }
 
 export class Client {

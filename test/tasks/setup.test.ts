@@ -66,6 +66,33 @@ test('a worker waits for its server, and an enqueue works after an earlier one c
   assert.is(await finalOutput(queue, (await task.enqueue()).id), 'x[done]');
 });
 
+test('enqueues that time out together report the cause, and the next one succeeds', async () => {
+  const { server, client, queue } = await start();
+  const full = queue('q', { connection: { address: server.address, requestTimeoutMs: 10_000 } });
+  const task = full.task('t', (_: string) => {});
+  const inputs = Array(6).fill('x'.repeat(200_000));
+  await task.enqueueMany(inputs);
+  await client.logs.alter('q', { budgetBytes: 2 ** 20 });
+  for (const error of await Promise.all(inputs.map((input) => failureOf(task.enqueue(input))))) {
+    assert.is(error.code, 'TIMED_OUT');
+    assert.is(error.cause.code, 'STORAGE_FULL');
+  }
+  await client.logs.alter('q', { budgetBytes: 0 });
+  assert.is((await task.status((await task.enqueue('next')).id))!.state, 'waiting');
+});
+
+test('an enqueue succeeds after the server has forgotten its producer', async () => {
+  const { client, queue } = await start();
+  const task = queue('q').task('t', () => {});
+  await task.enqueue();
+  for (let round = 0; round < 21; round++) {
+    const producers = Array.from({ length: 500 }, (_, i) => client.producer('q', { name: `p${round}-${i}` }));
+    await Promise.all(producers.map((producer) => producer.ready().then(() => producer.close())));
+  }
+  await Promise.all([task.enqueue(), task.enqueue()]);
+  assert.is((await client.logs.describe('q')).committedEnd, 3);
+});
+
 test('a script exits without close, after its unawaited enqueue is stored or has failed', async () => {
   const { server, client } = await start();
   const script = (connection) => `const { Queue } = require(${JSON.stringify(BUILT)});

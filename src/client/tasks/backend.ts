@@ -1,4 +1,5 @@
 // What a Queue declares, and the operations that a server or the test mode provides for it.
+import type { Client } from '../client.ts';
 import type { CronOptions } from '../cron/types.ts';
 import type { GroupChanges, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import type * as types from './types.ts';
@@ -23,6 +24,7 @@ export interface QueueDefinition {
   readonly hooks: types.QueueHooks;
   readonly tasks: Map<string, TaskDefinition>;
   readonly crons: Map<string, { readonly record: TaskRecord; readonly options: CronOptions }>;
+  connect(connection: types.QueueOptions['connection']): Client;
   warnOnce(message: string): void;
 }
 

@@ -30,7 +30,8 @@ export class JobFailedError extends Error {
   }
 }
 
-export class Queue {
+/** Applications use the subclass `Queue`. It supplies the client, which this file cannot import without a cycle. */
+export abstract class BaseQueue {
   readonly name: string;
   readonly #definition: QueueDefinition;
   readonly #server: ServerBackend;
@@ -38,8 +39,7 @@ export class Queue {
   readonly #writes = new Set<Promise<unknown>>();
   #backend: Backend;
 
-  /** Does no I/O. The queue connects, and creates its logs, at first use. */
-  constructor(name: string, options?: types.QueueOptions) {
+  constructor(name: string, options: types.QueueOptions | undefined, connect: QueueDefinition['connect']) {
     this.name = checkName('name', name);
     if (name.length > QUEUE_NAME_LENGTH_MAX)
       throw new RangeError(
@@ -49,6 +49,7 @@ export class Queue {
     this.#definition = {
       name,
       connection,
+      connect,
       checkpointsMs,
       settings,
       hooks: checkOptions('hooks', hooks, HOOKS),

@@ -124,6 +124,5 @@ export class ServerBackend implements Backend {
 }
 
 function isReplaced(error: ProtocolError): boolean {
-  const cause = error.code === 'PRODUCER_FAILED' ? error.cause : error;
-  return isError(cause, 'LOG_CHANGED', 'LOG_NOT_FOUND', 'GROUP_NOT_FOUND');
+  return isError(error, 'LOG_CHANGED', 'LOG_NOT_FOUND', 'GROUP_NOT_FOUND');
 }

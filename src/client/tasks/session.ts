@@ -6,7 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { encodeJobId } from '../../wire/job-id.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf } from '../../wire/task-format.ts';
-import { Client } from '../client.ts';
+import type { Client } from '../client.ts';
+import { withOutcome } from '../errors.ts';
 import { TIMER_MS_MAX } from '../options.ts';
 import type { Producer } from '../producer.ts';
 import { clearInterval, performance, setInterval } from '../timers.ts';
@@ -33,7 +34,7 @@ export class Session {
 
   constructor(queue: QueueDefinition) {
     this.queue = queue;
-    this.client = new Client(queue.connection);
+    this.client = queue.connect(queue.connection);
     this.client.unref();
     this.#timeoutMs = Object(queue.connection).requestTimeoutMs ?? ENQUEUE_TIMEOUT_MS_DEFAULT;
     this.#keepAlive = setInterval(() => undefined, TIMER_MS_MAX).unref();
@@ -100,13 +101,17 @@ export class Session {
     try {
       return { id: permanentId(logUid, (await producer.send(record)).offset), duplicate: false };
     } catch (error) {
-      // A failed batch ends a named producer. A full buffer does not, and must keep limiting the memory in use.
-      if (this.#producer === producer && !isError(error, 'BUFFER_FULL')) {
-        this.#producer = null;
-        producer.close().catch(() => undefined);
-      }
-      throw error;
+      // `drained` rejects if the producer has ended. A record that it refuses, such as an oversized one, does not end it.
+      if (!isError(error, 'BUFFER_FULL')) await producer.drained().catch(() => this.#discard(producer));
+      if (!isError(error, 'PRODUCER_FAILED')) throw error;
+      throw withOutcome(error.cause as ProtocolError, error.outcomeUnknown ? 'unknown' : 'none');
     }
+  }
+
+  #discard(producer: Producer): void {
+    if (this.#producer !== producer) return;
+    this.#producer = null;
+    producer.close().catch(() => undefined);
   }
 
   /** Returns the store for one attempt. Its first read fixes the uid of the journal log. */

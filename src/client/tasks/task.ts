@@ -5,7 +5,7 @@ import type { WaitForJobOptions } from '../groups/types.ts';
 import { checkOptions } from '../options.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
 import { ENQUEUE, ENQUEUE_MANY, TASK_CRON } from './options.ts';
-import type { Queue } from './queue.ts';
+import type { Queue } from '../client.ts';
 import { withHook } from './runner.ts';
 import type { EnqueuedJob, EnqueueOptions, TaskCronOptions, TaskStatus } from './types.ts';
 import { fromJson, toJson, validate } from './values.ts';
