@@ -16,6 +16,7 @@ source .ci/judges-test-runners.sh
 source .ci/judges-task-guides.sh
 source .ci/judges-codegen.sh
 source .ci/judges-web-servers.sh
+source .ci/judges-django.sh
 
 chosen=" $* "
 names=$(sed -nE 's/^ *(step|beside|compute) ([a-z0-9-]+) .*/\2/p' "$script")
