@@ -1,4 +1,4 @@
-// Resolves a job id to an offset or a scheduled record, for the library, the command and the dashboard.
+// Resolves a job id to an offset or a scheduled record, for the command, the HTTP API and the dashboard.
 import type { ScheduledStatus } from './described-schedules.ts';
 import { ErrorCode, hasCode } from './errors.ts';
 import { decodeJobId, JobIdError } from './job-id.ts';
