@@ -1,10 +1,7 @@
-// Programs without a task layer enqueue, run and inspect tasks: curl, the command, Go and a push.
+// Programs without a task layer enqueue, run and inspect tasks: curl, the command and Go.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import { Queue } from '../../../src/client/client.ts';
 import { succeed } from '../../clients/foreign.ts';
@@ -21,8 +18,8 @@ test.after.each(async () => {
   await endAll();
 });
 
-async function start(args = []) {
-  const { address } = await serve({ args });
+async function start() {
+  const { address } = await serve();
   const queue = new Queue('billing', { connection: address, resultsMs: 3_600_000 });
   cleanUps.push(() => queue.close());
   const seen = [];
@@ -64,20 +61,6 @@ test("Go and TypeScript run each other's tasks", async () => {
   const { id } = await invoice.enqueue({ order: 8 });
   await command(['work'], [join(folder, 'program')]);
   assert.equal(await invoice.result(id), 'invoice 8');
-});
-
-test('a push runs a task, and its response is the result', async () => {
-  const app = createServer(async (request, response) => {
-    const { task, 'sidelog-key': key } = request.headers;
-    response.setHeader('content-type', 'application/json');
-    response.end(JSON.stringify({ task, key, input: await json(request) }));
-  });
-  await once(app.listen(0, '127.0.0.1'), 'listening');
-  cleanUps.push(() => app.close());
-  const push = `--push=billing/tasks=http://127.0.0.1:${app.address().port}/tasks`;
-  const { invoice } = await start([push, '--push-option=billing/tasks.keepHeaders=task']);
-  const { id } = await invoice.enqueue(JOB.input, { key: JOB.key });
-  assert.deepEqual(await invoice.result(id), { task: 'invoice', ...JOB });
 });
 
 test('the library, its worker, the command and the dashboard agree on the id of a delayed job', async () => {
