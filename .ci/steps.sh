@@ -15,6 +15,7 @@ source .ci/judges-libraries.sh
 source .ci/judges-test-runners.sh
 source .ci/judges-task-guides.sh
 source .ci/judges-codegen.sh
+source .ci/judges-pydantic.sh
 source .ci/judges-web-servers.sh
 source .ci/judges-django.sh
 

@@ -197,6 +197,7 @@ export const LONG = [
   'test/sim/sim',
   'test/sim/tasks/bugs',
   'test/tasks/setup',
+  'test/tasks/languages/python',
   'test/tasks/faults/creation',
   'test/tasks/faults/limits',
   'test/tasks/faults/recovery',
