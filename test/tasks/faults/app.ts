@@ -19,7 +19,13 @@ const DEFAULTS = {
 };
 const PROGRAMS = {
   TypeScript: [process.execPath, 'test/tasks/faults/app.mjs', BUILT],
-  Python: ['env', 'PYTHONPATH=clients/python', 'python3', '-B', 'test/tasks/faults/app.py'],
+  Python: [
+    'env',
+    'PYTHONPATH=clients/python',
+    'PYTHONPYCACHEPREFIX=build/pycache',
+    'python3',
+    'test/tasks/faults/app.py',
+  ],
 };
 
 export const eventually = (condition) => until(condition, TIMEOUT_MS);

@@ -33,6 +33,8 @@ export async function loseResponse({ port }, count, beforeClose) {
   return {
     address: `127.0.0.1:${listener.address().port}`,
     lost: once(listener, 'lost'),
+    /** Starts counting again, to lose another response. */
+    loseAfter: (more) => (frames = count - more),
     hasLost: () => frames > count,
   };
 }

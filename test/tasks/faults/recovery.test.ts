@@ -6,9 +6,12 @@ import { TestCluster, transferLeader } from '../../support/cluster.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { freeAddress, run, serve, temporaryFolder } from '../../support/sidecar.ts';
 import { admin, describeGroup, eventually, JOURNAL, QUEUE, testEachLanguage } from './app.ts';
+import { loseResponse } from './proxy.ts';
 
 const test = suite('tasks/faults/recovery');
 const POINTS = ['start', 'in charge', 'after charge', 'in mail', 'after mail'];
+/** A read, the mark, four emits and two steps. */
+const REQUESTS_PER_JOB = 8;
 
 /** Pauses one job at each point of the handler, and follows its output from `reading`. */
 async function pauseEverywhere(apps, worker, reading = worker) {
@@ -54,6 +57,19 @@ testEachLanguage(
     await apps.checkDone(app, { order: 'slow', id: await app.enqueue('slow', { timesOut: true }) });
   },
 );
+
+testEachLanguage(test, 'a lost response duplicates no checkpoint and no output', async (apps) => {
+  const proxy = await loseResponse(await serve(), 0, () => {});
+  const app = await apps.start(proxy);
+  app.begin('work');
+  for (let count = 0; count < REQUESTS_PER_JOB; count++) {
+    const job = await apps.runUntil(app, count, 'start');
+    proxy.loseAfter(count);
+    job.resume();
+    await eventually(proxy.hasLost);
+    await apps.checkDone(app, job);
+  }
+});
 
 testEachLanguage(test, 'a restore keeps checkpoints, and rejects the ids of reused offsets', async (apps) => {
   const [backup, dataDir] = ['backup', 'restored'].map((name) => join(temporaryFolder(), name));
