@@ -93,7 +93,7 @@ test('retry-dead keeps the steps, and a trimmed history makes the job dead', asy
   const { id } = await task.enqueue();
   for (const expected of [/is dead: .*run 1/, /is dead: .*run 1/, /may have run before/]) {
     if (expected.source.startsWith('may')) await app.client.logs.trim('dead.tasks.steps', 2);
-    await drain(queue);
+    assert.match(await warningsOf(() => queue.work({ untilEmpty: true })), `queue dead, task "t", ${id}`);
     assert.match((await failureOf(task.result(id))).message, expected);
     await app.client.groups.retryDead('dead', 'tasks');
   }

@@ -1,4 +1,5 @@
 // Creating a queue, updating its settings, and the lifetime of its connection.
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -57,7 +58,10 @@ test('a worker waits for its server, and an enqueue works after an earlier one c
   const address = await freeAddress();
   const queue = openQueue('q', { connection: { address, backoff: { maxMs: 50 } } });
   const task = queue.task('t', (_, job) => job.emit('x'));
-  await queue.work({ signal: AbortSignal.timeout(1) });
+  const warned = once(process, 'warning');
+  const stopped = queue.work();
+  assert.match((await warned)[0].message, `the queue q cannot connect to ${address}`);
+  await Promise.all([queue.close(), stopped]);
   const reported = gate();
   void queue.work({ onError: reported.open });
   assert.is((await failureOf(task.enqueue())).code, 'CONNECT_FAILED');

@@ -1,14 +1,16 @@
 // Runs a queue's operations on a server, and continues with a new session when the queue's log is replaced.
 import { ProtocolError } from '../../wire/errors.ts';
-import { TASK_GROUP } from '../../wire/task-format.ts';
+import { headerText, TASK_GROUP } from '../../wire/task-format.ts';
 import { callBack } from '../errors.ts';
+import { errorText } from '../groups/error-text.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type { Job, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type { LogRecord } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
 import { cancelJob, locate, sleep, statusOf } from './jobs.ts';
 import { followOutput } from './output.ts';
-import { runJob } from './runner.ts';
+import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
 import { applySettings, isError, nullIf } from './setup.ts';
 import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus } from './types.ts';
@@ -92,12 +94,10 @@ export class ServerBackend implements Backend {
     }
     if (options.signal.aborted) return;
     const source = { logUid: session.logUid!, openStore: () => session.openStore() };
-    await client.work(
-      queue.name,
-      TASK_GROUP,
-      (record, claim) => runJob(queue, source, record, claim),
-      options,
-    );
+    await client.work(queue.name, TASK_GROUP, (record, claim) => runJob(queue, source, record, claim), {
+      onError: (error, record, claim) => warnOfError(session, error, record, claim),
+      ...options,
+    });
   }
 
   #acquire(): Session {
@@ -121,6 +121,15 @@ export class ServerBackend implements Backend {
       session.release();
     }
   }
+}
+
+function warnOfError({ queue, logUid }: Session, error: unknown, record?: LogRecord, claim?: Job): void {
+  const subject = [`queue ${queue.name}`];
+  if (record !== undefined && claim !== undefined) {
+    const task = JSON.stringify(headerText(record.headers, 'task'));
+    subject.push(`task ${task}`, permanentId(logUid!, record.offset), `attempt ${claim.attempt}`);
+  }
+  warn(`${subject.join(', ')}: ${errorText(error)}`);
 }
 
 function isReplaced(error: ProtocolError): boolean {

@@ -11,14 +11,16 @@ import { withOutcome } from '../errors.ts';
 import { TIMER_MS_MAX } from '../options.ts';
 import type { Producer } from '../producer.ts';
 import { clearInterval, performance, setInterval } from '../timers.ts';
-import type { LogDescription } from '../types.ts';
+import type { ConnectionState, ConnectOptions, LogDescription } from '../types.ts';
 import type { QueueDefinition, TaskRecord } from './backend.ts';
 import type { JournalStore } from './history.ts';
+import { sleep } from './jobs.ts';
 import { permanentId } from './runner.ts';
 import { createJournal, createQueue, isError } from './setup.ts';
 import type { EnqueuedJob, EnqueueOptions } from './types.ts';
 
 const ENQUEUE_TIMEOUT_MS_DEFAULT = 40_000;
+const CREATION_RETRY_MS = 100;
 
 export class Session {
   readonly client: Client;
@@ -34,9 +36,12 @@ export class Session {
 
   constructor(queue: QueueDefinition) {
     this.queue = queue;
-    this.client = queue.connect(queue.connection);
+    const { connection } = queue;
+    const isOptions = typeof connection === 'object' && !Array.isArray(connection);
+    const options = (isOptions ? connection : { address: connection }) as ConnectOptions;
+    this.client = queue.connect({ onState: (state) => this.#warnIfUnreachable(state), ...options });
     this.client.unref();
-    this.#timeoutMs = Object(queue.connection).requestTimeoutMs ?? ENQUEUE_TIMEOUT_MS_DEFAULT;
+    this.#timeoutMs = options.requestTimeoutMs ?? ENQUEUE_TIMEOUT_MS_DEFAULT;
     this.#keepAlive = setInterval(() => undefined, TIMER_MS_MAX).unref();
   }
 
@@ -53,7 +58,17 @@ export class Session {
   /** Creates what is missing, and returns the uid of the queue's log. */
   readonly prepare: () => Promise<string> = untilSuccess(async () => {
     await this.client.opened();
-    return createQueue(this);
+    const untilMs = performance.now() + this.#timeoutMs;
+    for (;;) {
+      try {
+        return await createQueue(this);
+      } catch (error) {
+        if (!(error instanceof ProtocolError)) throw error;
+        // The client does not repeat a CREATE_LOG whose response was lost. No job has been sent at this point.
+        if (!error.retriable || performance.now() >= untilMs) throw withOutcome(error, 'none');
+        await sleep(CREATION_RETRY_MS, undefined);
+      }
+    }
   });
 
   acquire(): void {
@@ -106,6 +121,14 @@ export class Session {
       if (!isError(error, 'PRODUCER_FAILED')) throw error;
       throw withOutcome(error.cause as ProtocolError, error.outcomeUnknown ? 'unknown' : 'none');
     }
+  }
+
+  /** A wrong address or a server that was never started would otherwise go unnoticed until a timeout. */
+  #warnIfUnreachable(state: ConnectionState): void {
+    if (state.event !== 'failed' || this.client.server !== null) return;
+    if (!(state.error as ProtocolError).retriable) return;
+    const problem = `the queue ${this.queue.name} cannot connect to ${state.address}`;
+    this.queue.warnOnce(`${problem}, and keeps trying: ${state.error.message}`);
   }
 
   #discard(producer: Producer): void {
