@@ -6842,6 +6842,53 @@ class TaskDispatcher(Dispatcher):
         raise Snooze(_UNKNOWN_TASK_SNOOZE)
 
 
+# ---- _tasks/shared_batch.py
+
+_SHARED_BATCH_SIZE_MAX = 65536
+
+
+class SharedBatch:
+    """The append is atomic, so an error applies to every caller. It stops when all callers are canceled."""
+
+    def __init__(self, store: Callable[[list[bytes]], Awaitable[list[Enqueued]]], max_batch: int):
+        self._room = min(max_batch, _SHARED_BATCH_SIZE_MAX) - BATCH_HEADER_SIZE
+        self._callers: dict[asyncio.Future[Enqueued], bytes] = {}
+        self._sending = asyncio.ensure_future(self._send(store))
+        self._sending.add_done_callback(self._end)
+
+    def accepts(self, record: bytes) -> bool:
+        return len(record) <= self._room
+
+    async def add(self, record: bytes) -> Enqueued:
+        caller: asyncio.Future[Enqueued] = self._sending.get_loop().create_future()
+        self._callers[caller] = record
+        self._room -= len(record)
+        try:
+            return await caller
+        finally:
+            del self._callers[caller]
+            if not self._callers:
+                self._sending.cancel()
+
+    async def _send(self, store: Callable[[list[bytes]], Awaitable[list[Enqueued]]]) -> None:
+        if not self._callers:
+            await asyncio.sleep(0)  # an eager task factory starts this task before the first `add`
+        self._room = 0
+        callers = list(self._callers)
+        for caller, job in zip(callers, await store(list(self._callers.values()))):
+            if not caller.done():
+                caller.set_result(job)
+
+    def _end(self, sending: asyncio.Future[None]) -> None:
+        self._room = 0
+        error = None if sending.cancelled() else sending.exception()
+        for caller in self._callers:
+            if error is None:
+                caller.cancel()  # has no effect on a caller that has its result
+            elif not caller.done():
+                caller.set_exception(clone(error) if isinstance(error, Error) else error)
+
+
 # ---- _tasks/remote.py
 
 _STARTUP_WAIT = 10.0  # seconds that a call waits for a server that the client has never reached
@@ -6856,6 +6903,7 @@ class QueueWriter:
         self.setup_lock = asyncio.Lock()
         self.permits = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
         self.target: tuple[bytes, ProducerPool] | None = None  # the log's uid, and producers for that log
+        self.batch: SharedBatch | None = None
 
 
 class RemoteQueue:
@@ -6871,13 +6919,30 @@ class RemoteQueue:
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()
+        records, once, due, _ = submission
+        if len(records) != 1 or once is not None or due is not None or self._deadline != math.inf:
+            return await self._store(self._append, submission)
+        record, writer = encode(records[0]), self._writer
+        if writer.batch is None or not writer.batch.accepts(record):
+            store = functools.partial(self._store_shared, self._session._closings)
+            writer.batch = SharedBatch(store, self._session.router.max_batch)
+        return [await writer.batch.add(record)]
+
+    async def _store_shared(self, closings: int, batch: list[bytes]) -> list[Enqueued]:
+        if self._session._closings != closings:
+            raise client_closed()
+        return await self._store(self._append_batch, batch)
+
+    async def _store(
+        self, append: Callable[[bytes, ProducerPool, T, list[Enqueued]], Operation[None]], content: T
+    ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
         may_retry, writer = True, self._writer
         async with holding(writer.permits, self._queueing_deadline()):
             while True:
                 target = writer.target or await self._open()
                 try:
-                    await self._run(self._append(*target, submission, jobs))
+                    await self._run(append(*target, content, jobs))
                     return jobs
                 except Error as error:
                     is_replaced = error.code in REPLACEMENT_CODES
@@ -6979,14 +7044,19 @@ class RemoteQueue:
         records, once, due, _ = submission
         if once is None and due is None:
             for batch in encoded_batches(records, self._session.router.max_batch):
-                first, _pin = yield from producers.append(*batch)
-                jobs += [Enqueued(JobRef(log_uid, first + index).id) for index in range(len(batch))]
+                yield from self._append_batch(log_uid, producers, batch, jobs)
             return
         fingerprint = NO_EXT if once is None else untraced_fingerprint(records[0], due)
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
         receipt, _pin = yield from target.store(encode(records[0]), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
         jobs.append(Enqueued(JobRef(log_uid, number, due is not None).id, receipt.duplicate))
+
+    def _append_batch(
+        self, log_uid: bytes, producers: ProducerPool, batch: list[bytes], jobs: list[Enqueued]
+    ) -> Operation[None]:
+        first, _pin = yield from producers.append(*batch)
+        jobs += [Enqueued(JobRef(log_uid, first + index).id) for index in range(len(batch))]
 
     async def _wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         ref, state = await self._locate(ref, time_left)

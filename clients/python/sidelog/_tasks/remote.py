@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import math
 import time
 from dataclasses import replace
@@ -11,7 +12,7 @@ from typing import Any, AsyncGenerator, Awaitable, Callable, Iterator, cast
 
 from .._core import scheduled, status
 from .._core.append import CONCURRENT_APPENDS_MAX, KeyedAppend
-from .._core.errors import Code, Error, Refused, TimedOut
+from .._core.errors import Code, Error, Refused, TimedOut, client_closed
 from .._core.fingerprint import untraced_fingerprint
 from .._core.identity import REPLACEMENT_CODES, KnownLogs, pin_of_uid
 from .._core.producer import ProducerPool, encoded_batches
@@ -26,6 +27,7 @@ from .format import TASK_GROUP, journal_log_of, output_key_of
 from .ids import JobRef, UnknownJob, foreign_job
 from .reading import KeyReader, OutputDecoder
 from .setup import QueueSetup, unless_refused
+from .shared_batch import SharedBatch
 from .values import Enqueued, OutputEvent, Submission, bare_status
 
 _STARTUP_WAIT = 10.0  # seconds that a call waits for a server that the client has never reached
@@ -40,6 +42,7 @@ class QueueWriter:
         self.setup_lock = asyncio.Lock()
         self.permits = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
         self.target: tuple[bytes, ProducerPool] | None = None  # the log's uid, and producers for that log
+        self.batch: SharedBatch | None = None
 
 
 class RemoteQueue:
@@ -55,13 +58,30 @@ class RemoteQueue:
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()
+        records, once, due, _ = submission
+        if len(records) != 1 or once is not None or due is not None or self._deadline != math.inf:
+            return await self._store(self._append, submission)
+        record, writer = encode(records[0]), self._writer
+        if writer.batch is None or not writer.batch.accepts(record):
+            store = functools.partial(self._store_shared, self._session._closings)
+            writer.batch = SharedBatch(store, self._session.router.max_batch)
+        return [await writer.batch.add(record)]
+
+    async def _store_shared(self, closings: int, batch: list[bytes]) -> list[Enqueued]:
+        if self._session._closings != closings:
+            raise client_closed()
+        return await self._store(self._append_batch, batch)
+
+    async def _store(
+        self, append: Callable[[bytes, ProducerPool, T, list[Enqueued]], Operation[None]], content: T
+    ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
         may_retry, writer = True, self._writer
         async with holding(writer.permits, self._queueing_deadline()):
             while True:
                 target = writer.target or await self._open()
                 try:
-                    await self._run(self._append(*target, submission, jobs))
+                    await self._run(append(*target, content, jobs))
                     return jobs
                 except Error as error:
                     is_replaced = error.code in REPLACEMENT_CODES
@@ -163,14 +183,19 @@ class RemoteQueue:
         records, once, due, _ = submission
         if once is None and due is None:
             for batch in encoded_batches(records, self._session.router.max_batch):
-                first, _pin = yield from producers.append(*batch)
-                jobs += [Enqueued(JobRef(log_uid, first + index).id) for index in range(len(batch))]
+                yield from self._append_batch(log_uid, producers, batch, jobs)
             return
         fingerprint = NO_EXT if once is None else untraced_fingerprint(records[0], due)
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
         receipt, _pin = yield from target.store(encode(records[0]), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
         jobs.append(Enqueued(JobRef(log_uid, number, due is not None).id, receipt.duplicate))
+
+    def _append_batch(
+        self, log_uid: bytes, producers: ProducerPool, batch: list[bytes], jobs: list[Enqueued]
+    ) -> Operation[None]:
+        first, _pin = yield from producers.append(*batch)
+        jobs += [Enqueued(JobRef(log_uid, first + index).id) for index in range(len(batch))]
 
     async def _wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         ref, state = await self._locate(ref, time_left)
