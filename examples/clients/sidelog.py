@@ -2346,6 +2346,7 @@ class Lease:
     is_suspect: bool
     timeout: float = math.inf  # the group's limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
+    pin: bytes = NO_EXT  # of the log, if the claim named one
     claimed_at: float = 0
     renewed_at: float = 0
     link: Link | None = None
@@ -2530,6 +2531,10 @@ class Dispatcher(abc.ABC):
     def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
         """Returns the handler for a job that was claimed from the log with this pin."""
 
+    @abc.abstractmethod
+    def label_of(self, pin: bytes, job: Job) -> str:
+        """Identifies a job in the worker's warnings."""
+
 
 # ---- _work/state.py
 
@@ -2637,10 +2642,12 @@ class Source:
 
     def handler_for(self, lease: Lease) -> Handler:
         if isinstance(self._handler, Dispatcher):
-            return self._handler.handler_for(self._session, self._pin, lease.job)
+            return self._handler.handler_for(self._session, lease.pin, lease.job)
         return self._handler
 
     def label_of(self, lease: Lease) -> str:
+        if isinstance(self._handler, Dispatcher):
+            return self._handler.label_of(lease.pin, lease.job)
         return f"{self._requests.label}, offset {lease.job.record.offset}, attempt {lease.job.attempt}"
 
     async def claim(self, limit: int, wait: float, cancel: asyncio.Future[None]) -> Claimed | None:
@@ -2665,6 +2672,7 @@ class Source:
         leases, now = claimed.leases, time.monotonic()
         for lease in leases:
             lease.claimed_at, lease.renewed_at, lease.link = now, sent_at, link
+            lease.pin = self._pin
         # The lease started at some time after the claim was sent. If that was long ago, the response may have
         # waited in the socket while this process was frozen, so the server must confirm the lease.
         if leases and now - sent_at > leases[0].seconds / 3 and not await self._extend(leases):
@@ -6379,7 +6387,11 @@ class QueueSetup:
         for name, declared in list(self.crons.items()):
             if name not in stored or not declared.matches(stored[name]):
                 schedule, record, zone, skip_while = declared
-                yield from set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+                try:
+                    yield from set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+                except Refused as error:
+                    error.args = (f'the cron "{name}": {error}',)
+                    raise
 
 
 def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
@@ -6825,6 +6837,10 @@ class TaskDispatcher(Dispatcher):
             return functools.partial(task._run, origin)  # needs no thread
         return functools.partial(self.handle, origin)
 
+    def label_of(self, pin: bytes, job: Job) -> str:
+        job_id, name = JobRef(uid_of_pin(pin), job.record.offset).id, header_text(job.record, "task")
+        return f"queue {job.log}, task {name!r:.200}, {job_id}, attempt {job.attempt}"
+
     def handle(self, origin: JobOrigin, job: Job) -> Any:
         """Runs a plain task, or returns the coroutine of an async task."""
         owner, name = self._queues[job.log], header_text(job.record, "task")
@@ -7139,11 +7155,21 @@ class TaskSignature:
             self._signature.bind(*range(self._count))
             if self._input is not None and "TaskJob" in str(self._input.annotation):
                 raise TypeError("the job must be its second parameter")
+            if takes_job and parameters[1].name != "job" and not _may_be(parameters[1], "Job"):
+                raise TypeError(f"{parameters[1].name!r} would receive the job; combine inputs in a dict")
         except TypeError as error:
             raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
 
     def encode_input(self, value: object) -> bytes | None:
         """Validates the input as the worker will see it."""
+        first = self._input
+        if (
+            value is NO_INPUT
+            and first
+            and first.default is first.empty
+            and not _may_be(first, "None|Optional")
+        ):
+            raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
         data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
         if self._schema is not None:
             self._decode_input(data)
@@ -7199,6 +7225,14 @@ class TaskSignature:
         return sys.modules["pydantic"].TypeAdapter(kind) if _has_model(kind) else None
 
 
+def _may_be(parameter: inspect.Parameter, names: str) -> bool:
+    """Compares the annotation's text, because its names may not be defined yet."""
+    annotation = parameter.annotation
+    return annotation is parameter.empty or bool(
+        re.search(rf"{names}|(Any|object'>|object)$", str(annotation))
+    )
+
+
 def _has_model(kind: Any) -> bool:
     return hasattr(kind, "model_validate_json") or any(map(_has_model, typing.get_args(kind)))
 
@@ -7248,11 +7282,16 @@ class TaskOptions(TypedDict, total=False):
 
 class BaseTask(Generic[InputT, ResultT]):
     def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
-        if not callable(function):
+        if not callable(function) or isinstance(function, BaseTask):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
         self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
         self.function, self.__doc__ = function, function.__doc__
         self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+
+    if not TYPE_CHECKING:  # type checkers report the call themselves
+
+        def __call__(self, *_args, **_kwargs):
+            raise TypeError(f"the task {self.name!r} is not callable; use its .enqueue() or .function()")
 
     def __repr__(self) -> str:
         return f"<task {self.name} of the queue {self._queue.name}>"
@@ -7668,7 +7707,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         ref, time_left = decode_job_id(job_id), countdown("timeout", timeout)
         deadline = deadline_after(timeout) + RESPONSE_GRACE
         _, job = await self._call(lambda backend: backend.wait(ref, time_left), deadline)
-        return result_in(job, job_id)
+        return result_in(replace(job, state=task_status(ref, job).state), job_id)
 
     async def _cancel(self, job_id: str, timeout: Duration | None) -> bool:
         ref = decode_job_id(job_id)

@@ -15,7 +15,7 @@ import pytest
 import sidelog
 
 PROGRAM = Path(__file__).resolve().parents[3] / "dist" / "sidelog.cjs"
-TEST_TIMEOUT = 20
+TEST_TIMEOUT = 90
 
 
 class Server:

@@ -70,6 +70,7 @@ class Lease:
     is_suspect: bool
     timeout: float = math.inf  # the group's limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
+    pin: bytes = NO_EXT  # of the log, if the claim named one
     claimed_at: float = 0
     renewed_at: float = 0
     link: Link | None = None

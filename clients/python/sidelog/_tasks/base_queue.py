@@ -6,6 +6,7 @@ import abc
 import contextlib
 import functools
 import weakref
+from dataclasses import replace
 from datetime import datetime
 from typing import (
     TYPE_CHECKING,
@@ -214,7 +215,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         ref, time_left = decode_job_id(job_id), countdown("timeout", timeout)
         deadline = deadline_after(timeout) + RESPONSE_GRACE
         _, job = await self._call(lambda backend: backend.wait(ref, time_left), deadline)
-        return result_in(job, job_id)
+        return result_in(replace(job, state=task_status(ref, job).state), job_id)
 
     async def _cancel(self, job_id: str, timeout: Duration | None) -> bool:
         ref = decode_job_id(job_id)

@@ -13,6 +13,7 @@ from .._io.session import Session
 from .._replacement import logger
 from .._work.dispatcher import Dispatcher, Warn
 from .format import header_text
+from .ids import JobRef
 from .job import JobOrigin, run_inline
 from .journal import LogJournal
 
@@ -45,6 +46,10 @@ class TaskDispatcher(Dispatcher):
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread
         return functools.partial(self.handle, origin)
+
+    def label_of(self, pin: bytes, job: Job) -> str:
+        job_id, name = JobRef(uid_of_pin(pin), job.record.offset).id, header_text(job.record, "task")
+        return f"queue {job.log}, task {name!r:.200}, {job_id}, attempt {job.attempt}"
 
     def handle(self, origin: JobOrigin, job: Job) -> Any:
         """Runs a plain task, or returns the coroutine of an async task."""

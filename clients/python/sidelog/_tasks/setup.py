@@ -186,7 +186,11 @@ class QueueSetup:
         for name, declared in list(self.crons.items()):
             if name not in stored or not declared.matches(stored[name]):
                 schedule, record, zone, skip_while = declared
-                yield from cron.set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+                try:
+                    yield from cron.set_cron(self.name, name, schedule, encode(record), zone, skip_while)
+                except Refused as error:
+                    error.args = (f'the cron "{name}": {error}',)
+                    raise
 
 
 def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:

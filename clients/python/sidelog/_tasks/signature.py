@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import inspect
+import re
 import sys
 import types
 import typing
@@ -39,11 +40,21 @@ class TaskSignature:
             self._signature.bind(*range(self._count))
             if self._input is not None and "TaskJob" in str(self._input.annotation):
                 raise TypeError("the job must be its second parameter")
+            if takes_job and parameters[1].name != "job" and not _may_be(parameters[1], "Job"):
+                raise TypeError(f"{parameters[1].name!r} would receive the job; combine inputs in a dict")
         except TypeError as error:
             raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
 
     def encode_input(self, value: object) -> bytes | None:
         """Validates the input as the worker will see it."""
+        first = self._input
+        if (
+            value is NO_INPUT
+            and first
+            and first.default is first.empty
+            and not _may_be(first, "None|Optional")
+        ):
+            raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
         data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
         if self._schema is not None:
             self._decode_input(data)
@@ -97,6 +108,14 @@ class TaskSignature:
         except Exception:  # the annotation is valid only for type checkers
             return None
         return sys.modules["pydantic"].TypeAdapter(kind) if _has_model(kind) else None
+
+
+def _may_be(parameter: inspect.Parameter, names: str) -> bool:
+    """Compares the annotation's text, because its names may not be defined yet."""
+    annotation = parameter.annotation
+    return annotation is parameter.empty or bool(
+        re.search(rf"{names}|(Any|object'>|object)$", str(annotation))
+    )
 
 
 def _has_model(kind: Any) -> bool:

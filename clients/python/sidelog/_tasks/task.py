@@ -44,11 +44,16 @@ class TaskOptions(TypedDict, total=False):
 
 class BaseTask(Generic[InputT, ResultT]):
     def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
-        if not callable(function):
+        if not callable(function) or isinstance(function, BaseTask):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
         self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
         self.function, self.__doc__ = function, function.__doc__
         self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+
+    if not TYPE_CHECKING:  # type checkers report the call themselves
+
+        def __call__(self, *_args, **_kwargs):
+            raise TypeError(f"the task {self.name!r} is not callable; use its .enqueue() or .function()")
 
     def __repr__(self) -> str:
         return f"<task {self.name} of the queue {self._queue.name}>"

@@ -21,3 +21,7 @@ class Dispatcher(abc.ABC):
     @abc.abstractmethod
     def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
         """Returns the handler for a job that was claimed from the log with this pin."""
+
+    @abc.abstractmethod
+    def label_of(self, pin: bytes, job: Job) -> str:
+        """Identifies a job in the worker's warnings."""

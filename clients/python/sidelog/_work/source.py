@@ -40,10 +40,12 @@ class Source:
 
     def handler_for(self, lease: Lease) -> Handler:
         if isinstance(self._handler, Dispatcher):
-            return self._handler.handler_for(self._session, self._pin, lease.job)
+            return self._handler.handler_for(self._session, lease.pin, lease.job)
         return self._handler
 
     def label_of(self, lease: Lease) -> str:
+        if isinstance(self._handler, Dispatcher):
+            return self._handler.label_of(lease.pin, lease.job)
         return f"{self._requests.label}, offset {lease.job.record.offset}, attempt {lease.job.attempt}"
 
     async def claim(self, limit: int, wait: float, cancel: asyncio.Future[None]) -> Claimed | None:
@@ -68,6 +70,7 @@ class Source:
         leases, now = claimed.leases, time.monotonic()
         for lease in leases:
             lease.claimed_at, lease.renewed_at, lease.link = now, sent_at, link
+            lease.pin = self._pin
         # The lease started at some time after the claim was sent. If that was long ago, the response may have
         # waited in the socket while this process was frozen, so the server must confirm the lease.
         if leases and now - sent_at > leases[0].seconds / 3 and not await self._extend(leases):

@@ -58,7 +58,7 @@ async def test_a_worker_that_cannot_start_fails_loudly(queue, caplog, monkeypatc
     in_app = sidelog.AsyncQueue(queue.name)
     for each in (queue, in_app):
         each.task(echo).cron("61 * * * *", 1)
-    with pytest.raises(sidelog.Refused, match="61"):
+    with pytest.raises(sidelog.Refused, match='cron "echo".*61'):
         await in_app.lifespan()(None).__aenter__()
     queue.worker().start()
     await until_logged(caplog, "the worker has stopped")

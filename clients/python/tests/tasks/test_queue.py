@@ -123,8 +123,18 @@ def test_an_unknown_task_is_snoozed_until_it_is_an_hour_old(queue, client, monke
 
 
 def test_definition_errors_say_what_is_expected(queue):
+    def add(a: int, b: int):
+        return a + b
+
+    @queue.task
+    def greet(name: str):
+        return name
+
     queue.task(echo)
     for define, message in [
+        (lambda: queue.task(add), "'b' would receive the job"),
+        (greet.enqueue, "its input 'name'"),
+        (greet, r"enqueue\(\)"),
         (lambda: queue.task(lambda: 1, name="echo"), "already has a task"),
         (lambda: queue.task(lambda a, b, c: 1, name="t"), r"must accept \(input, job\)"),
         (lambda: queue.task(lambda: (yield), name="t"), "generator"),
@@ -139,7 +149,7 @@ def test_definition_errors_say_what_is_expected(queue):
             define()
 
 
-def test_hooks_enclose_the_call_and_the_function_and_cannot_hide_a_failure(queue):
+def test_hooks_enclose_the_call_and_the_function_and_cannot_hide_a_failure(queue, caplog):
     trace = contextvars.ContextVar("trace")
 
     @contextlib.contextmanager
@@ -164,6 +174,7 @@ def test_hooks_enclose_the_call_and_the_function_and_cannot_hide_a_failure(queue
     queue.work(until_empty=True)
     assert [queue.result(each) for each in ids[:2]] == ["request/awaiting", "request/plain"]
     assert queue.status(ids[2]).state == "dead"
+    assert f"task 'plain', {ids[2]}, attempt 3" in caplog.text
 
 
 def test_a_worker_prefers_its_first_queue(queue, client):
