@@ -91,10 +91,10 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
   {
     file: JOURNAL,
     check: 'key',
-    find: 'const { queue, offset, appendTime } = this.#job;',
-    replace: `let { queue, offset, appendTime } = this.#job;
-      if (MUT('key-changes-at-restore')) queue += this.#job.logUid;
-      if (MUT('key-ignores-append-time')) appendTime = 0;`,
+    find: 'const job = this.#job;',
+    replace: `const job = { ...this.#job };
+      if (MUT('key-changes-at-restore')) job.queue += job.logUid;
+      if (MUT('key-ignores-append-time')) job.appendTime = 0;`,
   },
   {
     file: JOURNAL,
