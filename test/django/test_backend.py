@@ -200,3 +200,13 @@ def test_the_checks_report_bad_options(configure, options, code, text):
     configure(**options)
     [message] = run_checks()
     assert message.id == f"sidelog.{code}" and text in message.msg
+
+
+@pytest.mark.parametrize("key_index", [True, False])
+@pytest.mark.parametrize(("days", "expected"), [(0, 0), (30, 30), (1, 7)])
+def test_the_retention_of_an_existing_history_is_never_shortened(key_index, days, expected):
+    log = f"{backend.options['namespace']}-history"
+    with sidelog.connect() as client:
+        client.ensure_log(log, retain=timedelta(days), key_index=key_index)
+        jobs.echo.enqueue().refresh()
+        assert client.describe_log(log).retain == timedelta(expected)

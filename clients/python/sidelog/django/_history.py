@@ -14,9 +14,11 @@ from typing import Any
 
 from django.tasks.base import TaskError
 
-from .. import Client, Code, Error, Record
-from .._core.request import T
+from .. import Client, Code, Error, LogInfo, Record
+from .._core.logs import create_log_request
+from .._core.request import T, send
 from .._core.wire import milliseconds
+from .._tasks.setup import unless_refused
 from ._call import Call
 from ._options import Options
 
@@ -58,7 +60,7 @@ class HistoryLog:
         self._is_prepared = False
 
     def on_log_replaced(self, log: str) -> None:
-        """The new log may lack the index and the retention."""
+        """The new log may lack the index."""
         logger.warning("log %s was replaced by a new log", log)
         self._is_prepared = False
 
@@ -119,18 +121,27 @@ class HistoryLog:
         """Needs `admin` only for a change. The retention never shrinks, because backends share the log."""
         if self._is_prepared or not self._retain:
             return
+        info = self._describe_or_create()
+        if not info.key_index:
+            self._client.ensure_log(self._log, key_index=True, timeout=self._timeout)
+        if not info.retain and not info.retain_bytes:
+            logger.warning("log %s keeps its records forever; limit it with: sidelog log alter", self._log)
+        if info.retain and info.retain < self._retain:
+            try:
+                self._client.alter_log(self._log, retain=self._retain, timeout=self._timeout)
+            except Error as error:
+                if error.code != Code.FORBIDDEN:
+                    raise
+                logger.warning("could not extend the retention of %s: %s", self._log, error)
+        self._is_prepared = True
+
+    def _describe_or_create(self) -> LogInfo:
         try:
-            info = self._client.describe_log(self._log, timeout=self._timeout)
+            return self._client.describe_log(self._log, timeout=self._timeout)
         except Error as error:
             if error.code != Code.LOG_NOT_FOUND:
                 raise
-            info = None
-        is_usable = info is not None and info.key_index
-        if not is_usable or info.retain < self._retain:
-            try:
-                self._client.ensure_log(self._log, key_index=True, retain=self._retain, timeout=self._timeout)
-            except Error as error:
-                if not is_usable or error.code != Code.FORBIDDEN:
-                    raise
-                logger.warning("could not set the retention of %s: %s", self._log, error)
-        self._is_prepared = True
+        # Unlike `ensure_log`, this sets the retention atomically, and only for a new log.
+        request = create_log_request(self._log, self._retain // timedelta(milliseconds=1), 0, True)
+        self._client._run(unless_refused(send(request), Code.LOG_EXISTS), self._timeout)
+        return self._client.describe_log(self._log, timeout=self._timeout)
