@@ -1,4 +1,4 @@
-"""The Python side of python.test.ts. Usage: peer.py QUEUE FUNCTION ARGUMENTS_JSON"""
+"""The Python side of both.ts. Usage: peer.py QUEUE FUNCTION ARGUMENTS_JSON"""
 
 import json
 import sys

@@ -1,0 +1,44 @@
+// One queue with the same tasks in TypeScript and in Python (peer.py).
+import { execFile } from 'node:child_process';
+import { resolve } from 'node:path';
+import { promisify } from 'node:util';
+import * as assert from 'uvu/assert';
+import { JobError } from '../../../src/client/client.ts';
+import { start } from '../queues.ts';
+
+export const VALUES = [
+  'é🚚\u2028\0"',
+  '\ud800',
+  2 ** 53 - 1,
+  -0.1,
+  1e300,
+  null,
+  false,
+  0,
+  '',
+  { ключ: [null] },
+];
+export const OPTIONS = { key: 'société 🚚', headers: { note: 'é' } };
+
+export async function startBoth(options = {}) {
+  const { server, client, queue: open } = await start(options);
+  const env = { PATH: process.env.PATH, PYTHONPATH: resolve('clients/python'), SIDELOG_TO: server.address };
+  const python = async (name, ...args) => {
+    const command = ['-B', 'test/tasks/languages/peer.py', 'shared', name, JSON.stringify(args)];
+    return JSON.parse((await promisify(execFile)('python3', command, { env, timeout: 120_000 })).stdout);
+  };
+  const queue = open('shared');
+  const echo = queue.task('echo', (value) => value);
+  const relay = queue.task('relay', async (value, job) => {
+    const { key, ...stored } = await job.step('étape 🚚', async ({ idempotencyKey }) => {
+      await job.step('inner', () => job.emit('typescript'));
+      await job.emit(value);
+      return { by: 'typescript', value, key: idempotencyKey };
+    });
+    await job.step('no value', () => assert.is(stored.by, 'typescript'));
+    if (stored.by === 'typescript') throw new JobError('the other language continues', { action: 'dead' });
+    assert.type(key, 'string');
+    return { ...stored, id: job.id, tenant: job.key, headers: { note: job.headers.note } };
+  });
+  return { client, queue, echo, relay, python };
+}
