@@ -91,7 +91,7 @@ test('retry-dead keeps the steps, and a trimmed history makes the job dead', asy
     throw new Error(`run ${await job.step('charge', () => ++runs)}`);
   });
   const { id } = await task.enqueue();
-  for (const expected of [/is dead: .*run 1/, /is dead: .*run 1/, /may have run before/]) {
+  for (const expected of [/is dead: .*run 1$/, /is dead: .*run 1/, /may have run before/]) {
     if (expected.source.startsWith('may')) await app.client.logs.trim('dead.tasks.steps', 2);
     assert.match(await warningsOf(() => queue.work({ untilEmpty: true })), `queue dead, task "t", ${id}`);
     assert.match((await failureOf(task.result(id))).message, expected);

@@ -110,8 +110,9 @@ export abstract class BaseQueue {
         `the job ${id} is still ${state} after ${options?.maxWaitMs} ms`,
         'none',
       );
-    if (state !== 'done')
-      throw new JobFailedError(state, `the job ${id} is ${state}${error ? `: ${error}` : ''}`);
+    // Frameworks send an error's message to their clients, so it omits the worker's stack trace.
+    const cause = error ? `: ${error.split('\n', 1)[0]}` : '';
+    if (state !== 'done') throw new JobFailedError(state, `the job ${id} is ${state}${cause}`);
     if (resultError !== null)
       throw new JobFailedError(state, `the job ${id} is done, but has no result: ${resultError}`);
     return result as Result;
