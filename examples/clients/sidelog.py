@@ -3931,7 +3931,7 @@ _TLV_OF_APPEND, _TLV_OF_SCHEDULE = 4, 8
 _AFTER = 1
 _TRACE_HEADER = re.compile(
     "traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context"
-    "|sentry-trace|x-datadog-.*",
+    "|sentry-trace|x-datadog-.*|(?-i:sidelog-task-nonce)",
     re.ASCII | re.IGNORECASE | re.DOTALL,
 )
 
@@ -5958,6 +5958,8 @@ POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 # ---- _tasks/format.py
 
 TASK_GROUP = "tasks"
+# A delayed job has a random value here. A restore can append the job again, at another offset and time.
+NONCE_HEADER = "sidelog-task-nonce"
 QUEUE_NAME_LENGTH_MAX = 186
 
 
@@ -6656,13 +6658,19 @@ class BaseTaskJob:
     @property
     def headers(self) -> dict[str, str]:
         """The headers from `enqueue` and its hook."""
-        return {name: value.decode(errors="replace") for name, value in self.record.headers if name != "task"}
+        return {
+            name: value.decode(errors="replace")
+            for name, value in self.record.headers
+            if name not in ("task", NONCE_HEADER)
+        }
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
         # The content separates the jobs of different servers that have the same offset and time.
         content = "/".join((each or b"").hex() for each in (self.record.key, self.record.value))
-        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{content}/{name}"
+        nonce = next((value for header, value in self.record.headers if header == NONCE_HEADER), b"")
+        origin = nonce.decode(errors="replace") or f"{self.record.offset}/{self.record.append_time}"
+        source = f"{self.queue}/{origin}/{content}/{name}"
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
@@ -7062,9 +7070,12 @@ class RemoteQueue:
             for batch in encoded_batches(records, self._session.router.max_batch):
                 yield from self._append_batch(log_uid, producers, batch, jobs)
             return
-        fingerprint = NO_EXT if once is None else untraced_fingerprint(records[0], due)
+        record = records[0]
+        if due is not None:
+            record = record._replace(headers=[*record.headers, (NONCE_HEADER, os.urandom(16).hex())])
+        fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
-        receipt, _pin = yield from target.store(encode(records[0]), fingerprint)
+        receipt, _pin = yield from target.store(encode(record), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
         jobs.append(Enqueued(JobRef(log_uid, number, due is not None).id, receipt.duplicate))
 

@@ -3,6 +3,9 @@
 /** The group that runs the jobs of a queue. The queue's log has the queue's name. */
 export const TASK_GROUP = 'tasks';
 
+/** A delayed job has a random value in this header. A restore can append the job again, at another offset and time. */
+export const NONCE_HEADER = 'sidelog-task-nonce';
+
 /** Returns the name of the log that stores a queue's checkpoints and output. */
 export function journalLogOf(queue: string): string {
   return `${queue}.${TASK_GROUP}.steps`;

@@ -4,11 +4,14 @@ import { batchCompression } from './batch.ts';
 import { Writer } from './bytes.ts';
 import { BATCH_HEADER_SIZE } from './limits.ts';
 import { encodeRecord, RECORD_HEADERS, RecordReader } from './record.ts';
+import { NONCE_HEADER } from './task-format.ts';
 
 const TRACE_HEADER =
   /^(?:(?:traceparent|tracestate|baggage|b3|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context|sentry-trace)$|x-b3-|x-datadog-)/i;
 
-const isTraceHeader = ([name]: readonly [string, Buffer]): boolean => TRACE_HEADER.test(name);
+/** The nonce of a delayed job also differs in each repeat. */
+const isTraceHeader = ([name]: readonly [string, Buffer]): boolean =>
+  TRACE_HEADER.test(name) || name === NONCE_HEADER;
 
 /**
  * Returns the body of `batch`, encoded without its trace headers. Returns null if the batch has none, or if it

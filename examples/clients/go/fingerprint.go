@@ -16,6 +16,9 @@ func isTraceHeader(header Header) bool {
 		"uber-trace-id", "x-amzn-trace-id", "x-cloud-trace-context", "sentry-trace":
 		return true
 	}
+	if header.Name == "sidelog-task-nonce" {
+		return true
+	}
 	return strings.HasPrefix(name, "x-b3-") || strings.HasPrefix(name, "x-datadog-")
 }
 

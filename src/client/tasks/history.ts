@@ -38,6 +38,8 @@ export interface JournalJob {
   /** The key and value of the job's record. */
   readonly key?: Buffer | null;
   readonly value?: Buffer | null;
+  /** Replaces the offset and append time in the idempotency keys of a delayed job. */
+  readonly nonce?: string | null;
   readonly fence: number;
   readonly signal?: AbortSignal | undefined;
 }

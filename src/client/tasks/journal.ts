@@ -264,8 +264,12 @@ export class Journal {
 }
 
 /** The record's content distinguishes jobs that have the same offset and time on separate servers. */
-function idempotencyKeyOf({ queue, offset, appendTime, key, value }: JournalJob, step: string): string {
-  const parts = [queue, offset, appendTime, key?.toString('hex') ?? '', value?.toString('hex') ?? '', step];
+function idempotencyKeyOf(
+  { queue, offset, appendTime, key, value, nonce }: JournalJob,
+  step: string,
+): string {
+  const origin = nonce || `${offset}/${appendTime}`;
+  const parts = [queue, origin, key?.toString('hex') ?? '', value?.toString('hex') ?? '', step];
   return createHash('sha256').update(parts.join('/')).digest('hex');
 }
 

@@ -1,6 +1,6 @@
 // Turns a claimed record into a call of its task's handler. Workers and the test mode share this code.
 import { encodeJobId } from '../../wire/job-id.ts';
-import { headerText } from '../../wire/task-format.ts';
+import { headerText, NONCE_HEADER } from '../../wire/task-format.ts';
 import { JobError } from '../groups/job-error.ts';
 import type { Job } from '../groups/types.ts';
 import type { LogRecord } from '../types.ts';
@@ -96,7 +96,7 @@ class RunningJob implements TaskJob {
   }
 
   get headers(): Record<string, string> {
-    const headers = this.#record.headers.filter(([name]) => name !== 'task');
+    const headers = this.#record.headers.filter(([name]) => name !== 'task' && name !== NONCE_HEADER);
     return Object.fromEntries(headers.map(([name, value]) => [name, value.toString()]));
   }
 
@@ -148,6 +148,7 @@ class RunningJob implements TaskJob {
       appendTime,
       key,
       value,
+      nonce: headerText(this.#record.headers, NONCE_HEADER),
       fence,
       signal,
     });

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { encodeJobId } from '../../wire/job-id.ts';
-import { EXPIRED_BEFORE_KEY, journalLogOf } from '../../wire/task-format.ts';
+import { EXPIRED_BEFORE_KEY, journalLogOf, NONCE_HEADER } from '../../wire/task-format.ts';
 import type { Client } from '../client.ts';
 import { withOutcome } from '../errors.ts';
 import { TIMER_MS_MAX } from '../options.ts';
@@ -98,7 +98,8 @@ export class Session {
     const { client, queue } = this;
     if (afterMs !== undefined || at !== undefined) {
       const options = { afterMs, at, logUid, idempotencyKey: idempotencyKey ?? randomUUID() };
-      const { firstId, duplicate } = await client.schedule(queue.name, record, options);
+      const headers = [...record.headers, [NONCE_HEADER, randomUUID()] as const];
+      const { firstId, duplicate } = await client.schedule(queue.name, { ...record, headers }, options);
       const id = encodeJobId({ kind: 'delayed', logUid, scheduleId: firstId });
       return { id, duplicate: duplicate && idempotencyKey !== undefined };
     }

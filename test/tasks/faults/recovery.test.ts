@@ -91,6 +91,28 @@ testEachLanguage(test, 'a lost response duplicates no checkpoint and no output',
   }
 });
 
+testEachLanguage(test, 'a delayed job that a restore repeats has the same step keys', async (apps) => {
+  const [backup, dataDir] = ['backup', 'restored'].map((name) => join(temporaryFolder(), name));
+  const runDelayed = async (server, language) => {
+    await admin(server, async (client) => {
+      for (const { id } of (await client.schedules.list(QUEUE)).records)
+        await client.schedules.run(QUEUE, id);
+    });
+    await eventually(async () => (await describeGroup(server)).backlog === 2);
+    await (await apps.start(server, { language })).drain();
+    return apps.valuesAt('same', 'in charge').slice(-2).sort();
+  };
+  const server = await serve();
+  const app = await apps.start(server);
+  for (let count = 0; count < 2; count++) await app.enqueue('same', { afterMs: 3_600_000 });
+  await command('backup', backup, '--data-dir', server.dataDir);
+  const keys = await runDelayed(server, apps.language);
+  assert.is(new Set(keys).size, 2);
+  await command('restore', backup, '--data-dir', dataDir);
+  assert.equal(await runDelayed(await serve({ dataDir }), apps.otherLanguage), keys);
+  assert.is(apps.valuesAt('same', 'in charge').length, 4);
+});
+
 testEachLanguage(test, 'a restore keeps checkpoints, and rejects the ids of reused offsets', async (apps) => {
   const [backup, dataDir] = ['backup', 'restored'].map((name) => join(temporaryFolder(), name));
   const server = await serve({ listen: await freeAddress() });

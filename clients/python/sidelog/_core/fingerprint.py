@@ -13,7 +13,7 @@ _TLV_OF_APPEND, _TLV_OF_SCHEDULE = 4, 8
 _AFTER = 1
 _TRACE_HEADER = re.compile(
     "traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context"
-    "|sentry-trace|x-datadog-.*",
+    "|sentry-trace|x-datadog-.*|(?-i:sidelog-task-nonce)",
     re.ASCII | re.IGNORECASE | re.DOTALL,
 )
 

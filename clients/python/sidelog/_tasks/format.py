@@ -10,6 +10,8 @@ from .._core.records import Record
 from .._core.wire import to_bytes
 
 TASK_GROUP = "tasks"
+# A delayed job has a random value here. A restore can append the job again, at another offset and time.
+NONCE_HEADER = "sidelog-task-nonce"
 QUEUE_NAME_LENGTH_MAX = 186
 
 

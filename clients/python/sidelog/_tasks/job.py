@@ -13,7 +13,7 @@ from .._core.job import Dead, Job
 from .._core.records import encode_json
 from .._core.request import T
 from .._io.threads import result_of
-from .format import decode_json
+from .format import NONCE_HEADER, decode_json
 from .ids import JobRef
 from .journal import NOT_STORED, Journal, StepNames, superseded
 
@@ -69,13 +69,19 @@ class BaseTaskJob:
     @property
     def headers(self) -> dict[str, str]:
         """The headers from `enqueue` and its hook."""
-        return {name: value.decode(errors="replace") for name, value in self.record.headers if name != "task"}
+        return {
+            name: value.decode(errors="replace")
+            for name, value in self.record.headers
+            if name not in ("task", NONCE_HEADER)
+        }
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
         # The content separates the jobs of different servers that have the same offset and time.
         content = "/".join((each or b"").hex() for each in (self.record.key, self.record.value))
-        source = f"{self.queue}/{self.record.offset}/{self.record.append_time}/{content}/{name}"
+        nonce = next((value for header, value in self.record.headers if header == NONCE_HEADER), b"")
+        origin = nonce.decode(errors="replace") or f"{self.record.offset}/{self.record.append_time}"
+        source = f"{self.queue}/{origin}/{content}/{name}"
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:

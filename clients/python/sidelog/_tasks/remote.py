@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import functools
 import math
+import os
 import time
 from dataclasses import replace
 from typing import Any, AsyncGenerator, Awaitable, Callable, Iterator, cast
@@ -23,7 +24,7 @@ from .._core.status import JobStatus
 from .._core.wire import NO_EXT
 from .._io.session import Session, holding, sleep_unless
 from .._work.dispatcher import Warn
-from .format import TASK_GROUP, journal_log_of, output_key_of
+from .format import NONCE_HEADER, TASK_GROUP, journal_log_of, output_key_of
 from .ids import JobRef, UnknownJob, foreign_job
 from .reading import KeyReader, OutputDecoder
 from .setup import QueueSetup, unless_refused
@@ -185,9 +186,12 @@ class RemoteQueue:
             for batch in encoded_batches(records, self._session.router.max_batch):
                 yield from self._append_batch(log_uid, producers, batch, jobs)
             return
-        fingerprint = NO_EXT if once is None else untraced_fingerprint(records[0], due)
+        record = records[0]
+        if due is not None:
+            record = record._replace(headers=[*record.headers, (NONCE_HEADER, os.urandom(16).hex())])
+        fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
-        receipt, _pin = yield from target.store(encode(records[0]), fingerprint)
+        receipt, _pin = yield from target.store(encode(record), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
         jobs.append(Enqueued(JobRef(log_uid, number, due is not None).id, receipt.duplicate))
 
