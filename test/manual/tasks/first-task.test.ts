@@ -18,7 +18,7 @@ test('a TypeScript worker runs the first job of a Python app', async () => {
     '${resolve('node_modules/.bin/esbuild')}' tasks.ts worker.ts --outdir=.
     node worker.js &
     python3 app.py`;
-  assert.is(await project.run(script, { SIDELOG_TO: (await serve()).address }), 'Hello, Ada\n');
+  assert.is(await project.run(script, { SIDELOG_TO: (await serve()).address }), 'Hello, world\n');
 });
 
 test.run();
