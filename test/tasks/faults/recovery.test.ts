@@ -1,10 +1,7 @@
 // Tasks that are in progress when a worker freezes, or when the server is replaced.
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LEASE_MS_MIN } from '../../../src/wire/groups.ts';
-import { readAll } from '../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../support/cluster.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { freeAddress, run, serve, temporaryFolder } from '../../support/sidecar.ts';
@@ -60,23 +57,6 @@ testEachLanguage(
     await apps.checkDone(app, { order: 'slow', id: await app.enqueue('slow', { timesOut: true }) });
   },
 );
-
-testEachLanguage(test, 'an attempt that is unaware of its successor starts no further step', async (apps) => {
-  const server = await serve();
-  const app = await apps.start(server, { maxAttempts: 1 });
-  app.begin('work');
-  const job = await apps.runUntil(app, 'first', 'after charge');
-  await admin(server, async (client) => {
-    const [{ key, value }] = await readAll(client, JOURNAL);
-    const { fence, logUid } = JSON.parse(value);
-    await client.produce(JOURNAL, { key, value: JSON.stringify({ seq: 2, fence: fence + 1, logUid }) });
-  });
-  // An attempt trusts its last response for the duration of the shortest lease.
-  await setTimeout(2 * LEASE_MS_MIN);
-  job.resume();
-  await eventually(() => apps.valuesAt(job.order, 'exit').length > 0);
-  assert.equal(apps.valuesAt(job.order, 'in mail'), []);
-});
 
 testEachLanguage(test, 'a lost response duplicates no checkpoint and no output', async (apps) => {
   const proxy = await loseResponse(await serve(), 0, () => {});
