@@ -96,7 +96,8 @@ testEachLanguage(test, 'a delayed job that a restore repeats has the same step k
 testEachLanguage(test, 'a restore keeps checkpoints, and rejects the ids of reused offsets', async (apps) => {
   const [backup, dataDir] = ['backup', 'restored'].map((name) => join(temporaryFolder(), name));
   const server = await serve({ listen: await freeAddress() });
-  const app = await apps.start(server);
+  // The restored server waits for the lease of the running job to expire.
+  const app = await apps.start(server, { leaseMs: 10_000 });
   app.begin('work', { parallel: 4 });
   const kept = await apps.runUntil(app, 'kept', 'after charge');
   await command('backup', backup, '--data-dir', server.dataDir);
