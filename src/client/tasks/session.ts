@@ -117,7 +117,7 @@ export class Session {
     try {
       return { id: permanentId(logUid, (await producer.send(record)).offset), duplicate: false };
     } catch (error) {
-      // `drained` rejects if the producer has ended. A record that it refuses, such as an oversized one, does not end it.
+      // `drained` rejects if the producer has ended. Refusing an oversized record does not end it.
       if (!isError(error, 'BUFFER_FULL')) await producer.drained().catch(() => this.#discard(producer));
       if (!isError(error, 'PRODUCER_FAILED')) throw error;
       throw withOutcome(error.cause as ProtocolError, error.outcomeUnknown ? 'unknown' : 'none');

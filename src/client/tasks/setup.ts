@@ -29,7 +29,7 @@ export function nullIf(...codes: ErrorCode[]): (error: unknown) => null {
   };
 }
 
-/** Creates what is missing, and returns the log's uid. If everything exists, any permission on the log is sufficient. */
+/** Creates what is missing, and returns the log's uid. If everything exists, any permission is sufficient. */
 export async function createQueue(session: Session): Promise<string> {
   const { client, queue } = session;
   const { name, settings } = queue;
