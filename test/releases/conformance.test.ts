@@ -65,9 +65,12 @@ async function passesSuiteOf(release) {
   for (const profile of profiles) assert.ok(passed.includes(profile), `${commit}: no case of ${profile} ran`);
 }
 
-// Side by side, since a run mostly waits.
 test('the conformance suites of the releases pass', async () => {
-  if (skipUnless(hasHistory(), NO_HISTORY)) await Promise.all(RELEASES.map(passesSuiteOf));
+  if (!skipUnless(hasHistory(), NO_HISTORY)) return;
+  // The oldest suite floods the server during cases with time limits, so it does not share the CPU with the others.
+  const [oldest, ...later] = RELEASES;
+  await passesSuiteOf(oldest);
+  await Promise.all(later.map(passesSuiteOf));
 });
 
 test.run();
