@@ -1,6 +1,8 @@
 // The image that buildah builds from deploy/docker/Dockerfile, run as docs/operating/deploying.md and
 // deploy/compose/compose.yaml say.
+import { once } from 'node:events';
 import { chownSync } from 'node:fs';
+import { get } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ComposeProject } from '../support/containers/compose.ts';
@@ -36,7 +38,9 @@ async function runServer(options: ContainerOptions): Promise<{ container: Contai
 
 test('by default a published port does not reach the server, and the log says why', async () => {
   const { container, address } = await runServer({});
-  assert.instance(await read(address).catch((error) => error), TypeError);
+  // In Node 20, a process's first `fetch` never settles if the peer closes the connection immediately.
+  const failure = await once(get(`http://${address}/readyz`), 'response').catch((error) => error);
+  assert.match(String(failure.code), /^(ECONNRESET|EPIPE)$/);
   assert.match(container.output, /loopback in a container.*SIDELOG_PRIVATE_NETWORK/);
   assert.match((await container.exec(['touch', '/tmp/file'])).stderr, 'Read-only file system');
   assert.is(await container.stop(), 0);
