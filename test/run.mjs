@@ -19,8 +19,11 @@ import { existsSync } from 'node:fs';
 const FILE_TIMEOUT_MS = 240_000;
 /** The same for the long tier, whose proofs wait for minutes by design. */
 const LONG_FILE_TIMEOUT_MS = 600_000;
-/** A file that has printed its totals and then does not end has left something open, often after a failure. */
-const END_TIMEOUT_MS = 20_000;
+/**
+ * A file that has printed its totals and then does not end has left something open, often after a failure.
+ * The limit includes the deletion of its data directories, which is slow on a busy disk.
+ */
+const END_TIMEOUT_MS = 90_000;
 /** Begun first, so that none of them runs on alone at the end. */
 const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
