@@ -11,7 +11,7 @@ const test = suite('cli/package');
 test.after(endAll);
 
 const NAMES = [
-  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'LocalCode', 'NONE', 'Producer',
+  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'JobFailedError', 'JobIdError', 'LocalCode', 'NONE', 'Producer', 'Queue',
   'RawProducer', 'serve', 'SidelogError', 'signLink', 'Subscription',
 ];
 
