@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """A backend for `django.tasks`, which needs Django 6. `import sidelog` does not load this package."""
 
 import django

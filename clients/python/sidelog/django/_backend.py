@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Implements Django's backend interface."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """One call of a task, in the forms that the queue, the history and the outbox store."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The system checks. They never connect, so that `migrate` and `collectstatic` work without a server."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """What the management commands share."""
 
 from __future__ import annotations

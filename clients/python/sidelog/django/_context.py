@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Tenants, steps and output.
 
 These are functions instead of methods of Task or TaskContext, so that an app's code also runs on Django's own

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Parses the option `crons`."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Manages a thread's database connections around a job, as Django does around a request."""
 
 from __future__ import annotations

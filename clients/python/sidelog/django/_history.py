@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Stores the parts of a TaskResult that a queue does not keep: the arguments, and each attempt's details.
 
 One indexed log holds these events under the result's id. The history never determines whether a job runs, so

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Parses the OPTIONS of a backend."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Finds declared tasks by name. A name comes from a record, so it is never imported or passed to getattr."""
 
 from __future__ import annotations

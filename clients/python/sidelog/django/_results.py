@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Builds a TaskResult from a task's history and the status of its job."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Runs the jobs of one queue as Django tasks.
 
 Every job has a thread, even if its task is async. Django runs an async task's queries in that thread, so

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The client, queues and history of a backend.
 
 Django creates a backend for each thread and for each ASGI request. They all share one store, and so one

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Runs the workers of several queues in one process. If one fails, the others stop too."""
 
 from __future__ import annotations

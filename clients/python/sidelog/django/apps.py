@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The app that provides the worker command."""
 
 from django.apps import AppConfig

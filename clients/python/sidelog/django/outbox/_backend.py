@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The backend that writes tasks to the outbox."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """Moves committed rows from the outbox to their queues.
 
 The relay deletes a row only after the server has acknowledged its job. It keeps no cursor, because

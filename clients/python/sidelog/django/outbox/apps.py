@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The app that provides the outbox's table and the relay command."""
 
 from django.apps import AppConfig

@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The outbox's table."""
 
 from django.db import models

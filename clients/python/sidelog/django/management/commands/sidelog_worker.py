@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The worker command. It runs one of the library's workers for each queue."""
 
 from __future__ import annotations

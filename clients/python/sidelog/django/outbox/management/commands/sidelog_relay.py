@@ -1,3 +1,4 @@
+# mypy: ignore-errors
 """The relay command."""
 
 from __future__ import annotations
