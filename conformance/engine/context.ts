@@ -7,7 +7,8 @@ import type { Endpoint } from '../net/conn.ts';
 import { decodeRequest } from '../wire/codec.ts';
 import type { Frame } from '../wire/frame.ts';
 import type { InputOf } from '../wire/layouts.ts';
-import { Failure, Skip, show } from './failure.ts';
+import { flagNames, nameOf, type Names } from '../wire/names.ts';
+import { demandEqual, Failure, Skip, show } from './failure.ts';
 import { UNDO } from './hooks.ts';
 import type { HookName, HookVars } from './hooks.ts';
 import type { Prng } from './prng.ts';
@@ -16,6 +17,7 @@ import type { Violation } from './rules.ts';
 import type { NodeEndpoint, Target } from './target.ts';
 import { tlsOptions } from './target.ts';
 
+type Enumerated = number | readonly number[] | undefined;
 export type WriteMode = 'whole' | 'bytes' | 'joined';
 export type Transport = 'plain' | 'tls';
 
@@ -183,7 +185,22 @@ export class Context {
   }
 
   equal(actual: unknown, expected: unknown, what: string): void {
-    if (show(actual) !== show(expected)) throw new Failure(what, show(expected), show(actual));
+    demandEqual(actual, expected, what);
+  }
+
+  /** Compares values of an enumeration, or lists of them. A failure shows their names. */
+  equalNamed(names: Names, actual: Enumerated, expected: Enumerated, what: string): void {
+    const format = (values: Enumerated): string => [values ?? []].flat().map((value) => nameOf(names, value)).join(', ') || 'nothing';
+    if (format(actual) !== format(expected)) this.fail(what, format(expected), format(actual));
+  }
+
+  /** Accepts any of several values of an enumeration. */
+  oneOfNamed(names: Names, actual: number, allowed: readonly number[], what: string): void {
+    if (!allowed.includes(actual)) this.fail(what, allowed.map((value) => nameOf(names, value)).join(' or '), nameOf(names, actual));
+  }
+
+  equalFlags(names: Names, actual: number | bigint, expected: number | bigint, what: string): void {
+    if (BigInt(actual) !== BigInt(expected)) this.fail(what, flagNames(names, expected), flagNames(names, actual));
   }
 
   /** Demands that nothing arrived on `client` that nobody asked for. */

@@ -28,10 +28,26 @@ export class HarnessError extends Error {
   override name = 'HarnessError';
 }
 
+const SHOWN_MAX = 400;
+
 /** A value for people: bigint and bytes included, cut at 400 characters. */
 export function show(value: unknown): string {
-  const text = typeof value === 'string' ? JSON.stringify(value) : render(value);
-  return text.length > 400 ? `${text.slice(0, 400)}…` : text;
+  return excerpt(render(value), 0);
+}
+
+/** Compares two values in full. If they are long, the failure shows the place where they first differ. */
+export function demandEqual(actual: unknown, expected: unknown, what: string): void {
+  const [got, wanted] = [render(actual), render(expected)];
+  if (got === wanted) return;
+  let common = 0;
+  while (got[common] === wanted[common]) common++;
+  const start = common < SHOWN_MAX ? 0 : common - SHOWN_MAX / 2;
+  throw new Failure(what, excerpt(wanted, start), excerpt(got, start));
+}
+
+function excerpt(text: string, start: number): string {
+  const end = start + SHOWN_MAX;
+  return `${start > 0 ? '…' : ''}${text.slice(start, end)}${text.length > end ? '…' : ''}`;
 }
 
 function render(value: unknown): string {
