@@ -2,7 +2,7 @@
 // is wrong. `build.mjs` bundles and calls it.
 import { allCases } from './cases/all.ts';
 import { clientCases } from './clients/cases/all.ts';
-import { isMust, parseRequirements } from './requirements.ts';
+import { isExtensionRule, isMust, parseRequirements } from './requirements.ts';
 import type { Requirement } from './requirements.ts';
 import waivers from './waivers.json';
 
@@ -44,7 +44,7 @@ export function audit(markdown: string, lock: Readonly<Record<string, string>>, 
     if (!byId.has(id)) problems.push(`the waiver ${id} is of no requirement`);
     else if (covered.has(id)) problems.push(`${id} is waived and has a case: the waiver can go`);
   }
-  for (const { id, text } of musts) if (!covered.has(id) && !waived.includes(id)) problems.push(`no case and no waiver: [${id}] ${text}`);
+  problems.push(...uncovered(requirements, covered, waived));
   if (waived.length > musts.length * WAIVERS_MAX_SHARE) problems.push(`${waived.length} of ${musts.length} MUSTs are waived, more than 3 %`);
   const now = Object.fromEntries(requirements.map(({ id, sha256 }) => [id, sha256.slice(0, 16)]));
   if (!accept) problems.push(...changes(now, lock));
@@ -54,6 +54,17 @@ export function audit(markdown: string, lock: Readonly<Record<string, string>>, 
     requirements, problems, lock: now,
     summary: `${cases}, ${done} of ${musts.length} MUSTs covered, ${waived.length} waived`,
   };
+}
+
+/** Every MUST needs a case or a waiver. In an extension a SHOULD does too, and a rule for servers cannot be waived. */
+export function uncovered(requirements: readonly Requirement[], covered: ReadonlySet<string>, waived: readonly string[]): string[] {
+  return requirements.flatMap((requirement) => {
+    const { id, text, level, binds } = requirement;
+    const needsCase = isExtensionRule(id) ? level !== 'MAY' : isMust(requirement);
+    if (!needsCase || covered.has(id)) return [];
+    if (isExtensionRule(id) && binds === 'server') return [`an extension's rule must have a case: [${id}] ${text}`];
+    return waived.includes(id) ? [] : [`no case and no waiver: [${id}] ${text}`];
+  });
 }
 
 function changes(now: Readonly<Record<string, string>>, lock: Readonly<Record<string, string>>): string[] {

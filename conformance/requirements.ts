@@ -41,6 +41,16 @@ export function parseRequirements(markdown: string): Requirement[] {
   return found;
 }
 
+/** The areas of protocol version 1.0, and of the rules for client libraries. Any other area belongs to an extension. */
+const BASE_AREAS = new Set([
+  'PRE', 'TYPE', 'FRAME', 'HELLO', 'SESS', 'BATCH', 'REC', 'LOG', 'PROD', 'READ', 'ERR', 'LIMIT', 'CLUS',
+  'IDEM', 'COND', 'FENCE', 'POS', 'SUB', 'DUR', 'TLS', 'AUTH', 'HTTP', 'PEER', 'CLIENT',
+]);
+
+export function isExtensionRule(id: string): boolean {
+  return !BASE_AREAS.has(id.split('-')[1]!);
+}
+
 export function isMust(requirement: Requirement): boolean {
   return requirement.level.startsWith('MUST');
 }
