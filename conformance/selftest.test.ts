@@ -19,7 +19,7 @@ test('sound servers pass, and some of the mutants and the servers that do nothin
   skipUnless(SecondServer.isThere(), 'the second implementation, there is no python3');
   const log: string[] = [];
   const gates: Gate[] = await selftest(await buildTestServer(process.cwd()), {
-    mode: 'quick', parts: ['plain', 'second', 'nulls', 'proxy', 'faults'], seed: SEED, only: [], found: nothingFound(), log: (line) => void log.push(line),
+    mode: 'quick', parts: ['plain', 'second', 'nulls', 'proxy', 'faults'], seed: SEED, only: null, found: nothingFound(), log: (line) => void log.push(line),
   });
   const broken = gates.filter(({ problems }) => problems.length > 0);
   assert.equal(broken, [], `SEED=${SEED} tries the same again\n${log.filter((line) => !line.startsWith('caught')).join('\n')}`);

@@ -1,9 +1,11 @@
 // `selftest`: shows that the suite can fail. Only inside the repository, since it builds our server.
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { allCases } from '../cases/all.ts';
+import { type Case, matches } from '../engine/case.ts';
 import { TEST_BUILD, buildTestServer } from '../selftest/build-server.ts';
 import { matrixHtml, matrixJson } from '../selftest/matrix.ts';
-import { plan } from '../selftest/plan.ts';
+import { isOfExtension, plan } from '../selftest/plan.ts';
 import { buildKey, load, nothingFound, save } from '../selftest/saved.ts';
 import { PARTS, selftest } from '../selftest/selftest.ts';
 import type { Part } from '../selftest/selftest.ts';
@@ -12,20 +14,19 @@ import { UsageError, parseArgs } from './args.ts';
 const FOLDER = 'build/conformance';
 
 export async function selftestCommand(argv: readonly string[]): Promise<number> {
-  const args = parseArgs(argv, ['only', 'seed', 'report', 'part'], ['quick', 'full']);
+  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions']);
   if (!existsSync('src/main.ts') || !existsSync('conformance/selftest')) throw new UsageError('selftest works only in the root of the repository');
   const mode = args.flag('quick') ? 'quick' : 'full';
   const some = args.list('part').map(partName);
-  const only = args.list('only');
+  const only = selectMutants(args.list('only'), args.list('case'), args.flag('extensions'));
   const seed = args.whole('seed', 1, 0);
-  for (const word of only) if (![...plan().keys()].some((name) => name.includes(word))) throw new UsageError(`--only ${word}: no mutant is called so`);
   mkdirSync(FOLDER, { recursive: true });
   const program = await buildTestServer(process.cwd());
   const state = `${FOLDER}/selftest.json`;
   const key = buildKey([fileURLToPath(import.meta.url), TEST_BUILD, 'conformance/second/server.py', 'conformance/second/wire.py']);
   // A run of everything begins anew; a part adds to what the parts before it found.
-  const found = mode === 'full' && (some.length > 0 || only.length > 0) ? load(state, key) : nothingFound();
-  const parts: readonly Part[] = some.length > 0 ? some : only.length > 0 ? ['proxy', 'faults'] : mode === 'quick' ? ['plain', 'second', 'nulls', 'proxy', 'faults'] : PARTS;
+  const found = mode === 'full' && (some.length > 0 || only !== null) ? load(state, key) : nothingFound();
+  const parts: readonly Part[] = some.length > 0 ? some : only !== null ? ['proxy', 'faults'] : mode === 'quick' ? ['plain', 'second', 'nulls', 'proxy', 'faults'] : PARTS;
   const began = performance.now();
   const gates = await selftest(program, { mode, parts, seed, only, found, log: (text) => void process.stdout.write(`# ${text}\n`) });
   const seconds = (performance.now() - began) / 1000;
@@ -39,6 +40,16 @@ export async function selftestCommand(argv: readonly string[]): Promise<number> 
   const broken = gates.filter(({ problems }) => problems.length > 0).length;
   process.stdout.write(`# ${file} and ${state}, ${seconds.toFixed(0)} s\n${gates.length - broken} gates hold, ${broken} do not\n`);
   return broken === 0 ? 0 : 1;
+}
+
+/** Returns the mutants that pass all filters, each with its cases, or null if there is no filter. */
+function selectMutants(words: readonly string[], patterns: readonly string[], isExtensionsOnly: boolean): Map<string, Case[]> | null {
+  if (words.length === 0 && patterns.length === 0 && !isExtensionsOnly) return null;
+  const candidates = isExtensionsOnly ? allCases.filter(isOfExtension) : allCases;
+  for (const pattern of patterns) if (!candidates.some(({ id }) => matches(pattern, id))) throw new UsageError(`--case ${pattern}: no case matches`);
+  const mutants = [...plan(candidates.filter(({ id }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, id))))];
+  for (const word of words) if (!mutants.some(([name]) => name.includes(word))) throw new UsageError(`--only ${word}: no mutant matches`);
+  return new Map(mutants.filter(([name]) => words.length === 0 || words.some((word) => name.includes(word))));
 }
 
 function partName(name: string): Part {

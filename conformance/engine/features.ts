@@ -16,6 +16,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   groups: ['DESCRIBE_GROUPS', {}],
   jobs: ['PURGE_GROUP', { group: 'g' }],
   outcomes: ['JOB_STATUS', { group: 'g' }],
+  attempts: ['JOB_STATUS', { group: 'g' }],
   schedules: ['LIST_SCHEDULED', {}],
   'schedule-ids': ['DESCRIBE_SCHEDULED', {}],
   cron: ['LIST_CRONS', {}],

@@ -7,8 +7,9 @@ import { DecodeError, decodeError, decodeFields, decodeRequest } from '../wire/c
 import { FATAL, errorRow, errorTlvs, statusName } from '../wire/errors.ts';
 import { FLAG_MORE, FLAG_RESPONSE } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
-import { CRITICAL, FEATURE_BITS, GREASE_TLVS, LAYOUTS, layoutOf, opName } from '../wire/layouts.ts';
+import { CRITICAL, GREASE_TLVS, LAYOUTS, layoutOf, opName } from '../wire/layouts.ts';
 import type { OpName, Tlv } from '../wire/layouts.ts';
+import { responseTlvTypes } from '../wire/tlvs.ts';
 
 /** Of error bodies and GOAWAY (§11.1). */
 const ERROR_TLVS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 11];
@@ -37,9 +38,7 @@ const BEFORE_READY_MAX = 16_384;
 /** One connection's watcher. */
 export class Rules {
   private readonly report: (rule: RuleName, text: string) => void;
-  private hasJobs = false;
-  private hasOutcomes = false;
-  private hasFair = false;
+  private features = 0n;
   private readonly open = new Map<number, Open>();
   private ready = false;
   private gone = false;
@@ -125,14 +124,9 @@ export class Rules {
       this.broken('layout', what, error);
       return;
     }
-    const ofJobs = this.hasJobs && (name === 'CLAIM' || name === 'CREATE_GROUP' || name === 'DEFINE_GROUP');
-    const ofOutcomes = !this.hasOutcomes ? [] : name === 'CLAIM' ? [17] : name === 'INSPECT_GROUPS' ? [16] : [];
-    const ofFair = this.hasFair && name === 'INSPECT_GROUPS' ? [17, 18] : [];
-    this.tlvs(fields.ext as Tlv[], layout.answersUid ? [2] : [...(ofJobs ? [16] : []), ...ofOutcomes, ...ofFair], what);
+    this.tlvs(fields.ext as Tlv[], responseTlvTypes(name, this.features), what);
     if (name === 'HELLO') {
-      this.hasJobs = ((fields.features as bigint) & FEATURE_BITS.jobs) !== 0n;
-      this.hasOutcomes = ((fields.features as bigint) & FEATURE_BITS.outcomes) !== 0n;
-      this.hasFair = ((fields.features as bigint) & FEATURE_BITS.fair) !== 0n;
+      this.features = fields.features as bigint;
       this.maxBatch = fields.max_batch as number;
       this.ready = fields.auth_required === 0;
     }

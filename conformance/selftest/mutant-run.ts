@@ -101,7 +101,7 @@ export interface Bases {
 /** Which of our servers a case is for: most for any, some for one with small limits, some for one that lacks a profile. */
 export function baseOf(it: Case): BaseName {
   if (SMALL_CASES.includes(it.id)) return 'small';
-  if (it.profile === 'auth') return 'guarded';
+  if (it.profile === 'auth' || it.needs.includes('guest')) return 'guarded';
   if (it.needs.includes('several-nodes')) return 'cluster';
   return it.needs.some((need) => need.startsWith('absent:') && need !== 'absent:peers') ? 'second' : 'own';
 }

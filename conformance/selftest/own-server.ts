@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { onExit } from '../engine/ending.ts';
 import { HarnessError } from '../engine/failure.ts';
 import type { HookName, HookVars, Hooks } from '../engine/hooks.ts';
+import { everyFeature } from '../wire/layouts.ts';
 import { selfSigned } from './certificate.ts';
 
 const READY_LIMIT_MS = 20_000;
@@ -46,7 +47,7 @@ interface State {
 /** Declared, so that a mutant which answers wrongly is not taken for one that offers less. */
 const ALL_FEATURES = {
   idempotence: true, conditional: true, streaming: true, http: true, trash: true, tls: true, 'transfer-leader': true, 'remove-node': true, peers: false,
-  origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true, 'job-search': true,
+  ...everyFeature(true),
 };
 /** Of a guarded server: its clients, one of whom may do nothing. */
 export const TOKENS = { token: `sl_0123456789ab_${'a'.repeat(43)}`, guest_token: `sl_0123456789ac_${'b'.repeat(43)}` };

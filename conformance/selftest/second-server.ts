@@ -8,6 +8,7 @@ import { HarnessError } from '../engine/failure.ts';
 import { NoHooks } from '../engine/hooks.ts';
 import { parseTarget } from '../engine/target.ts';
 import type { Target } from '../engine/target.ts';
+import { everyFeature } from '../wire/layouts.ts';
 
 const PROGRAM = 'conformance/second/server.py';
 const READY_LIMIT_MS = 15_000;
@@ -44,7 +45,7 @@ export class SecondServer {
       schema: 'sidelog-target/1', name: 'second implementation (Python)', endpoints: [{ host: '127.0.0.1', port, pid: this.child?.pid ?? null }],
       features: {
         streaming: true, idempotence: false, conditional: false, http: false, tls: false, trash: false, 'transfer-leader': false, 'remove-node': false, peers: false,
-        origin: false, groups: false, jobs: false, outcomes: false, idempotency: false, schedules: false, cron: false, 'schedule-ids': false, budget: false, 'append-id-check': false, 'follow-key': false, fair: false, 'job-search': false,
+        ...everyFeature(false),
       },
     }, process.cwd(), new NoHooks());
   }

@@ -7,6 +7,7 @@ import { NoHooks } from '../engine/hooks.ts';
 import { Prng } from '../engine/prng.ts';
 import type { Report } from '../engine/result.ts';
 import { parseTarget } from '../engine/target.ts';
+import { everyFeature } from '../wire/layouts.ts';
 import { lostPlaces } from './build-server.ts';
 import { brokenPromises, nullPasses, survivors, unknownMutants, untried, vacuous } from './gates.ts';
 import type { Gate } from './gates.ts';
@@ -25,8 +26,8 @@ export interface SelftestOptions {
   readonly mode: 'quick' | 'full';
   readonly parts: readonly Part[];
   readonly seed: number;
-  /** Only mutants whose name contains one of these; all when empty. */
-  readonly only: readonly string[];
+  /** The mutants to try, each with its cases; null = all. */
+  readonly only: ReadonlyMap<string, Case[]> | null;
   readonly log: (text: string) => void;
   /** What earlier parts found; this run adds to it. */
   readonly found: Found;
@@ -65,7 +66,7 @@ function judge({ mode, only, found }: SelftestOptions, faults: ReadonlySet<strin
   const gates: Gate[] = [{ name: 'every fault of our server has its place in the sources', problems: lostPlaces() }, unknownMutants(promised, faults), survivors(found.matrix, promised), brokenPromises(found.matrix, promised)];
   for (const { name, problems } of found.pristine) gates.push({ name: `${name} fails nothing`, problems });
   for (const [server, statuses] of found.nulls) gates.push(nullPasses(nullServers.find(({ name }) => name === server)!.what, statuses));
-  if (mode === 'quick' || only.length > 0) return gates;
+  if (mode === 'quick' || only !== null) return gates;
   const isWhole = [...promised.keys()].every((name) => found.matrix.has(name));
   if (isWhole) gates.push(vacuous(found.matrix, allCases));
   gates.push(untried(found, promised));
@@ -84,10 +85,10 @@ function sampleOfCases(seed: number): Case[] {
 
 /** Mutant → the cases to try on it. */
 function chosenMutants({ mode, parts, only, seed }: SelftestOptions): Map<string, Case[]> {
-  const promised = plan(mode === 'quick' ? allCases.filter(isQuick) : allCases);
+  const promised = only ?? plan(mode === 'quick' ? allCases.filter(isQuick) : allCases);
   const chosen = new Map<string, Case[]>();
   for (const [name, cases] of promised) {
-    if (!parts.includes(kindOf(name) === 'server' ? 'faults' : 'proxy') || (only.length > 0 && !only.some((word) => name.includes(word)))) continue;
+    if (!parts.includes(kindOf(name) === 'server' ? 'faults' : 'proxy')) continue;
     if (mode === 'full') chosen.set(name, cases);
     else if (isSampled(name, seed, QUICK_ONE_OF[kindOf(name)])) chosen.set(name, [new Prng(seed).fork(name).pick(cases)]);
   }
@@ -170,7 +171,7 @@ async function tryNulls({ mode, found, seed, log }: SelftestOptions): Promise<vo
       schema: 'sidelog-target/1', name: server.name, endpoints: [{ host: '127.0.0.1', port }],
       features: {
         idempotence: true, conditional: true, streaming: true, http: true, trash: true, 'transfer-leader': true,
-        'remove-node': true, peers: false, origin: true, groups: true, jobs: true, outcomes: true, idempotency: true, schedules: true, cron: true, 'schedule-ids': true, budget: true, 'append-id-check': true, 'follow-key': true, fair: true, 'job-search': true,
+        'remove-node': true, peers: false, ...everyFeature(true),
       },
     }, process.cwd(), new NoHooks());
     const report = await runOn(target, mode === 'quick' ? allCases.filter(isQuick) : allCases, { scale: NULL_SCALE, seed, jobs: 24 });

@@ -12,6 +12,7 @@ import { parseTarget } from '../engine/target.ts';
 import type { Target } from '../engine/target.ts';
 import type { Rule } from '../mock/script.ts';
 import { MockServer } from '../mock/server.ts';
+import { everyFeature } from '../wire/layouts.ts';
 
 const define = area('fake', 'core');
 
@@ -25,7 +26,7 @@ export function targetAt(port: number): Target {
     schema: 'sidelog-target/1', name: 'a mock', endpoints: [{ host: '127.0.0.1', port }],
     features: {
       idempotence: true, conditional: true, streaming: true, http: false, trash: false, 'transfer-leader': false,
-      'remove-node': false, origin: false, groups: false, jobs: false, outcomes: false, idempotency: false, schedules: false, cron: false, 'schedule-ids': false, budget: false, 'append-id-check': false, 'follow-key': false, fair: false, 'job-search': false,
+      'remove-node': false, ...everyFeature(false),
     },
   }, process.cwd(), new NoHooks());
 }

@@ -1,0 +1,45 @@
+// The TLVs that an extension adds to the ops of other profiles. An op's own TLVs are in layouts.ts.
+import { FEATURE_BITS, type Feature, layoutOf, type OpName } from './layouts.ts';
+
+type AddedTlv = readonly [op: OpName, type: number, name: string, feature: Feature];
+
+const LOG_UID = 2;
+
+const IN_REQUESTS: readonly AddedTlv[] = [
+  ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
+  ['CREATE_GROUP', 16, 'backlog', 'jobs'],
+  ['CLAIM', 16, 'worker_name', 'jobs'],
+  ['EXTEND', 16, 'worker_name', 'jobs'],
+  ['EXTEND', 17, 'lease_ms', 'jobs'],
+  ['SETTLE', 112, 'failed_together', 'attempts'],
+  ...(['DEFINE_GROUP', 'ALTER_GROUP'] as const).flatMap((op): AddedTlv[] => [
+    [op, 16, 'results_ms', 'outcomes'],
+    [op, 17, 'fair', 'fair'],
+    [op, 18, 'max_held_per_key', 'fair'],
+  ]),
+];
+
+const IN_RESPONSES: readonly AddedTlv[] = [
+  ['CREATE_GROUP', 16, 'backlog', 'jobs'],
+  ['DEFINE_GROUP', 16, 'backlog', 'jobs'],
+  ['CLAIM', 16, 'timeout_ms', 'jobs'],
+  ['CLAIM', 17, 'result_size_max', 'outcomes'],
+  ['INSPECT_GROUPS', 16, 'results_ms', 'outcomes'],
+  ['INSPECT_GROUPS', 17, 'fairness', 'fair'],
+  ['INSPECT_GROUPS', 18, 'lanes', 'fair'],
+  ['JOB_STATUS', 16, 'completion', 'attempts'],
+];
+
+/** Returns the TLV types that an OK response may have on a connection with these feature bits. */
+export function responseTlvTypes(op: OpName, features: bigint): number[] {
+  const added = IN_RESPONSES.filter(([to, , , feature]) => to === op && (features & FEATURE_BITS[feature]) !== 0n);
+  return [...(layoutOf(op).answersUid ? [LOG_UID] : []), ...added.map(([, type]) => type)];
+}
+
+/** `type` must not include the critical bit. */
+export function tlvName(op: OpName, type: number, isResponse: boolean): string | undefined {
+  const added = (isResponse ? IN_RESPONSES : IN_REQUESTS).find((row) => row[0] === op && row[1] === type);
+  if (added !== undefined) return added[2];
+  if (isResponse) return type === LOG_UID ? 'log_uid' : undefined;
+  return layoutOf(op).tlvs[type]?.[0];
+}
