@@ -94,7 +94,7 @@ const damageCases = [
   define('body-crc', 'BATCH-27', 'A batch with a wrong body_crc is reported, and passed.', (t) =>
     readsPast(t, 'CORRUPT_BATCH', [flip(AT_RECORD_FIELDS)]),
   ),
-  define('header-crc', 'BATCH-27', 'A batch with a wrong header_crc is reported.', async (t) => {
+  define('header-crc', 'BATCH-27 BATCH-31', 'A batch with a wrong header_crc is reported.', async (t) => {
     fillDamaged(t, [flip(AT_HEADER_CRC)]);
     await t.connect();
     // Its length cannot be believed, so the read may end there.
