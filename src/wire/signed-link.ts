@@ -1,4 +1,4 @@
-// The format of a signed link (docs/reference/links.md): /v1/link/MODE/LOG/KEY/EXPIRES/SIGNATURE.
+// The format of a signed link (docs/reference/streams.md): /v1/link/MODE/LOG/KEY/EXPIRES/SIGNATURE.
 //
 // Invariant: the signature covers the exact text before it. No field can contain a slash, so two different
 // grants never have the same text.

@@ -25,7 +25,8 @@ function stepsOf(page: string) {
 test('with curl alone a log is made, written, read and drained', async () => {
   if (!skipUnless(hasProgram('curl') && hasProgram('gzip'), 'it needs curl and gzip')) return;
   const server = await serve();
-  const steps = stepsOf(readFileSync('docs/guides/http.md', 'utf8'));
+  // test/external/codegen/run.mjs covers the last section.
+  const steps = stepsOf(readFileSync('docs/guides/http.md', 'utf8').split('## Generate a client')[0]);
   assert.ok(steps.length >= 8);
   for (const { command, pattern } of steps) {
     const script = command

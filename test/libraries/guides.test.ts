@@ -32,10 +32,10 @@ function promisedBy(code) {
 
 async function checkApp(command, port, env) {
   const app = new Program(command, [], env);
-  const signUp = () => fetch(`http://127.0.0.1:${port}/ada`, { method: 'POST' }).catch(() => null);
+  const signUp = () => fetch(`http://127.0.0.1:${port}/user-1`, { method: 'POST' }).catch(() => null);
   assert.ok((await eventually(signUp)).ok);
-  await app.says('sent ada');
-  assert.equal(await app.stop(), ['sent ada']);
+  await app.says('sent user-1');
+  assert.equal(await app.stop(), ['sent user-1']);
 }
 
 test('Python: it installs with its types, and the code prints what the guide says', async () => {

@@ -72,7 +72,7 @@ test('the commands and programs of the guide print what it shows', async () => {
     assert.ok(found, `${shown}\nis not in\n${rest}`);
     rest = rest.slice(found.index + found[0].length);
   }
-  assert.equal(printed.match(/sent [a-z]+?(?=\n|sent)/g).sort(), ['sent ada', 'sent grace', 'sent linus']);
+  assert.equal(printed.match(/sent user-\d/g).sort(), ['sent user-1', 'sent user-2', 'sent user-3']);
 
   const [worker, byHand] = blocksOf('js').map((source, i) => {
     writeFileSync(join(cwd, `${i}.mjs`), source);
@@ -82,7 +82,7 @@ test('the commands and programs of the guide print what it shows', async () => {
   const child = real.spawnSidelog([], worker);
   let said = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (said += chunk));
-  await real.until(() => said.includes('welcome, linus (attempt 1)') && said.includes('the job has no user'));
+  await real.until(() => said.includes('welcome, user-3 (attempt 1)') && said.includes('the job has no user'));
   child.kill('SIGTERM');
   assert.is(await real.exitOf(child), 0);
 });

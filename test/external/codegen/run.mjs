@@ -33,7 +33,7 @@ const beside = (name) => fileURLToPath(new URL(name, import.meta.url));
 /** Each function builds the program in the generated project, runs it, and returns its output. */
 const LANGUAGES = {
   async ruby(folder, url) {
-    const guide = readFileSync(beside('../../../docs/guides/other-languages.md'), 'utf8');
+    const guide = readFileSync(beside('../../../docs/guides/http.md'), 'utf8');
     const example = /```ruby\n(.*?)```/s.exec(guide)[1].replace('127.0.0.1:8400', new URL(url).host);
     assert.equal(await outputOf(folder, 'ruby', ['-I', 'lib', '-e', example]), 'tea\nok\n');
     return outputOf(folder, 'ruby', ['-I', 'lib', beside('job.rb'), url]);

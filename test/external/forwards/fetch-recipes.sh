@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fetches the programs of docs/reference/spool-recipes.md into a folder, for recipes.mjs. It installs nothing else,
+# Fetches the programs of docs/reference/spool.md into a folder, for recipes.mjs. It installs nothing else,
 # and does nothing if they are there.
 set -euo pipefail
 folder=${1:?usage: test/external/forwards/fetch-recipes.sh FOLDER}

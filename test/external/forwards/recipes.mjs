@@ -1,5 +1,5 @@
-// Runs docs/reference/spool-recipes.md with the real programs. The settings are read from the page, and only
-// their addresses are replaced.
+// Runs the recipes of docs/reference/spool.md with the real programs. The settings come from the page, and
+// only their addresses are replaced.
 //
 //   test/external/forwards/fetch-recipes.sh FOLDER
 //   node test/external/forwards/recipes.mjs --programs FOLDER
@@ -19,7 +19,7 @@ import { readOptions } from '../../support/run-options.mjs';
 import { fileWith, home, judge, kill, Sidecar, start } from './harness.mjs';
 
 const TIME_MS_MAX = 300_000;
-const PAGE = readFileSync(new URL('../../../docs/reference/spool-recipes.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../docs/reference/spool.md', import.meta.url), 'utf8');
 
 const folder = resolve(
   readOptions({
@@ -35,7 +35,7 @@ const run = (program, ...args) =>
 
 /** Starts sidelog with the first block of a section. Resolves with it, and with the second block. */
 async function follow(heading, target) {
-  const section = PAGE.split(/^## /m).find((part) => part.startsWith(heading));
+  const section = PAGE.split(/^### /m).find((part) => part.startsWith(heading));
   const [settings, app = ''] = [...section.matchAll(/^```\w+\n(.*?)^```/gms)].map((match) => match[1]);
   const aimed = settings.replace(/(?<=url: )https?:\/\/[^/\s]+/g, `http://${target}`);
   const sidecar = new Sidecar(heading.replaceAll(' ', '-'), aimed);

@@ -30,7 +30,7 @@ const statusOf = async (...request: Parameters<typeof http>) => (await http(...r
 const offsetOf = ({ headers }): string => headers.get('stream-next-offset');
 
 test('the commands of the reference print what it says', async () => {
-  const script = blocksOf('docs/reference/key-streams.md', 'sh')[0]!.replaceAll(
+  const script = blocksOf('docs/reference/streams.md', 'sh', 'Streams under a key')[0]!.replaceAll(
     'localhost:8400',
     server.address,
   );

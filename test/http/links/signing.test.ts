@@ -38,7 +38,7 @@ test('signLink matches the vectors, and changing any character invalidates a lin
 
 test('the shell example of the reference prints the link that it shows', () => {
   if (!skipUnless(hasProgram('openssl'), 'openssl is missing')) return;
-  const [script] = blocksOf('docs/reference/links.md', 'sh', 'Format');
+  const [script] = blocksOf('docs/reference/streams.md', 'sh', 'Signed links');
   assert.is(execFileSync('sh', ['-c', script]).toString().trim(), VECTORS[0].link);
   assert.match(script, VECTORS[0].link);
 });

@@ -1,4 +1,4 @@
-// Runs and type-checks every code block of docs/guides/tasks.md.
+// Runs and type-checks the app and the worker of docs/guides/tasks.md.
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -37,14 +37,20 @@ const CHECKOUT = [
   '# app.py\ntasks.checkout.result(tasks.checkout.enqueue(7).id)\n',
 ];
 
+/** The sections on testing and tracing have their own test files. */
+function appBlocks(language) {
+  const excluded = ['Testing', 'Tracing'].flatMap((heading) => guideBlocks('tasks', language, heading));
+  return guideBlocks('tasks', language).filter((block) => !excluded.includes(block));
+}
+
 function newProject() {
   const project = new Project();
-  project.copy([...guideBlocks('tasks', TYPESCRIPT), ...guideBlocks('tasks', PYTHON), ...SHOP, ...CHECKOUT]);
+  project.copy([...appBlocks(TYPESCRIPT), ...appBlocks(PYTHON), ...SHOP, ...CHECKOUT]);
   return project;
 }
 
 function expectedOutput(language) {
-  const code = guideBlocks('tasks', language).join('');
+  const code = appBlocks(language).join('');
   const comments = code.matchAll(/^(?:print|console\.log)\(.* (?:#|\/\/) (.*)/gm);
   return [...comments].map(([, line]) => `${line}\n`).join('');
 }

@@ -1,4 +1,4 @@
-// Runs the tests of docs/guides/testing.md in the real Vitest and pytest.
+// Runs the tests of docs/guides/tasks.md in the real Vitest and pytest.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll } from '../../support/sidecar.ts';
@@ -21,7 +21,7 @@ def test_retry(monkeypatch):
     transport = httpx.MockTransport(lambda request: httpx.Response(next(codes)))
     monkeypatch.setattr(app, "http", httpx.AsyncClient(transport=transport))
     with app.queue.testing() as test_queue, TestClient(app.app) as client:
-        path = "/jobs/" + client.post("/jobs?tenant=acme&to=ada").json()["id"]
+        path = "/jobs/" + client.post("/jobs?tenant=acme&to=user-1").json()["id"]
         assert client.get(path).json()["state"] == "waiting"
         with pytest.raises(httpx.HTTPStatusError):
             test_queue.run()
@@ -32,7 +32,7 @@ def test_retry(monkeypatch):
 
 function newProject(language) {
   const project = new Project();
-  project.copy([guideBlocks('tasks', language)[0], ...guideBlocks('testing', language)]);
+  project.copy([guideBlocks('tasks', language)[0], ...guideBlocks('tasks', language, 'Testing')]);
   return project;
 }
 

@@ -1,4 +1,4 @@
-// Runs the hooks of docs/guides/tracing.md with the real OpenTelemetry SDKs.
+// Runs the hooks of docs/guides/tasks.md with the real OpenTelemetry SDKs.
 import { cpSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -25,7 +25,7 @@ const ATTEMPTS = { plain: [SUCCEEDED], delayed: [SUCCEEDED], retried: [FAILED, S
 
 function newProject() {
   const project = new Project();
-  project.copy([...guideBlocks('tracing', TYPESCRIPT), ...guideBlocks('tracing', PYTHON)]);
+  project.copy([...guideBlocks('tasks', TYPESCRIPT, 'Tracing'), ...guideBlocks('tasks', PYTHON, 'Tracing')]);
   cpSync('test/manual/tasks/traced-app', project.folder, { recursive: true });
   return project;
 }

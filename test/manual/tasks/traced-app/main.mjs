@@ -1,4 +1,4 @@
-// An app or a worker on the queue of docs/guides/tracing.md. It prints each span as a line of JSON.
+// An app or a worker on the queue of docs/guides/tasks.md. It prints each span as a line of JSON.
 import { SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
 import { queue } from './tasks.ts';
