@@ -10,6 +10,7 @@ const test = suite('tidy/links');
 const PAGES = [
   'README.md',
   'CHANGELOG.md',
+  'SECURITY.md',
   'CONTRIBUTING.md',
   ...['docs', 'deploy', 'examples', 'conformance'].flatMap((folder) => globSync(folder, '.md')),
 ];
