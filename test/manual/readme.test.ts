@@ -24,14 +24,15 @@ test('its commands work in their order, and its last one stops what they have st
   const folder = readersFolder();
   const [program] = blocksOf('README.md', 'js');
   writeFileSync(join(folder, 'app.mjs'), program);
-  const [first, log, workers, ...rest] = blocksOf('README.md', 'sh');
+  const [first, stream, log, workers, ...rest] = blocksOf('README.md', 'sh');
   const stop = rest.pop();
   const steps = [
     first,
-    log,
     'node app.mjs\n',
+    stream,
+    log,
     `{ ${workers} } > worked\n`,
-    'until grep -q salt worked; do kill -0 $!; sleep 0.1; done\n',
+    'until grep -q rice worked; do kill -0 $!; sleep 0.1; done\n',
     ...rest,
     'sidelog consume default\n',
     ...blocksOf(REPLACING, 'bash', 'Replace a node'),
@@ -43,7 +44,9 @@ test('its commands work in their order, and its last one stops what they have st
   const result = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(result.code, 0, result.stderr);
   assert.match(result.stdout, /^hello\n/);
-  assert.match(result.stdout, `\ntea\nrice\n${promisedBy(program)}`);
+  assert.match(result.stdout, promisedBy(program));
+  assert.match(result.stdout, /^Hi$/m);
+  assert.match(result.stdout, '\ntea\nrice\n');
   assert.match(result.stdout, '\nhello\n21.5\n');
   assert.not(result.leftRunning);
 });
