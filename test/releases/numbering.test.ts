@@ -26,10 +26,11 @@ test('the lock file and the chart have it', () => {
   assert.match(read('deploy/helm/Chart.yaml'), `\nversion: ${version}\nappVersion: ${version}\n`);
 });
 
-test('the changelog has it first, and then each earlier release under its own version and commit', () => {
+test('the changelog has it first, and then each earlier release under its version, date and commit', () => {
   const headings = [...read('CHANGELOG.md').matchAll(/^## ([^:\n]*)/gm)].map(([, heading]) => heading);
-  const earlier = RELEASES.map((release) => `${release.version} (${release.commit})`).reverse();
-  assert.equal(headings, [`${version} (unreleased)`, ...earlier]);
+  const [first, ...rest] = headings.map((heading) => heading.replace(/\d{4}-\d\d-\d\d/, 'DATE'));
+  assert.is(first.replace('unreleased', 'DATE'), `${version} (DATE)`);
+  assert.equal(rest, RELEASES.map((release) => `${release.version} (DATE, ${release.commit})`).reverse());
   assert.not(RELEASES.some((release) => [release.version, `${release.version}.0`].includes(version)));
 });
 
