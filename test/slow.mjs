@@ -2,6 +2,7 @@
 // They take many seconds each: clusters of real processes, compilers, browsers, installs, long random runs.
 // Every folder keeps a file in `npm test`, which prints its costliest files to show what belongs here.
 export const SLOW = [
+  'test/apps/event-sourcing',
   'test/job-ids/interfaces',
   'test/http/links/cluster-jobs',
   'conformance/test/cli',
@@ -118,7 +119,6 @@ export const LONG = [
   'test/memory/responses',
   'test/apps/bucket-service',
   'test/apps/edge-hub',
-  'test/apps/event-sourcing',
   'test/apps/fastapi-guide',
   'test/apps/fastapi-jobs',
   'test/apps/http-push',
