@@ -137,6 +137,12 @@ function buildDeclarations() {
   writeFileSync('dist/types/index.d.cts', `${entry}export declare const __esModule: true;\n`);
 }
 
+/** The licenses of the bundled packages require their notices in every copy. */
+function writeBundledLicenses() {
+  const notice = (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`;
+  writeFileSync('dist/LICENSE-BUNDLED', ['@noble/hashes', 'zod'].map(notice).join('\n\n'));
+}
+
 await buildProgram();
 await buildSmallProgram('launcher');
 await buildSmallProgram('health');
@@ -144,4 +150,5 @@ if (process.argv.includes('--all')) {
   await buildConformance();
   await buildClientModule();
   buildDeclarations();
+  writeBundledLicenses();
 }
