@@ -6,7 +6,7 @@ import { FEATURES, isFeature } from '../wire/layouts.ts';
 
 /** What a target must have for a case to mean anything; a missing one makes the case a skip. */
 export type Need =
-  | `feature:${string}` | `absent:${string}` | `hook:${string}` | `limit:${string}` | 'tls' | 'plaintext' | 'far' | 'pid' | 'several-nodes' | 'auth' | 'guest';
+  | `feature:${string}` | `absent:${string}` | `hook:${string}` | `limit:${string}` | 'tls' | 'plaintext' | 'far' | 'pid' | 'several-nodes' | 'auth' | 'guest' | 'roles';
 
 export interface CaseOptions {
   readonly needs?: readonly Need[];

@@ -92,6 +92,10 @@ export function missing(run: RunState, need: Need): string | null {
     case 'pid': return target.endpoints[0]!.pid !== null ? null : 'the pid of the server is not known';
     case 'auth': return target.token !== null ? null : 'the target file has no auth.token';
     case 'guest': return target.guest !== null ? null : 'the target file has no auth.guest_token';
+    case 'roles': {
+      const lacking = Object.entries({ ...target.roles, guest: target.guest }).find(([, token]) => token === null);
+      return lacking === undefined ? null : `the target file has no auth.${lacking[0]}_token`;
+    }
     case 'several-nodes': return target.endpoints.length > 1 ? null : 'the target is one node';
     default: throw new Error(`unknown need ${need}`);
   }

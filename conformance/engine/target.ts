@@ -30,6 +30,8 @@ export interface Target {
   readonly token: string | null;
   /** The token of a client that has no right to anything. */
   readonly guest: string | null;
+  /** The tokens of clients that each have exactly one permission, on all logs. */
+  readonly roles: Readonly<Record<'producer' | 'consumer' | 'admin', string | null>>;
   /** Declared features; undefined = find out. */
   readonly features: Readonly<Record<string, boolean | undefined>>;
   readonly limits: Readonly<Record<string, number | undefined>>;
@@ -52,7 +54,7 @@ const KEYS = {
   'the target file': ['$schema', 'schema', 'name', 'spec', 'endpoints', 'plaintext', 'tls', 'auth', 'features', 'limits', 'timing', 'far', 'hooks'],
   endpoint: ['node', 'host', 'port', 'pid', 'localAddress'],
   tls: ['ca', 'cert', 'key', 'servername'],
-  auth: ['token', 'guest_token'],
+  auth: ['token', 'guest_token', 'producer_token', 'consumer_token', 'admin_token'],
   features: [
     'idempotence', 'conditional', 'streaming', 'http', 'trash', 'tls', 'transfer-leader', 'remove-node', 'peers',
     ...FEATURES,
@@ -110,6 +112,7 @@ export function parseTarget(json: unknown, folder: string, hooks?: Hooks): Targe
     tls: tls === null ? null : material(tls, folder),
     token: text((optional(filled, 'auth') ?? {}).token, 'auth.token') ?? null,
     guest: text((optional(filled, 'auth') ?? {}).guest_token, 'auth.guest_token') ?? null,
+    roles: roleTokens(optional(filled, 'auth') ?? {}),
     features: values(filled, 'features', bool),
     limits: values(filled, 'limits', (value, where) => whole(value, where, 1)),
     timing: { restartMs, electionMs: whole(timing.election_ms, 'timing.election_ms', 1, TIMING_MAX_MS) ?? ELECTION_MS },
@@ -216,6 +219,11 @@ function fill(value: unknown, secrets: string[]): unknown {
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, fill(inner, secrets)]));
   }
   return value;
+}
+
+function roleTokens(auth: Record<string, unknown>): Target['roles'] {
+  const token = (role: string): string | null => text(auth[`${role}_token`], `auth.${role}_token`) ?? null;
+  return { producer: token('producer'), consumer: token('consumer'), admin: token('admin') };
 }
 
 /** The file as it was written, so with `${env:…}` unfilled, and without literal tokens. */

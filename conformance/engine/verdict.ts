@@ -6,7 +6,7 @@ import { PROTOCOL_VERSION, SUITE_VERSION } from './suite.ts';
 export const EXIT = { conformant: 0, failures: 1, usage: 2, harness: 3, stale: 4 } as const;
 
 /** A skip for one of these leaves a profile conformant: the capability is not part of it. */
-const FREE_CAPABILITIES = [/^feature:/, /^absent:/, /^limit:/, /^far$/, /^pid$/, /^several-nodes$/, /^tls$/, /^plaintext$/, /^auth$/];
+const FREE_CAPABILITIES = [/^feature:/, /^absent:/, /^limit:/, /^far$/, /^pid$/, /^several-nodes$/, /^tls$/, /^plaintext$/, /^auth$/, /^roles$/, /^replica$/];
 /** Hooks without which the profile durability has not been looked at. */
 const DURABILITY_HOOKS = new Set(['hook:stop', 'hook:start', 'hook:kill']);
 const BAD = ['fail', 'flaky', 'error', 'xfail', 'xpass'];
@@ -40,6 +40,7 @@ function whyNot(profile: string, must: readonly CaseResult[], features: Readonly
 
 function isFree(profile: string, capability: string): boolean {
   if (profile === 'durability') return !DURABILITY_HOOKS.has(capability);
+  if (capability === 'guest') return profile !== 'auth';
   return FREE_CAPABILITIES.some((free) => free.test(capability)) || capability.startsWith('hook:');
 }
 

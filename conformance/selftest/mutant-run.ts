@@ -101,7 +101,7 @@ export interface Bases {
 /** Which of our servers a case is for: most for any, some for one with small limits, some for one that lacks a profile. */
 export function baseOf(it: Case): BaseName {
   if (SMALL_CASES.includes(it.id)) return 'small';
-  if (it.profile === 'auth' || it.needs.includes('guest')) return 'guarded';
+  if (it.profile === 'auth' || it.needs.includes('guest') || it.needs.includes('roles')) return 'guarded';
   if (it.needs.includes('several-nodes')) return 'cluster';
   return it.needs.some((need) => need.startsWith('absent:') && need !== 'absent:peers') ? 'second' : 'own';
 }
@@ -179,7 +179,7 @@ export async function runMutant(name: string, chosen: readonly Case[], program: 
   return results;
 }
 
-async function behindProxy(name: string, cases: readonly Case[], base: OwnServer | SecondServer, options: TryOptions): Promise<readonly CaseResult[]> {
+export async function behindProxy(name: string, cases: readonly Case[], base: OwnServer | SecondServer, options: TryOptions): Promise<readonly CaseResult[]> {
   const isOwn = base instanceof OwnServer;
   const behind = { host: '127.0.0.1', port: isOwn ? base.state().port : base.port };
   await sweep(behind);

@@ -50,7 +50,11 @@ const ALL_FEATURES = {
   ...everyFeature(true),
 };
 /** Of a guarded server: its clients, one of whom may do nothing. */
-export const TOKENS = { token: `sl_0123456789ab_${'a'.repeat(43)}`, guest_token: `sl_0123456789ac_${'b'.repeat(43)}` };
+export const TOKENS = {
+  token: `sl_0123456789ab_${'a'.repeat(43)}`, guest_token: `sl_0123456789ac_${'b'.repeat(43)}`,
+  producer_token: `sl_0123456789ad_${'c'.repeat(43)}`, consumer_token: `sl_0123456789ae_${'d'.repeat(43)}`,
+  admin_token: `sl_0123456789af_${'e'.repeat(43)}`,
+};
 const FAULT_HOOKS: readonly HookName[] = ['powerloss', 'slowsync', 'failsync', 'fill', 'free', 'clock'];
 const HOOKS: readonly HookName[] = ['start', 'stop', 'kill', 'wipe', 'pause', 'resume', 'damage'];
 
@@ -70,8 +74,9 @@ export class OwnServer implements Hooks {
     }
     if (options.isGuarded) {
       const line = (name: string, token: string): string => `${token.slice(3, 15)}, ${name}, ${createHash('sha256').update(token).digest('hex')}, never\n`;
-      writeFileSync(this.path('tokens.csv'), line('owner', TOKENS.token) + line('guest', TOKENS.guest_token));
-      writeFileSync(this.path('policy.csv'), ['produce', 'consume', 'admin'].map((action) => `p, owner, *, ${action}\n`).join(''));
+      const roles = line('only-produce', TOKENS.producer_token) + line('only-consume', TOKENS.consumer_token) + line('only-admin', TOKENS.admin_token);
+      writeFileSync(this.path('tokens.csv'), line('owner', TOKENS.token) + line('guest', TOKENS.guest_token) + roles);
+      writeFileSync(this.path('policy.csv'), ['produce', 'consume', 'admin'].map((action) => `p, owner, *, ${action}\np, only-${action}, *, ${action}\n`).join(''));
       writeFileSync(this.path('secret'), '5e'.repeat(32));
     }
   }
