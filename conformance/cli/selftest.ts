@@ -14,7 +14,7 @@ import { UsageError, parseArgs } from './args.ts';
 const FOLDER = 'build/conformance';
 
 export async function selftestCommand(argv: readonly string[]): Promise<number> {
-  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions']);
+  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions', 'verbose']);
   if (!existsSync('src/main.ts') || !existsSync('conformance/selftest')) throw new UsageError('selftest works only in the root of the repository');
   const mode = args.flag('quick') ? 'quick' : 'full';
   const some = args.list('part').map(partName);
@@ -28,7 +28,7 @@ export async function selftestCommand(argv: readonly string[]): Promise<number> 
   const found = mode === 'full' && (some.length > 0 || only !== null) ? load(state, key) : nothingFound();
   const parts: readonly Part[] = some.length > 0 ? some : only !== null ? ['proxy', 'faults'] : mode === 'quick' ? ['plain', 'second', 'nulls', 'proxy', 'faults'] : PARTS;
   const began = performance.now();
-  const gates = await selftest(program, { mode, parts, seed, only, found, log: (text) => void process.stdout.write(`# ${text}\n`) });
+  const gates = await selftest(program, { mode, parts, seed, only, found, isVerbose: args.flag('verbose'), log: (text) => void process.stdout.write(`# ${text}\n`) });
   const seconds = (performance.now() - began) / 1000;
   if (mode === 'full') save(state, key, found, matrixJson(gates, found, seconds));
   for (const { name, problems } of gates) {

@@ -27,7 +27,11 @@ globalThis.sidelogMutant = process.env.SIDELOG_MUTANT ?? '';
     const real = now();
     if (process.env.SIDELOG_FAULTS && real - read > 20) {
       read = real;
-      try { offset = JSON.parse(fs.readFileSync(process.env.SIDELOG_FAULTS, 'utf8')).clockOffsetMs ?? 0; } catch { offset = 0; }
+      try {
+        const faults = JSON.parse(fs.readFileSync(process.env.SIDELOG_FAULTS, 'utf8'));
+        offset = faults.clockOffsetMs ?? 0;
+        globalThis.sidelogMutant = faults.mutant ?? globalThis.sidelogMutant;
+      } catch { offset = 0; }
     }
     return real + offset;
   };

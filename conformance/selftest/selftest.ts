@@ -5,16 +5,17 @@ import { allCases } from '../cases/all.ts';
 import type { Case, Status } from '../engine/case.ts';
 import { NoHooks } from '../engine/hooks.ts';
 import { Prng } from '../engine/prng.ts';
-import type { Report } from '../engine/result.ts';
+import type { CaseResult, Report } from '../engine/result.ts';
 import { parseTarget } from '../engine/target.ts';
 import { everyFeature } from '../wire/layouts.ts';
 import { lostPlaces } from './build-server.ts';
 import { brokenPromises, nullPasses, survivors, unknownMutants, untried, vacuous } from './gates.ts';
 import type { Gate } from './gates.ts';
 import { baseOf, kindOf, runMutant, runOn, runOnCluster, startBases, stopBases, targetOf } from './mutant-run.ts';
-import type { Bases, MutantBases, TryOptions } from './mutant-run.ts';
+import type { Bases, TryOptions } from './mutant-run.ts';
 import { nullServers, serveNull } from './null-servers.ts';
 import { isQuick, plan } from './plan.ts';
+import { canReuseServer, ReusedServer } from './reused-server.ts';
 import type { Found, Pristine } from './saved.ts';
 import { serverFaults } from './server-mutants.ts';
 
@@ -28,6 +29,8 @@ export interface SelftestOptions {
   readonly seed: number;
   /** The mutants to try, each with its cases; null = all. */
   readonly only: ReadonlyMap<string, Case[]> | null;
+  /** Also logs the failure by which each mutant was caught. */
+  readonly isVerbose?: boolean;
   readonly log: (text: string) => void;
   /** What earlier parts found; this run adds to it. */
   readonly found: Found;
@@ -100,36 +103,48 @@ interface Trial {
   readonly cases: readonly Case[];
 }
 
+type RunTrial = (trial: Trial, settings: TryOptions) => Promise<readonly CaseResult[]>;
+
 /** Mutants of the proxy share the sound servers, one after another, once those are free; what needs a server of its own or waits long runs beside them. */
 async function tryMutants(program: string, bases: Bases, areFree: Promise<void>, options: SelftestOptions): Promise<void> {
   const { matrix } = options.found;
   const shared: Trial[] = [];
   const own: Trial[] = [];
-  for (const [mutant, cases] of chosenMutants(options)) {
+  for (const [mutant, all] of chosenMutants(options)) {
     matrix.set(mutant, new Map());
+    const cases = all.filter((it) => !canReuseServer(it));
+    if (cases.length < all.length) own.push({ mutant, cases: all.filter(canReuseServer) });
     const isAlone = (it: Case): boolean => kindOf(mutant) === 'server' || baseOf(it) === 'cluster' || (baseOf(it) === 'own' && (it.slow === true || it.exclusive === true));
     for (const [list, some] of [[own, cases.filter(isAlone)], [shared, cases.filter((it) => !isAlone(it))]] as const) {
       if (some.length > 0) list.push({ mutant, cases: some });
     }
   }
   const lane = async (queue: Trial[], isShared: boolean): Promise<void> => {
+    const reused = new ReusedServer(program);
+    const run: RunTrial = ({ mutant, cases }, settings) => cases.every(canReuseServer)
+      ? reused.run(mutant, cases, settings)
+      : runMutant(mutant, cases, program, isShared ? bases : { ...bases, own: null }, settings);
     for (let trial = queue.shift(); trial !== undefined; trial = queue.shift()) {
-      const statuses = await tryMutant(trial, program, isShared ? bases : { ...bases, own: null }, options);
+      const statuses = await tryMutant(trial, run, options);
       for (const [id, status] of statuses) matrix.get(trial.mutant)!.set(id, status);
     }
+    await reused.stop();
   };
   own.sort((a, b) => Number(b.cases.some((it) => it.slow)) - Number(a.cases.some((it) => it.slow)));
   await Promise.all([areFree.then(() => lane(shared, true)), ...Array.from({ length: LANES }, () => lane(own, false))]);
 }
 
-async function tryMutant({ mutant: name, cases }: Trial, program: string, bases: MutantBases, options: SelftestOptions): Promise<Map<string, Status>> {
+async function tryMutant({ mutant: name, cases }: Trial, run: RunTrial, options: SelftestOptions): Promise<Map<string, Status>> {
   const settings: TryOptions = { scale: options.mode === 'quick' ? QUICK_SCALE : MUTANT_SCALE, seed: options.seed, jobs: 4 };
   const began = performance.now();
-  const results = await runMutant(name, cases, program, bases, settings);
+  const results = await run({ mutant: name, cases }, settings);
   const caught = results.filter(({ status }) => status === 'fail').length;
   const missed = results.filter(({ status }) => status !== 'fail').map(({ id, status, reason }) => `${id} ${status}${reason ? ` (${reason.slice(0, 120)})` : ''}`);
   const seconds = ((performance.now() - began) / 1000).toFixed(1);
   options.log(`${caught === 0 ? 'SURVIVED' : 'caught  '} ${name} by ${caught} of ${results.length}, ${seconds} s${missed.length > 0 ? `; missed by ${missed.join('; ')}` : ''}`);
+  if (options.isVerbose) {
+    for (const { id, status, reason, expected, actual } of results) if (status === 'fail') options.log(`  ${id}: ${reason}; expected ${expected}, got ${actual}`);
+  }
   return new Map(results.map(({ id, status }) => [id, status]));
 }
 
