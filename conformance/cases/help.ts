@@ -7,6 +7,7 @@ import { batchesOf } from '../net/client.ts';
 import { batchOf, recordValues } from '../wire/batch.ts';
 import type { Batch } from '../wire/batch.ts';
 import { encodeRequest, tlv } from '../wire/codec.ts';
+import { statusName } from '../wire/errors.ts';
 import { CRITICAL, NONE } from '../wire/layouts.ts';
 import type { InputOf, LogEntry, PositionEntry, ResponseOf, Tlv } from '../wire/layouts.ts';
 
@@ -99,7 +100,7 @@ export async function waitingFetch(t: Context, client: Client, log: string, inpu
 /** Demands that no answer to `id` has come yet. */
 export function notAnswered(t: Context, client: Client, id: number, what: string): void {
   const early = client.conn.inbox.find((frame) => frame.id === id && (frame.flags & 1) !== 0);
-  if (early) t.fail(what, 'no answer yet', `an answer with status ${early.status}`);
+  if (early) t.fail(what, 'no answer yet', `an answer with ${statusName(early.status)}`);
 }
 
 /** Demands offsets from `first` on without gaps, and these counts. */

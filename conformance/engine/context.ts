@@ -6,7 +6,8 @@ import { Conn } from '../net/conn.ts';
 import type { Endpoint } from '../net/conn.ts';
 import { decodeRequest } from '../wire/codec.ts';
 import type { Frame } from '../wire/frame.ts';
-import type { InputOf } from '../wire/layouts.ts';
+import { statusName } from '../wire/errors.ts';
+import { type InputOf, opLabel } from '../wire/layouts.ts';
 import { flagNames, nameOf, type Names } from '../wire/names.ts';
 import { demandEqual, Failure, Skip, show } from './failure.ts';
 import { UNDO } from './hooks.ts';
@@ -208,7 +209,7 @@ export class Context {
     await client.barrier();
     const frame = client.unexpected[0];
     if (frame !== undefined) {
-      throw new Failure(what, 'no frame', `a frame with op ${frame.op.toString(16)}, id ${frame.id}, status ${frame.status}`);
+      throw new Failure(what, 'no frame', `a frame with op ${opLabel(frame.op)}, id ${frame.id}, ${statusName(frame.status)}`);
     }
   }
 

@@ -9,8 +9,9 @@ import { FATAL, errorByName, errorTlvs, statusName } from '../wire/errors.ts';
 import type { ErrorTlvs } from '../wire/errors.ts';
 import { FLAG_MORE, FLAG_RESPONSE, buildFrame, buildPreface } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
-import { LAYOUTS } from '../wire/layouts.ts';
+import { LAYOUTS, opLabel } from '../wire/layouts.ts';
 import type { InputOf, OpName, ResponseOf, Tlv } from '../wire/layouts.ts';
+import { ERROR_CLASS, flagNames } from '../wire/names.ts';
 import type { Conn } from './conn.ts';
 
 export interface ErrorAnswer {
@@ -145,7 +146,7 @@ export class Client {
 
   decode<K extends OpName>(name: K, frame: Frame): Answer<K> {
     if (frame.op !== LAYOUTS[name].op) {
-      throw new Failure(`the answer to ${name}`, `op ${LAYOUTS[name].op.toString(16)}`, `op ${frame.op.toString(16)}`);
+      throw new Failure(`the answer to ${name}`, `op ${name}`, `op ${opLabel(frame.op)}`);
     }
     if (frame.status !== 0) {
       return { frame, status: statusName(frame.status), fields: {} as ResponseOf<K>, error: decodeAnswerError(frame) };
@@ -205,7 +206,7 @@ export class Client {
     const how = await this.conn.untilEnded();
     if (how !== 'fin') throw new Failure(`the end of the connection after ${error}`, 'FIN', 'a reset');
     if (this.conn.inbox.length > 0) {
-      throw new Failure('after the GOAWAY', 'no frame', `a frame with op ${this.conn.inbox[0]!.op.toString(16)}`);
+      throw new Failure('after the GOAWAY', 'no frame', `a frame with op ${opLabel(this.conn.inbox[0]!.op)}`);
     }
   }
 
@@ -258,7 +259,7 @@ export function demandError(
   const right = errorByName(answer.error.name);
   const fatal = name === 'HELLO' ? FATAL : 0;
   if (answer.error.class !== (right.class | fatal)) {
-    throw new Failure(`the class of ${right.name}`, hexByte(right.class | fatal), hexByte(answer.error.class));
+    throw new Failure(`the class of ${right.name}`, classNames(right.class | fatal), classNames(answer.error.class));
   }
   for (const tlv of right.tlvs) {
     if (answer.error.tlvs[tlv] === undefined) throw new Failure(`the TLVs of ${right.name}`, `the TLV ${tlv}`, show(answer.error.tlvs));
@@ -270,7 +271,7 @@ export function demandError(
 function demandGoaway(goaway: { code: string; class: number; tlvs: ErrorTlvs; id: number }, error: string, tlvs: ErrorTlvs): void {
   if (goaway.code !== error) throw new Failure('the GOAWAY', `the code ${error}`, goaway.code);
   const cls = errorByName(error).class | FATAL;
-  if (goaway.class !== cls) throw new Failure(`the class of the GOAWAY ${error}`, hexByte(cls), hexByte(goaway.class));
+  if (goaway.class !== cls) throw new Failure(`the class of the GOAWAY ${error}`, classNames(cls), classNames(goaway.class));
   if (goaway.id !== 0) throw new Failure('the id of a GOAWAY', '0', String(goaway.id));
   demandTlvs(`GOAWAY ${error}`, goaway.tlvs, tlvs);
 }
@@ -281,6 +282,6 @@ function demandTlvs(what: string, got: ErrorTlvs, wanted: ErrorTlvs): void {
   }
 }
 
-function hexByte(value: number): string {
-  return `0x${value.toString(16).padStart(2, '0')}`;
+function classNames(value: number): string {
+  return flagNames(ERROR_CLASS, value);
 }

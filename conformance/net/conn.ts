@@ -6,6 +6,7 @@ import * as tls from 'node:tls';
 import { Failure, HarnessError } from '../engine/failure.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
+import { opLabel } from '../wire/layouts.ts';
 import { Trace } from './trace.ts';
 
 export interface Endpoint {
@@ -213,7 +214,7 @@ export class Conn {
 
   private inboxText(): string {
     if (this.inbox.length === 0) return '';
-    return `; ${this.inbox.length} other frames came, the last with op ${this.inbox.at(-1)!.op.toString(16)}`;
+    return `; ${this.inbox.length} other frames came, the last with op ${opLabel(this.inbox.at(-1)!.op)}`;
   }
 
   private async trickle(bytes: Buffer): Promise<void> {

@@ -5,7 +5,7 @@ import { statusName } from '../wire/errors.ts';
 import { FLAG_MORE, FLAG_RESPONSE } from '../wire/frame.ts';
 import { layoutOf, opName } from '../wire/layouts.ts';
 import type { Trace, TraceEvent } from '../net/trace.ts';
-import { show } from '../engine/failure.ts';
+import { fieldText, type Message } from './field-names.ts';
 
 const HEX_BYTES_MAX = 320;
 
@@ -55,20 +55,19 @@ function frameText(bytes: Buffer, cut: boolean): string {
   if (name === undefined || cut) return cut ? `${head} (payload cut)` : head;
   const payload = bytes.subarray(12);
   try {
-    if (response && status !== 0) return `${head}\n${fieldsText(decodeError(payload))}`;
+    if (response && status !== 0) return `${head}\n${fieldsText({ op: name, kind: 'error' }, decodeError(payload))}`;
     const layout = layoutOf(name);
-    return `${head}\n${fieldsText(decodeFields(response ? layout.response : layout.request, payload))}`;
+    return `${head}\n${fieldsText({ op: name, kind: response ? 'response' : 'request' }, decodeFields(response ? layout.response : layout.request, payload))}`;
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return `${head}\n  (not the layout: ${error.message})`;
   }
 }
 
-function fieldsText(fields: Record<string, unknown>): string {
+function fieldsText(message: Message, fields: Record<string, unknown>): string {
   return Object.entries(fields).map(([name, value]) => {
     if ((name === 'batch' || name === 'batches') && Buffer.isBuffer(value)) return `  ${name}: ${batchText(value)}`;
-    if (name === 'ext') return `  ext: ${(value as { type: number; value: Buffer }[]).map((t) => `${t.type.toString(16).padStart(4, '0')}=${t.value.toString('hex')}`).join(' ') || 'empty'}`;
-    return `  ${name}: ${show(value)}`;
+    return `  ${name}: ${fieldText(message, name, value)}`;
   }).join('\n');
 }
 

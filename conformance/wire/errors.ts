@@ -27,6 +27,11 @@ const TLV_TYPES: Readonly<Record<number, TlvName>> = {
 };
 export const TLV_NUMBER = Object.fromEntries(Object.entries(TLV_TYPES).map(([type, name]) => [name, Number(type)])) as Record<TlvName, number>;
 
+/** Includes `reason`, which is always optional and which no case compares. */
+export function errorTlvName(type: number): string | undefined {
+  return type === 11 ? 'reason' : TLV_TYPES[type];
+}
+
 const row = (code: number, name: string, cls: number, ...tlvs: TlvName[]): ErrorRow => ({ code, name, class: cls, tlvs });
 
 export const ERRORS = [

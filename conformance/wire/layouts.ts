@@ -349,6 +349,11 @@ export function opName(op: number): OpName | undefined {
   return BY_OP.get(op);
 }
 
+/** The op's name, or its number if it has none. */
+export function opLabel(op: number): string {
+  return opName(op) ?? op.toString(16);
+}
+
 export function layoutOf(name: OpName): OpLayout {
   return LAYOUTS[name];
 }

@@ -13,6 +13,7 @@ export const CLAIM_FLAGS = { alone: 1, retried: 2 } as const;
 export const SCHEDULED_STATE = { unknown: 0, pending: 1, appended: 2, canceled: 3 } as const;
 export const SCHEDULED_OUTCOME = { ok: 0, notPending: 1, notYours: 2 } as const;
 export const RECEIPT_FLAGS = { duplicate: 1 } as const;
+export const DROP_READ = { off: 0, on: 1, unchanged: 2 } as const;
 export const READ_FLAGS = { linearizable: 1, last: 2 } as const;
 export const ERROR_CLASS = { retriable: 1, outcomeUnknown: 2, connectionFatal: 4, redirect: 8 } as const;
 
