@@ -5,6 +5,7 @@ import { connect, ErrorCode } from '../../src/client/client.ts';
 import { ErrorCode as Status } from '../../src/wire/errors.ts';
 import type { ConnectionState } from '../../src/client/client.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { freeAddress } from '../support/sidecar.ts';
 import { FakeLog, FakeServer, OTHER_UID, UID, withServer } from './fake-server.ts';
 import { errorOf, FAST, value, withClient } from './support.ts';
 
@@ -156,10 +157,7 @@ test('a refusal that does not pass in time is the error', async () => {
 });
 
 test('connect gives up after connectTimeoutMs, and says why', async () => {
-  const server = new FakeServer();
-  await server.listen();
-  const { address } = server;
-  await server.close();
+  const address = await freeAddress();
   const states: ConnectionState[] = [];
   const error = await errorOf(connect({ address, connectTimeoutMs: 300, ...FAST, onState: (state) => states.push(state) }));
   assert.is(error.code, ErrorCode.CONNECT_FAILED);
