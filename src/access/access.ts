@@ -7,7 +7,7 @@ import { readSettingFile } from './setting-file.ts';
 import type { TlsFiles } from './certificate.ts';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
-import { FILE_SIZE_MAX } from '../start/input-file.ts';
+import { FILE_SIZE_MAX } from '../files/input-file.ts';
 import { decodeText } from '../text/lines.ts';
 import { printable } from '../text/printable.ts';
 import type { Logger } from '../text/logger.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: no error quotes the file, because any word in a malformed line could be a secret.
 import { SettingError } from '../start/config.ts';
-import { FILE_SIZE_MAX } from '../start/input-file.ts';
+import { FILE_SIZE_MAX } from '../files/input-file.ts';
 import type { Source } from '../start/watched.ts';
 import { checkCharacters, decodeText, linesOf } from '../text/lines.ts';
 import { isLinkSecret, isSignedWith, LINK_SECRET_RULE, type SignedLink } from '../wire/signed-link.ts';

@@ -5,7 +5,7 @@
 // Otherwise an upgraded node would be locked out by the other nodes, which read the same file.
 import { isUtf8 } from 'node:buffer';
 import { SettingError } from '../start/config.ts';
-import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFile } from '../files/input-file.ts';
 import { encodingOf, markedEncoding } from '../text/lines.ts';
 import type { Logger } from '../text/logger.ts';
 

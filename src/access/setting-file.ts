@@ -1,7 +1,7 @@
 // Reads a certificate, token or policy file. If the read fails, the error names the flag that specified the
 // file.
 import { SettingError } from '../start/config.ts';
-import { FILE_SIZE_MAX, readInputFile } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFile } from '../files/input-file.ts';
 
 /** Rejects with SettingError. */
 export async function readSettingFile(

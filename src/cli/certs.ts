@@ -18,7 +18,7 @@ import { makeCertificate, renewCertificate } from '../tls/x509.ts';
 import type { Issue, Issuer, Role } from '../tls/x509.ts';
 import { exactDuration, parseDuration } from '../text/units.ts';
 import { makeDurableDirectory, syncParentDirectory } from '../start/durable-directory.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText } from '../text/lines.ts';
 import { printable } from '../text/printable.ts';
 import { copiesOf, copyOf, originalOf, renewedFiles } from './certs/issued.ts';

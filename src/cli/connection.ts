@@ -3,7 +3,7 @@
 import { addressOf, isLocal, parseServers } from '../client/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';

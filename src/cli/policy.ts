@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { parseRules } from '../serve/rules.ts';
 import type { Rules } from '../serve/rules.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, excerpt, linesOf } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';

@@ -5,7 +5,7 @@ import { RESERVED } from '../tls/trust.ts';
 import { makeToken, parseTokens, tokenLine, TOKENS_MAX } from '../access/tokens.ts';
 import type { ListedToken } from '../access/tokens.ts';
 import { syncParentDirectory } from '../start/durable-directory.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, encodingOf, linesOf } from '../text/lines.ts';
 import { checkOwner, inFolder, parseLife, replace } from './certs.ts';
 import { CliError, Exit } from './command.ts';

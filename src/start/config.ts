@@ -14,7 +14,7 @@ import {
 import type { Address, Warn } from '../text/units.ts';
 import { FORWARD_SYNTAX, forwardsIn, mergedForwards, optionsIn } from './forwards/given.ts';
 import type { GivenForward, Syntax } from './forwards/given.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from './input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { PUSH_SYNTAX } from './push/syntax.ts';
 import { invalidServiceName, withPrivateNetwork } from './private-network.ts';
 import { fileEntries, isJson, literalDataDir, nests } from './settings-file.ts';

@@ -10,7 +10,7 @@ import { jsonLine } from '../../src/cli/large-json.ts';
 import { formatJsonRecord } from '../../src/cli/record-json.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { POLICY_LINES_MAX, parseRules } from '../../src/serve/rules.ts';
-import { readInputFile, readInputFileSync } from '../../src/start/input-file.ts';
+import { readInputFile, readInputFileSync } from '../../src/files/input-file.ts';
 import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { fileWith, refusalOf, repeated, SMALL_HEAP } from './support.ts';
 

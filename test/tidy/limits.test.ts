@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { flagName, loadSettings, SETTINGS } from '../../src/start/config.ts';
-import { FILE_SIZE_MAX } from '../../src/start/input-file.ts';
+import { FILE_SIZE_MAX } from '../../src/files/input-file.ts';
 
 const test = suite('docs/limits.md');
 
@@ -139,7 +139,7 @@ const CONSTANTS = [
   ['Tokens in a file', 'access/tokens.ts', 'TOKENS_MAX'],
   ['Line of a policy', 'text/csv.ts', 'ROW_SIZE_MAX'],
   ['Cluster secret', 'access/secret.ts', 'SECRET_SIZE_MIN'],
-  ['Wait for a file', 'start/input-file.ts', 'PIPE_WAIT_MS'],
+  ['Wait for a file', 'files/input-file.ts', 'PIPE_WAIT_MS'],
   ['Line of input', WIRE, 'BATCH_SIZE_MAX'],
   ['Nesting of JSON', 'text/json.ts', 'JSON_DEPTH_MAX'],
   ['Bytes that one `fetch`', 'client/fetch.ts', 'UNPACKED_SIZE_MAX'],

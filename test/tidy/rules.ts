@@ -4,11 +4,11 @@
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
-  'features/bucket/stores/', 'http/', 'page/', 'start/',
+  'http/', 'page/', 'start/', 'features/bucket/stores/',
   'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
   'features/cron/', 'features/groups/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
-  'raft/', 'segment/', 'index/', 'text/', 'wire/',
+  'raft/', 'segment/', 'index/', 'files/', 'text/', 'wire/',
 ];
 
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
@@ -31,7 +31,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/cron/': ['features/cron/', 'serve/', 'node/', 'replica/', 'index/', 'wire/'],
   'features/forwards/': ['features/forwards/', 'features/dead-letters/', 'outbound/timeout.ts', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/': ['features/bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
-  'features/bucket/stores/': ['features/bucket/stores/', 'features/bucket/store.ts', 'features/bucket/hedge.ts', 'outbound/', 'start/input-file.ts', 'client/types.ts', 'text/'],
+  'features/bucket/stores/': ['features/bucket/stores/', 'features/bucket/store.ts', 'features/bucket/hedge.ts', 'outbound/', 'files/', 'client/types.ts', 'text/'],
   'features/pool/': ['features/pool/', 'features/bucket/', 'features/forwards/', 'serve/', 'node/', 'replica/', 'wire/', 'text/'],
   'features/dead-letters/': ['features/dead-letters/', 'wire/'],
   'outbound/': ['outbound/', 'client/types.ts', 'tls/', 'wire/', 'text/'],
@@ -41,6 +41,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
   'http/': ['http/', 'features/bucket/status.ts', 'features/pool/status.ts', 'features/push/status.ts', 'features/key-index/stats.ts', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'page/': ['page/', 'text/units.ts', 'wire/statistics.ts'],
+  'files/': ['files/', 'text/'],
   'text/': ['text/'],
 };
 
@@ -52,7 +53,7 @@ export const ROOTS: readonly string[] = [
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
   ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'features/forwards/targets/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
-  'features/bucket/stores/', 'features/push/', 'outbound/',
+  'features/bucket/stores/', 'features/push/', 'outbound/', 'files/',
 ];
 
 export interface Ban {

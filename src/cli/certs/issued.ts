@@ -8,7 +8,7 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { FILE_SIZE_MAX, readInputFileSync } from '../../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
 import { decodeText } from '../../text/lines.ts';
 
 const COPY_NAME = /^(client|server)-[0-9a-f]{8}\.pem$/;

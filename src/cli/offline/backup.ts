@@ -19,7 +19,7 @@ import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/node-disk.ts';
 import { makeDurableDirectory } from '../../start/durable-directory.ts';
-import { readInputFileSync } from '../../start/input-file.ts';
+import { readInputFileSync } from '../../files/input-file.ts';
 import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';

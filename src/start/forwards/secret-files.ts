@@ -6,7 +6,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { checkCharacters, decodeText, excerpt, type Line, linesOf } from '../../text/lines.ts';
 import { percentDecoded } from '../../outbound/redact.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
 
 const LOOK_EVERY_MS = 1000;
 /** Maximum bytes for all headers in a file, and for a token. Servers do not accept more. */

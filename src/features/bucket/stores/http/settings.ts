@@ -3,7 +3,7 @@
 // Invariant: an endpoint uses TLS unless it is on loopback or the operator has allowed plaintext.
 import { hostOf, portOf } from '../../../../outbound/dial.ts';
 import { parseProxy, proxyVariableFor } from '../../../../outbound/proxy.ts';
-import { FILE_SIZE_MAX, readInputFileSync } from '../../../../start/input-file.ts';
+import { FILE_SIZE_MAX, readInputFileSync } from '../../../../files/input-file.ts';
 import { printable } from '../../../../text/printable.ts';
 import { isLoopback } from '../../../../text/units.ts';
 

@@ -1,7 +1,7 @@
 // Opens `s3://bucket/prefix` with the settings that Amazon's tools share.
 import { createHash } from 'node:crypto';
 import type { Advice } from '../../../../outbound/http-exchange.ts';
-import { FILE_SIZE_MAX } from '../../../../start/input-file.ts';
+import { FILE_SIZE_MAX } from '../../../../files/input-file.ts';
 import { type Provider, StoreClient } from '../http/client.ts';
 import type { CredentialSource } from '../http/credentials.ts';
 import { type Environment, readNamedFile } from '../http/settings.ts';
