@@ -7,7 +7,7 @@ import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, encodingOf } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
-import type { Status } from '../http/status.ts';
+import type { Status } from '../monitor/status.ts';
 import { briefMessage } from '../wire/errors.ts';
 import { reasonOf } from '../wire/older-sentences.ts';
 import { CliError, Exit } from './command.ts';

@@ -1,9 +1,9 @@
 // `sidelog status`: gets /status over HTTP from the server's port. A person sees a table, a pipe gets JSON.
-import type { Status } from '../http/status.ts';
+import type { Status } from '../monitor/status.ts';
 import type { PeerView } from '../peers/peers.ts';
 import { formatSize, parseDuration } from '../text/units.ts';
-import { bucketRows } from './bucket/describe.ts';
-import { poolRows } from './bucket/pool.ts';
+import { bucketRows } from './status/bucket.ts';
+import { poolRows } from './status/pool.ts';
 import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';

@@ -2,7 +2,7 @@
 // times out without any response from the server, so this module queries the cluster status.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, ErrorCode, SidelogError } from '../client/client.ts';
-import type { Status } from '../http/status.ts';
+import type { Status } from '../monitor/status.ts';
 import { printable } from '../text/printable.ts';
 import { fetchCluster } from './cluster/page.ts';
 import type { ServerOptions } from './connection.ts';

@@ -12,10 +12,11 @@ import type { Counters } from '../replica/counters.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
-import { RemoteWork } from './live-work.ts';
-import { GROUPS_SHOWN, nodeStatus, slotsByName } from './status.ts';
-import type { SidecarFacts, Status } from './status.ts';
-import { busiest } from './work-status.ts';
+import { RemoteWork } from '../monitor/remote.ts';
+import { slotsByName } from '../monitor/local-logs.ts';
+import { GROUPS_SHOWN, nodeStatus } from '../monitor/status.ts';
+import type { SidecarFacts, Status } from '../monitor/status.ts';
+import { busiest } from '../monitor/reports/groups.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
 declare const __SIDELOG_PAGE__: string | undefined;

@@ -15,7 +15,7 @@ import { StartError } from '../start/start-checks.ts';
 import type { Logger } from '../text/logger.ts';
 import type { Forward } from '../features/forwards/upstream.ts';
 import { warnOfPool } from '../features/pool/mixed-prefix.ts';
-import type { Status } from '../http/status.ts';
+import type { Status } from '../monitor/status.ts';
 import { bucketLimitsOf, downloadsMaxOf } from './bucket-memory.ts';
 import { preflightOf } from './bucket-preflight.ts';
 import type { StandbyState } from './standby/state.ts';

@@ -3,7 +3,7 @@
 import { type LinkSecrets, linkSecretSource } from '../access/link-secrets.ts';
 import { oldSpaceSize } from '../http/budget.ts';
 import type { ApiPorts } from '../http/call.ts';
-import type { LinkStatistics } from '../http/links/metrics.ts';
+import type { LinkStatistics } from '../monitor/reports/links.ts';
 import { LinkPort } from '../http/links/port.ts';
 import { LinkReaders } from '../http/links/readers.ts';
 import type { Settings } from '../start/config.ts';

@@ -21,8 +21,8 @@ import { createHttpHandler } from '../http/handler.ts';
 import type { HttpPorts } from '../http/handler.ts';
 import type { Live } from '../http/live.ts';
 import type { ProbePort } from '../http/probe-port.ts';
-import { nodeStatus } from '../http/status.ts';
-import type { SidecarFacts, Status } from '../http/status.ts';
+import { nodeStatus } from '../monitor/status.ts';
+import type { SidecarFacts, Status } from '../monitor/status.ts';
 import { createHttpServer } from '../http/server.ts';
 import type { SidecarBucket } from './bucket.ts';
 import type { Links } from './links.ts';
@@ -212,7 +212,7 @@ export class RunningSidecar implements Sidecar {
     this.#apiPorts = streamPorts;
     this.#streams = new Api(streamPorts);
     const metrics = async (): Promise<string> =>
-      (await import('../http/node-metrics.ts')).renderMetrics(this.#facts());
+      (await import('../monitor/metrics/node.ts')).renderMetrics(this.#facts());
     const probes = { notReady: () => this.#notReady, metrics };
     parts.probes.ports = probes;
     this.#http = createHttp(

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { HTTP_STEP_MS, HttpDeadlines } from '../../src/http/deadlines.ts';
 import { createHttpHandler } from '../../src/http/handler.ts';
 import type { HttpPorts } from '../../src/http/handler.ts';
-import { MetricsText } from '../../src/http/metrics.ts';
+import { MetricsText } from '../../src/monitor/metrics/text.ts';
 import { createHttpServer } from '../../src/http/server.ts';
 import { until } from '../support/sidecar.ts';
 

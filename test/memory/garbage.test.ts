@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import type { Status } from '../../src/http/status.ts';
+import type { Status } from '../../src/monitor/status.ts';
 import { planMemory } from '../../src/node/memory-budget.ts';
 import { GarbagePolicy, type Runtime } from '../../src/start/garbage-policy.ts';
 import { endAll, memoryFolder, residentBytes, serve } from '../support/sidecar.ts';

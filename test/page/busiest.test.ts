@@ -1,7 +1,7 @@
 // Which queues the status and the dashboard keep when there are too many.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { busiest } from '../../src/http/work-status.ts';
+import { busiest } from '../../src/monitor/reports/groups.ts';
 
 const test = suite('page/busiest');
 

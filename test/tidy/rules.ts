@@ -4,7 +4,7 @@
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
-  'http/', 'page/', 'start/', 'features/bucket/stores/',
+  'http/', 'monitor/', 'page/', 'start/', 'features/bucket/stores/',
   'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
   'features/cron/', 'features/groups/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
@@ -39,7 +39,11 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'http/': ['http/', 'features/bucket/status.ts', 'features/pool/status.ts', 'features/push/status.ts', 'features/key-index/stats.ts', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'http/': ['http/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'monitor/': [
+    'monitor/', 'page/sight.ts', 'page/format.ts', 'start/config.ts', 'start/start-checks.ts', 'features/',
+    'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
+  ],
   'page/': ['page/', 'text/units.ts', 'wire/statistics.ts'],
   'files/': ['files/', 'text/'],
   'text/': ['text/'],
@@ -52,7 +56,7 @@ export const ROOTS: readonly string[] = [
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
-  ...ROOTS, 'text/logger.ts', 'http/', 'page/', 'tls/', 'client/', 'features/forwards/targets/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
+  ...ROOTS, 'text/logger.ts', 'http/', 'monitor/remote.ts', 'page/', 'tls/', 'client/', 'features/forwards/targets/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
   'features/bucket/stores/', 'features/push/', 'outbound/', 'files/',
 ];
 

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { lacksMajority } from '../../catalog/diagnosis.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import { formatSize } from '../../text/units.ts';
 import { durationOption, sizeOption } from '../amounts.ts';
 import { fetchCluster } from '../cluster/page.ts';

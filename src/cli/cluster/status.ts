@@ -1,7 +1,7 @@
 // `sidelog cluster status`: shows the health of the cluster, or waits until the cluster is healthy.
 import { setTimeout as pause } from 'node:timers/promises';
 import type { LogStatus, ReplicaStatus } from '../../catalog/status.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import type { ClusterStatus } from '../../node/cluster/report.ts';
 import { formatSize, parseDuration } from '../../text/units.ts';
 import { fetchCluster } from './page.ts';

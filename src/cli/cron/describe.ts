@@ -1,6 +1,6 @@
 // Formats crons for a terminal.
 import type { Cron, CronStatus } from '../../client/client.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import { excerpt } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
 import { exactDuration } from '../../text/units.ts';

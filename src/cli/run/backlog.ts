@@ -1,5 +1,5 @@
 // Decides whether `sidelog run` keeps its sidecar running for a backlog after the application has exited.
-import { nodeLags } from '../../http/status.ts';
+import { nodeLags } from '../../monitor/local-logs.ts';
 import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { Sidecar } from '../../sidecar.ts';
 import type { GroupDetails } from '../../wire/jobs.ts';

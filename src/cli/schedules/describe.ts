@@ -1,6 +1,6 @@
 // Formats scheduled records for display in a terminal.
 import type { ScheduledRecord, ScheduleSummary } from '../../client/client.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import { excerpt } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
 import type { Columns } from '../output.ts';

@@ -1,5 +1,5 @@
 // The memory rows of `sidelog status`.
-import type { MemoryStatus } from '../../http/memory-status.ts';
+import type { MemoryStatus } from '../../monitor/reports/memory.ts';
 import { formatSize } from '../../text/units.ts';
 
 /** Returns no rows for an older server, which does not report its memory. */

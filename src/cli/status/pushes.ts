@@ -1,6 +1,6 @@
 // The table of pushes in `sidelog status`.
 import type { PushStatus } from '../../features/push/status.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import { printable } from '../../text/printable.ts';
 import { type Columns, tableOf } from '../output.ts';
 

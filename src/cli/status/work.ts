@@ -1,5 +1,5 @@
 // The tables of forwards and groups in `sidelog status`.
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import type { ForwardView, GroupView } from '../../page/sight.ts';
 import { printable } from '../../text/printable.ts';
 import { type Columns, formatAge, tableOf } from '../output.ts';

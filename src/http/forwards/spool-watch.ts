@@ -8,7 +8,7 @@ import { excerpt } from '../../text/lines.ts';
 import type { Logger } from '../../text/logger.ts';
 import { type SpoolSettings, spoolSettingsOfAll } from '../../wire/spooled.ts';
 import type { HttpError } from '../http-error.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../../monitor/metrics/text.ts';
 
 const SPOOL_URL = /^\/v1\/spool\/([^/?]*)/;
 const LINE_EVERY_MS = 60_000;

@@ -3,11 +3,11 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Access } from '../../access/access.ts';
 import type { BucketStatus } from '../../features/bucket/status.ts';
-import { addBucket } from '../../http/bucket/metrics.ts';
+import { addBucket } from '../../monitor/reports/bucket.ts';
 import { HttpDeadlines } from '../../http/deadlines.ts';
-import { MetricsText } from '../../http/metrics.ts';
+import { MetricsText } from '../../monitor/metrics/text.ts';
 import type { ProbePort } from '../../http/probe-port.ts';
-import type { Status } from '../../http/status.ts';
+import type { Status } from '../../monitor/status.ts';
 import type { Settings } from '../../start/config.ts';
 import { listenError } from '../../start/start-checks.ts';
 import type { Logger } from '../../text/logger.ts';

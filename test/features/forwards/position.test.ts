@@ -1,7 +1,7 @@
 // Setting up a forward, and the position that holds its backlog.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeLags } from '../../../src/http/status.ts';
+import { nodeLags } from '../../../src/monitor/local-logs.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';

@@ -1,7 +1,7 @@
 // The checks that keep a key index correct when its log is truncated, replaced or partly lost.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyIndexNotes } from '../../../src/http/logs/key-index-status.ts';
+import { keyIndexNotes } from '../../../src/monitor/reports/key-index.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { FETCH_KEY_LAST } from '../../../src/wire/keys.ts';
 import { appendIf, cycling, KeyedNode, LOG } from './support.ts';

@@ -1,6 +1,6 @@
 // The metrics of senders. Every replica of a log reports them.
 import type { SenderWatch } from '../../node/sender-watch.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 /** Limits the size of a scrape. An alert needs only the senders that have been silent longest. */
 const SENDERS_MAX = 1000;

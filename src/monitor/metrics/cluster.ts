@@ -1,8 +1,8 @@
 // Exposes the cluster's health report (node/cluster/report.ts) as metrics, so that alerts and `cluster
 // status` agree. The report is computed at scrape time, so an unmonitored cluster does no work for it.
-import type { Cluster } from '../node/cluster/cluster.ts';
-import type { ClusterStatus } from '../node/cluster/report.ts';
-import type { MetricsText } from './metrics.ts';
+import type { Cluster } from '../../node/cluster/cluster.ts';
+import type { ClusterStatus } from '../../node/cluster/report.ts';
+import type { MetricsText } from './text.ts';
 
 /** Concurrent scrapes share one round of status requests. */
 const underWay = new WeakMap<Cluster, Promise<ClusterStatus>>();

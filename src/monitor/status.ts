@@ -7,26 +7,23 @@ import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/known-damage.ts';
 import { logLimitNote } from '../node/log-limit.ts';
-import type { LogSlot } from '../node/opener.ts';
 import type { SenderStats } from '../node/sender-watch.ts';
-import { furthestBehind, readerLags } from '../replica/read.ts';
-import type { ReaderLag } from '../replica/read.ts';
 import type { Gossip } from '../membership/gossip.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
 import type { ForwardView, GroupView } from '../page/sight.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import type { LinkStatistics } from './links/metrics.ts';
-import type { SpoolWatch } from './forwards/spool-watch.ts';
-import { type CronView, type CronWork, localCrons } from './cron/status.ts';
-import { keyIndexNotes, type KeyIndexWork } from './logs/key-index-status.ts';
-import { memoryStatus } from './memory-status.ts';
-import type { MemoryStatus } from './memory-status.ts';
-import { localSchedules } from './schedules/status.ts';
-import type { ScheduleView, ScheduleWork } from './schedules/status.ts';
-import { busiest, localForwards, localGroups } from './work-status.ts';
-import type { Work } from './work-status.ts';
+import type { LinkStatistics } from './reports/links.ts';
+import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './local-logs.ts';
+import type { MetricsText } from './metrics/text.ts';
+import { type CronView, type CronWork, localCrons } from './reports/cron.ts';
+import { keyIndexNotes, type KeyIndexWork } from './reports/key-index.ts';
+import { memoryStatus } from './reports/memory.ts';
+import type { MemoryStatus } from './reports/memory.ts';
+import { localSchedules } from './reports/schedules.ts';
+import type { ScheduleView, ScheduleWork } from './reports/schedules.ts';
+import { busiest, localForwards, localGroups } from './reports/groups.ts';
+import type { Work } from './reports/groups.ts';
 
 /** In `sidelog status`. */
 const READERS_SHOWN = 100;
@@ -96,7 +93,7 @@ export interface SidecarFacts {
   readonly listener: Listener;
   readonly work: Work & ScheduleWork & CronWork & KeyIndexWork;
   readonly pushes: readonly PushStatus[];
-  readonly spool: SpoolWatch;
+  readonly spool: { addMetrics(text: MetricsText): void };
   readonly bucket: BucketStatus | null;
   /** Null without `--bucket-pool`. */
   readonly pool: PoolStatus | null;
@@ -115,21 +112,6 @@ export interface SidecarFacts {
   readonly certificateExpiresMs: number | null;
   /** The same for each forward that presents a certificate. */
   readonly forwardCertificates: readonly { readonly forward: string; readonly expiresMs: number }[];
-}
-
-/** The replicas of this node. */
-export function slotsByName({ replicas }: Node): LogSlot[] {
-  return [...replicas.slots()].sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** Bytes of a log; 0 if they are unknown without opening it. */
-export function slotBytes(slot: LogSlot): number {
-  return (slot.replica?.figures ?? slot.figures)?.bytes ?? 0;
-}
-
-/** At most `most` readers of all logs that were open since the start, furthest behind first. */
-export function nodeLags(node: Node, most: number): ReaderLag[] {
-  return furthestBehind(slotsByName(node).flatMap((slot) => (slot.replica === null ? slot.lags : readerLags(slot.replica, most))), most);
 }
 
 export function nodeStatus(facts: SidecarFacts): Status {
@@ -188,16 +170,4 @@ function notesOf({ node, settings, work }: SidecarFacts): string[] {
   const ofNode = node.cluster?.notes ?? [logLimitNote(node.directory, node.context)];
   const notes = [addressWarning(settings), ...ofNode, ...damaged, ...keyIndexNotes(work)];
   return notes.filter((note) => note !== '');
-}
-
-/** Logs that accept no records, by name. A log that is not served at all is named by its folder. */
-export function stoppedLogs(node: Node): { log: string; reason: string }[] {
-  const leftOut = node.replicas.leftOut().map(({ folder, reason }) => ({ log: folder, reason }));
-  return [...slotsByName(node).flatMap(stoppedReason), ...leftOut];
-}
-
-function stoppedReason(slot: LogSlot): { log: string; reason: string }[] {
-  if (slot.failure !== '') return [{ log: slot.name, reason: slot.failure }];
-  const condition = slot.replica?.condition;
-  return condition?.writes === ErrorCode.LOG_STOPPED ? [{ log: slot.name, reason: condition.message }] : [];
 }

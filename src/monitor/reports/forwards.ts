@@ -1,10 +1,10 @@
 // The metrics of forwards and groups. Only a log's leader reports them. An unknown value has no sample, so a
 // backlog is never reported as 0 by mistake.
-import { FORWARD_STATES } from '../features/forwards/control.ts';
-import type { ForwardView, GroupView } from '../page/sight.ts';
-import { FORWARD_STATISTICS, GROUP_STATISTICS, type StatisticTable } from '../wire/statistics.ts';
-import type { MetricsText } from './metrics.ts';
-import { busiest, type GroupStatus, localForwards, localGroups, type Work } from './work-status.ts';
+import { FORWARD_STATES } from '../../features/forwards/control.ts';
+import type { ForwardView, GroupView } from '../../page/sight.ts';
+import { FORWARD_STATISTICS, GROUP_STATISTICS, type StatisticTable } from '../../wire/statistics.ts';
+import type { MetricsText } from '../metrics/text.ts';
+import { busiest, type GroupStatus, localForwards, localGroups, type Work } from './groups.ts';
 
 /** Limits the size of a scrape. */
 const GROUPS_MAX = 1000;

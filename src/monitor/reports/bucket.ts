@@ -1,6 +1,6 @@
 // The metrics of a node's bucket. A node without a bucket declares the metrics but reports no samples.
 import type { BucketStatus } from '../../features/bucket/status.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 type Row = readonly [
   name: string,

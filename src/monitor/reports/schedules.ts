@@ -2,7 +2,7 @@
 import type { LogScheduleStats } from '../../features/schedules/service.ts';
 import type { ScheduleSummary } from '../../wire/described-schedules.ts';
 import { summaryOf } from '../../wire/described-schedules.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 export interface ScheduleWork {
   readonly schedules: { stats(): LogScheduleStats[] };

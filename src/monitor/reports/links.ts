@@ -1,5 +1,5 @@
 // The metrics of signed links. A node without `--link-listen` declares them but reports no samples.
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 export interface LinkStatistics {
   readonly connections: number;

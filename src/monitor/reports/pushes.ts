@@ -1,6 +1,6 @@
 // The metrics of this node's pushes. A node without pushes has their names and no samples.
-import { PUSH_RESULTS, PUSH_STATES, type PushStatus } from '../features/push/status.ts';
-import type { MetricsText } from './metrics.ts';
+import { PUSH_RESULTS, PUSH_STATES, type PushStatus } from '../../features/push/status.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 export function addPushes(text: MetricsText, pushes: readonly PushStatus[]): void {
   const states = 'sidelog_push_state';

@@ -1,7 +1,7 @@
 // Crons in /status and the metrics. Only the leader of a log reports its crons.
 import type { LogCronStats } from '../../features/cron/service.ts';
 import type { CronStats } from '../../features/cron/stats.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 /** The maximum number of crons with series of their own. The most overdue ones come first. */
 const CRONS_IN_METRICS_MAX = 1_000;

@@ -8,7 +8,7 @@ import { INSPECT_GROUPS } from '../wire/operations/groups.ts';
 import { LIST_SCHEDULED, STATISTICS_ONLY } from '../wire/operations/schedules.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { LogService, Logs } from '../wire/session/logs.ts';
-import { forwardViewOf, groupViewOf, type Work } from './work-status.ts';
+import { forwardViewOf, groupViewOf, type Work } from './reports/groups.ts';
 
 /**
  * How often a query that returned no rows, such as a log without groups or a cluster without forwards, is

@@ -1,7 +1,7 @@
 // Reports the node's memory budget and its use, for /status and /metrics.
-import type { MemoryUse } from '../node/memory-budget.ts';
-import type { Node } from '../node/node.ts';
-import type { MetricsText } from './metrics.ts';
+import type { MemoryUse } from '../../node/memory-budget.ts';
+import type { Node } from '../../node/node.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 export interface MemoryStatus {
   /** The memory that the process may use, or null if there is no limit. */

@@ -1,25 +1,25 @@
 // The names, help texts and values of all metrics. Values are read when scraped: hot paths only add to plain
 // number fields.
-import { logLimitShare } from '../node/log-limit.ts';
-import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
-import { descriptorLimit, openDescriptors } from '../start/start-checks.ts';
-import { ErrorCode, errorName } from '../wire/errors.ts';
-import { Op } from '../wire/ops.ts';
-import { addBucket } from './bucket/metrics.ts';
-import { addLinks } from './links/metrics.ts';
-import { addPool } from './bucket/pool-metrics.ts';
-import { addVerdict, verdictOf } from './cluster-metrics.ts';
-import { addKeyIndexes } from './logs/key-index-status.ts';
-import { addKeys } from './logs/key-metrics.ts';
-import { addMemory } from './memory-status.ts';
-import { MetricsText } from './metrics.ts';
-import { addPushes } from './push-metrics.ts';
-import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './status.ts';
-import type { SidecarFacts } from './status.ts';
-import { addSenders } from './senders/metrics.ts';
-import { addCrons } from './cron/status.ts';
-import { addSchedules } from './schedules/status.ts';
-import { addWork } from './work-metrics.ts';
+import { logLimitShare } from '../../node/log-limit.ts';
+import { LATENCY_BOUNDS_MS } from '../../replica/counters.ts';
+import { descriptorLimit, openDescriptors } from '../../start/start-checks.ts';
+import { ErrorCode, errorName } from '../../wire/errors.ts';
+import { Op } from '../../wire/ops.ts';
+import { addBucket } from '../reports/bucket.ts';
+import { addLinks } from '../reports/links.ts';
+import { addPool } from '../reports/pool.ts';
+import { addVerdict, verdictOf } from './cluster.ts';
+import { addKeyIndexes } from '../reports/key-index.ts';
+import { addKeys } from './logs.ts';
+import { addMemory } from '../reports/memory.ts';
+import { MetricsText } from './text.ts';
+import { addPushes } from '../reports/pushes.ts';
+import { nodeLags, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
+import type { SidecarFacts } from '../status.ts';
+import { addSenders } from '../reports/senders.ts';
+import { addCrons } from '../reports/cron.ts';
+import { addSchedules } from '../reports/schedules.ts';
+import { addWork } from '../reports/forwards.ts';
 
 /** Series of `sidelog_position_lag_records`. A node may have millions of positions, and a scrape must stay small. */
 const LAGS_MAX = 1000;

@@ -1,8 +1,8 @@
 // The metrics of idempotency keys.
 import type { Node } from '../../node/node.ts';
 import { keyStatsOf } from '../../replica/idempotency.ts';
-import type { MetricsText } from '../metrics.ts';
-import { slotsByName } from '../status.ts';
+import type { MetricsText } from './text.ts';
+import { slotsByName } from '../local-logs.ts';
 
 const REPEATS = 'sidelog_idempotency_repeats_total';
 const EVICTED = 'sidelog_idempotency_keys_evicted_total';

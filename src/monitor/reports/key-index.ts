@@ -1,6 +1,6 @@
 // The status notes and the metrics of key indexes. Each node reports its own replicas.
 import type { KeyIndexStats } from '../../features/key-index/stats.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 export interface KeyIndexWork {
   readonly keyIndex: { stats(): KeyIndexStats[]; readonly memoryBytes: number };

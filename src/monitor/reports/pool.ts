@@ -1,6 +1,6 @@
 // The metrics of a pool instance. A node outside a pool declares the metrics but reports no samples.
 import type { PoolStatus } from '../../features/pool/status.ts';
-import type { MetricsText } from '../metrics.ts';
+import type { MetricsText } from '../metrics/text.ts';
 
 const STATES = ['held', 'waiting', 'parked'] as const;
 

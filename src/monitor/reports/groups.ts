@@ -1,15 +1,15 @@
 // Forwards and groups as /status, the metrics and the dashboard show them.
 //
 // Invariant: an unknown value is null, never 0.
-import type { ForwardControl, ForwardStatus } from '../features/forwards/control.ts';
-import { REFUSALS_IN_A_ROW } from '../features/forwards/settings.ts';
-import type { LogGroupStats } from '../features/groups/service.ts';
-import type { SenderWatch } from '../node/sender-watch.ts';
-import type { ForwardView, GroupView } from '../page/sight.ts';
-import type { GroupDetails } from '../wire/jobs.ts';
-import type { Identity } from '../wire/session/ports.ts';
-import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../wire/lanes.ts';
-import { FORWARD_STATISTICS, GROUP_STATISTICS, monitored } from '../wire/statistics.ts';
+import type { ForwardControl, ForwardStatus } from '../../features/forwards/control.ts';
+import { REFUSALS_IN_A_ROW } from '../../features/forwards/settings.ts';
+import type { LogGroupStats } from '../../features/groups/service.ts';
+import type { SenderWatch } from '../../node/sender-watch.ts';
+import type { ForwardView, GroupView } from '../../page/sight.ts';
+import type { GroupDetails } from '../../wire/jobs.ts';
+import type { Identity } from '../../wire/session/ports.ts';
+import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../../wire/lanes.ts';
+import { FORWARD_STATISTICS, GROUP_STATISTICS, monitored } from '../../wire/statistics.ts';
 
 /** A worker that restarts or looks for a new leader reconnects within this time. */
 const UNATTENDED_MS_MIN = 10_000;

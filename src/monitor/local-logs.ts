@@ -1,0 +1,33 @@
+// The sizes, consumer lags and failures of the logs that have a replica on this node.
+import type { Node } from '../node/node.ts';
+import type { LogSlot } from '../node/opener.ts';
+import { furthestBehind, readerLags } from '../replica/read.ts';
+import type { ReaderLag } from '../replica/read.ts';
+import { ErrorCode } from '../wire/errors.ts';
+
+/** The replicas of this node. */
+export function slotsByName({ replicas }: Node): LogSlot[] {
+  return [...replicas.slots()].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Bytes of a log; 0 if they are unknown without opening it. */
+export function slotBytes(slot: LogSlot): number {
+  return (slot.replica?.figures ?? slot.figures)?.bytes ?? 0;
+}
+
+/** At most `most` readers of all logs that were open since the start, furthest behind first. */
+export function nodeLags(node: Node, most: number): ReaderLag[] {
+  return furthestBehind(slotsByName(node).flatMap((slot) => (slot.replica === null ? slot.lags : readerLags(slot.replica, most))), most);
+}
+
+/** Logs that accept no records, by name. A log that is not served at all is named by its folder. */
+export function stoppedLogs(node: Node): { log: string; reason: string }[] {
+  const leftOut = node.replicas.leftOut().map(({ folder, reason }) => ({ log: folder, reason }));
+  return [...slotsByName(node).flatMap(stoppedReason), ...leftOut];
+}
+
+function stoppedReason(slot: LogSlot): { log: string; reason: string }[] {
+  if (slot.failure !== '') return [{ log: slot.name, reason: slot.failure }];
+  const condition = slot.replica?.condition;
+  return condition?.writes === ErrorCode.LOG_STOPPED ? [{ log: slot.name, reason: condition.message }] : [];
+}
