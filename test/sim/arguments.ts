@@ -6,7 +6,7 @@ import { FAULT_KINDS, WORLD_KINDS } from './options.ts';
 import type { FaultKind } from './options.ts';
 import type { WorldWishes } from './worlds.ts';
 
-export const HELP = `Simulated worlds of whole nodes: one seed, one world (docs/internals/simulator.md).
+export const HELP = `Simulated worlds of whole nodes: one seed, one world (test/sim/README.md).
 
 usage: node test/sim/run.mjs [options]        or: npm run sim -- [options]
 
@@ -38,7 +38,7 @@ what is told
   --quiet            no line per world
 planted bugs
   --mutant NAME      switch one on
-  --mutants          look for each in the seed that docs/internals/planted-bugs.md names, then in up to ${SEEDS_MAX} seeds,
+  --mutants          look for each in the seed that test/planted/README.md names, then in up to ${SEEDS_MAX} seeds,
                      or in --seeds K; with --mutant a,b only for these
   --renew-table      with --mutants: write the seeds that showed them into that table
 how it is run

@@ -1,5 +1,5 @@
 // The proof that the simulator bites: looks for each planted bug, first in the seed that the table of
-// docs/internals/planted-bugs.md names, then in up to so many others. A change of the code changes what a seed means,
+// test/planted/README.md names, then in up to so many others. A change of the code changes what a seed means,
 // so the table only saves time: a bug is missed when the whole search does not find it.
 //
 // Invariant: a world that fails counts only when the same world without the planted bug passes; one that
@@ -15,7 +15,7 @@ import { readTable, renewRow, rowOf } from './mutants-table.ts';
 import { optionsOf, sortFlags, worldOf } from './worlds.ts';
 import type { WorldWishes } from './worlds.ts';
 
-const TABLE = 'docs/internals/planted-bugs.md';
+const TABLE = 'test/planted/README.md';
 
 /** Seeds between two signs of life. */
 const SEEDS_PER_WORD = 25;

@@ -1,4 +1,4 @@
-// The planted bugs, their table in docs/internals/planted-bugs.md and the places where they are planted belong together.
+// The planted bugs, their table in test/planted/README.md and the places where they are planted belong together.
 // Whether the simulator still finds them is for `npm run sim -- --mutants` to say.
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -16,14 +16,14 @@ const test = suite('planted bugs');
 const FOUND_MIN = 20;
 
 const names = MUTANTS.map(({ name }) => name);
-const table = readTable(readFileSync('docs/internals/planted-bugs.md', 'utf8'));
+const table = readTable(readFileSync('test/planted/README.md', 'utf8'));
 
 /** Names in `isOn('…')` in the simulator itself. */
 function plantedHere(): string[] {
   return globSync('test/sim', '.ts').filter((path) => !path.endsWith('.test.ts')).flatMap((path) => [...readFileSync(path, 'utf8').matchAll(/\bisOn\('([^']+)'\)/g)].map((match) => match[1]!));
 }
 
-test('every planted bug has its row in docs/internals/planted-bugs.md, and every row its planted bug', () => {
+test('every planted bug has its row in test/planted/README.md, and every row its planted bug', () => {
   assert.equal(table.map(({ name }) => name).sort(), [...names].sort(), 'npm run sim -- --mutants --renew-table --mutant NAME');
   for (const { name, what, nodes } of MUTANTS) {
     const row = table.find((found) => found.name === name)!;

@@ -1,4 +1,4 @@
-// The table of planted bugs in docs/internals/planted-bugs.md, read and written.
+// The table of planted bugs in test/planted/README.md, read and written.
 import type { Mutant } from './mutants.ts';
 
 /** In so many seeds each has to be found. */

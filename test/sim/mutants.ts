@@ -1,4 +1,4 @@
-// The planted bugs. mutants-run.ts looks for them; docs/internals/planted-bugs.md has the table of where each was found.
+// The planted bugs. mutants-run.ts looks for them; test/planted/README.md has the table of where each was found.
 
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
