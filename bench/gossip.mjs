@@ -1,4 +1,4 @@
-// Prints the tables of docs/internals/membership.md: how the members of a cluster learn of each other, in simulated time.
+// Prints how the members of a cluster learn of each other, in simulated time.
 //
 //   npm run bench:gossip -- [--quick] [--nodes 3,10] [--seed 1]
 import { build } from 'esbuild';

@@ -1,4 +1,4 @@
-// Recognizes the records that streams under a key store (docs/internals/key-streams.md), for code that must not
+// Recognizes the records that streams under a key store (docs/internals/keys.md), for code that must not
 // expose them as plain records.
 import { RecordReader } from './record.ts';
 

@@ -1,4 +1,4 @@
-// The figures of docs/internals/membership.md: how fast members learn of changes, what it costs, and how often a living member is
+// Measures how fast members learn of changes, what it costs, and how often a living member is
 // called dead. Time is simulated (world.ts), so they are the same on every machine.
 import { SWIM_DEFAULTS } from '../../src/membership/settings.ts';
 import type { SwimSettings } from '../../src/membership/settings.ts';

@@ -1,4 +1,4 @@
-// The commands of docs/internals/capability-checks.md, as the TypeScript and HTTP adapters see them. The
+// The commands of ../capabilities/README.md, as the TypeScript and HTTP adapters see them. The
 // commands use snake case, and both of these interfaces use camel case.
 
 export interface CapabilityCommand {

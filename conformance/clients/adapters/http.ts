@@ -1,4 +1,4 @@
-// The HTTP API's adapter for the capability checks: see docs/internals/capability-checks.md. It does what an
+// The HTTP API's adapter for the capability checks: see ../capabilities/README.md. It does what an
 // app without a library must do, which includes remembering each log's `logUid`.
 import { createInterface } from 'node:readline';
 import { stringifyExactly, withExactIntegers } from '../../../src/client/json.ts';

@@ -1,4 +1,4 @@
-// The TypeScript adapter's commands for the capability checks: see docs/internals/capability-checks.md.
+// The TypeScript adapter's commands for the capability checks: see ../capabilities/README.md.
 import type { Client, GroupChanges, JobStatus, LogRecord, LogSettings } from '../../../src/client/client.ts';
 import { exactJson } from '../../../src/client/client.ts';
 import { stringifyExactly, withExactIntegers } from '../../../src/client/json.ts';

@@ -1,5 +1,5 @@
 // The cron feature on one node. It registers the ops, starts a task for each log with crons that the node
-// leads, and opens closed logs before their next run. See docs/internals/cron.md for the design.
+// leads, and opens closed logs before their next run. See docs/internals/schedules.md.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';

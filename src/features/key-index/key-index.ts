@@ -1,5 +1,5 @@
 // The key index of one open replica. It keeps the index current in the background with three jobs: scanning the
-// log, writing frozen tables as runs, and merging runs. docs/internals/key-index.md describes the design.
+// log, writing frozen tables as runs, and merging runs. docs/internals/keys.md describes the design.
 //
 // Invariant: only entries that are committed and synced are written to a run, so no file is ever rolled back.
 import type { DiskError } from '../../index/disk.ts';

@@ -1,4 +1,4 @@
-// The file format of a run (docs/internals/key-index.md):
+// The file format of a run (docs/internals/keys.md):
 //
 //   blocks      4 KiB each: up to 170 rows, padding, u32 row count, u32 block number, u32 run id, u32 checksum
 //   directory   f64 hash_high and f64 offset of each block's first row

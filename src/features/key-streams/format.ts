@@ -1,4 +1,4 @@
-// The batches that store a stream under a key. docs/internals/key-streams.md describes the format.
+// The batches that store a stream under a key. docs/internals/keys.md describes the format.
 //
 // Invariant: state is read only from batches with the producer id and epoch of STREAM_BATCH. PRODUCE refuses that
 // id, and the other append ops overwrite the epoch, so no client can store such a batch.

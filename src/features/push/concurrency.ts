@@ -1,4 +1,4 @@
-// Adapts a push's concurrency to its application. Pure; times are monotonic. docs/internals/push.md gives the
+// Adapts a push's concurrency to its application. Pure; times are monotonic. docs/internals/groups.md gives the
 // reasons for these rules.
 //
 // Invariant: a job halves the limit at most once, so a few bad jobs cannot keep the others slow.
