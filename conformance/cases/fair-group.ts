@@ -1,4 +1,4 @@
-// A group with the settings of docs/protocol-fair.md, for the cases in fair.ts.
+// A group with the settings of docs/protocol-groups.md, for the cases in fair.ts.
 import type { Context } from '../engine/context.ts';
 import { DecodeError, decodeFields, tlv, u32 } from '../wire/codec.ts';
 import type { FAIRNESS_FIELDS, LANE_FIELDS } from '../wire/job-layouts.ts';
@@ -27,7 +27,7 @@ export class FairGroup extends Worker {
     [this.#t] = args;
   }
 
-  static async define(t: Context, ...settings: Tlv[]): Promise<FairGroup> {
+  static async start(t: Context, ...settings: Tlv[]): Promise<FairGroup> {
     const client = await featured(t);
     const group = new FairGroup(t, client, await t.log(client), 'g');
     t.logs.push(group.deadLog);
@@ -39,7 +39,7 @@ export class FairGroup extends Worker {
     return { ...this.named, from: FROM.earliest, lease_ms: HOUR_MS, ext };
   }
 
-  async alter(...ext: Tlv[]): Promise<void> {
+  async set(...ext: Tlv[]): Promise<void> {
     await this.client.ok('ALTER_GROUP', { ...this.named, ext });
   }
 

@@ -1,4 +1,4 @@
-// docs/protocol-fair.md: fair groups, the concurrency limit per key, and lane statistics.
+// docs/protocol-groups.md: fair groups, the concurrency limit per key, and lane statistics.
 import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';
@@ -18,7 +18,7 @@ function clientWithoutFeature(t: Context): Promise<Client> {
 
 /** Offsets 0 and 4 are done, and offsets 1 to 3 are skipped. */
 async function withSkippedJobs(t: Context): Promise<FairGroup> {
-  const group = await FairGroup.define(t, maxHeldPerKey(1));
+  const group = await FairGroup.start(t, maxHeldPerKey(1));
   await group.enqueue('aaaab');
   await group.knows(5);
   for (const job of await group.claimsInOrder(0, 4)) await group.settles(job, ACTION.done);
@@ -38,10 +38,10 @@ const settings = define(
     ],
   },
   async (t) => {
-    const group = await FairGroup.define(t, fair(1), maxHeldPerKey(2));
+    const group = await FairGroup.start(t, fair(1), maxHeldPerKey(2));
     const { client, named } = group;
     await group.hasSettings([1, 2], 'of a new group');
-    await group.alter(maxHeldPerKey(10_000));
+    await group.set(maxHeldPerKey(10_000));
     await (await clientWithoutFeature(t)).ok('ALTER_GROUP', { ...named, max_attempts: 3 });
     await group.hasSettings([1, 10_000], 'after changes of other settings');
     const invalid = { fair: [fair(2), maxHeldPerKey(1)], max_held_per_key: [fair(0), maxHeldPerKey(10_001)] };
@@ -49,7 +49,7 @@ const settings = define(
       await client.refused('ALTER_GROUP', { ...named, ext }, 'INVALID_ARGUMENT', { field });
     }
     await group.hasSettings([1, 10_000], 'after invalid requests');
-    await group.alter(fair(0), maxHeldPerKey(0));
+    await group.set(fair(0), maxHeldPerKey(0));
     await group.hasSettings([0, 0], 'after both were turned off');
   },
 );
@@ -60,8 +60,8 @@ const existing = define(
   'FAIR-3',
   { kills: ['default-tlv:DEFINE_GROUP.17.00', 'accept:GROUP_EXISTS'] },
   async (t) => {
-    const group = await FairGroup.define(t, fair(1), maxHeldPerKey(2));
-    await group.alter(maxHeldPerKey(3));
+    const group = await FairGroup.start(t, fair(1), maxHeldPerKey(2));
+    await group.set(maxHeldPerKey(3));
     t.equal(await group.create(), 0, 'created of CREATE_GROUP');
     for (const ext of [[], [fair(1), maxHeldPerKey(2)], [maxHeldPerKey(3)]]) {
       t.equal((await group.client.ok('DEFINE_GROUP', group.definition(...ext))).created, 0, 'created');
@@ -79,7 +79,7 @@ const shares = define(
   'FAIR-6 FAIR-7 FAIR-11',
   { kills: ['fair-in-log-order', 'claimed:offset', 'default-tlv:DEFINE_GROUP.18.00000001'] },
   async (t) => {
-    const group = await FairGroup.define(t, fair(1));
+    const group = await FairGroup.start(t, fair(1));
     await group.enqueue('a'.repeat(20));
     await group.claimsInOrder(0, 1, 2, 3, 4, 5);
     await group.enqueue('b'.repeat(10) + '-'.repeat(10));
@@ -107,7 +107,7 @@ const noStarvation = define(
   'FAIR-8',
   { kills: ['fair-in-log-order'] },
   async (t) => {
-    const group = await FairGroup.define(t, fair(1));
+    const group = await FairGroup.start(t, fair(1));
     await group.enqueue('aa');
     await group.claimsInOrder(0, 1);
     await group.enqueue(`${'b'.repeat(30)}a`);
@@ -133,17 +133,17 @@ const limit = define(
     ],
   },
   async (t) => {
-    const group = await FairGroup.define(t, maxHeldPerKey(2));
+    const group = await FairGroup.start(t, maxHeldPerKey(2));
     await group.enqueue('aaaa---b');
     await group.knows(8);
     const [first, second] = await group.claimsInOrder(0, 1, 4, 5, 6, 7);
     await group.gets([]);
     await group.settles(first!, ACTION.done);
     await group.gets([2]);
-    await group.alter(maxHeldPerKey(1));
+    await group.set(maxHeldPerKey(1));
     await group.settles(second!, ACTION.done);
     await group.gets([]);
-    await group.alter(maxHeldPerKey(2));
+    await group.set(maxHeldPerKey(2));
     await group.gets([3]);
   },
 );
@@ -154,7 +154,7 @@ const readAhead = define(
   'FAIR-5 FAIR-11',
   { kills: ['read-ahead-stops'] },
   async (t) => {
-    const group = await FairGroup.define(t, maxHeldPerKey(1));
+    const group = await FairGroup.start(t, maxHeldPerKey(1));
     for (let i = 0; i < 6; i++) await group.enqueue('a'.repeat(2_000));
     await group.enqueue('b');
     await group.knows(12_001);
@@ -189,7 +189,7 @@ const turnedOff = define(
   async (t) => {
     const group = await withSkippedJobs(t);
     await group.enqueue('c');
-    await group.alter(maxHeldPerKey(0));
+    await group.set(maxHeldPerKey(0));
     await group.claimsInOrder(1, 2, 3, 5);
   },
 );
@@ -201,7 +201,7 @@ const crash = define(
   { exclusive: true, needs: ['hook:kill', 'hook:start'], kills: ['swallow:ALTER_GROUP'] },
   async (t) => {
     const before = await withSkippedJobs(t);
-    await before.alter(fair(1));
+    await before.set(fair(1));
     const [held] = await before.claimsInOrder(1);
     await t.restart('kill');
     const after = new FairGroup(t, await featured(t), before.named.log, before.named.group);
@@ -219,7 +219,7 @@ const statistics = define(
   'FAIR-15 FAIR-16',
   { kills: ['lanes-reversed', 'always-active:fair'] },
   async (t) => {
-    const group = await FairGroup.define(t, maxHeldPerKey(5));
+    const group = await FairGroup.start(t, maxHeldPerKey(5));
     const long = 'x'.repeat(300);
     await group.enqueue('aaaacdefghijk-----');
     await group.produce(':', ':', `${long}:`, `${long}:`, `${long}:`);
