@@ -8,7 +8,6 @@ import { clusterFeatureCases } from './cluster-features.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
 import { fairCases } from './fair.ts';
-import { followKeyCases } from './follow-key.ts';
 import { frameCases } from './frames.ts';
 import { groupCases } from './groups.ts';
 import { helloCases } from './hello.ts';
@@ -37,7 +36,9 @@ import { alterCases, nodeCases, retentionCases, trashCases } from './settings.ts
 import { streamingCases } from './streaming.ts';
 import { vectorCases } from './vectors.ts';
 import { idempotencyKeyCases } from './idempotency-keys.ts';
-import { keyIndexCases } from './keys.ts';
+import { keyIndexCases } from './keys/index.ts';
+import { likeProduceCases } from './appends/like-produce.ts';
+import { extensionOpCases } from './extension-ops.ts';
 
 export const allCases: readonly Case[] = [
   ...listenerCases, ...prefaceCases, ...frameCases, ...requestCases, ...helloCases, ...sessionCases, ...idleCases, ...pressureCases,
@@ -46,7 +47,7 @@ export const allCases: readonly Case[] = [
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...leaseCases, ...jobCases, ...outcomeCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases, ...budgetCases,
-  ...followKeyCases, ...fairCases, ...jobSearchCases,
+  ...likeProduceCases, ...extensionOpCases, ...fairCases, ...jobSearchCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

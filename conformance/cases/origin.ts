@@ -4,7 +4,7 @@ import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';
 import { batchOf, buildBatch } from '../wire/batch.ts';
 import { tlv, u64 } from '../wire/codec.ts';
-import { CRITICAL, NONE } from '../wire/layouts.ts';
+import { CRITICAL, NONE, U64_MAX } from '../wire/layouts.ts';
 import type { InputOf } from '../wire/layouts.ts';
 import { featured } from './featured.ts';
 import { describe, holds, logUid, produce, values } from './help.ts';
@@ -57,16 +57,19 @@ const moves = define(
     const steps = [
       [move(log, NONE, 100n, 'a', 'b'), 1n, 3n],
       [move(log, 100n, 500n), 3n, 3n],
-      [move(log, 500n, 500n), 3n, 3n],
+      [{ ...move(log, 500n, 500n), check: Buffer.of(0, 0xff) }, 3n, 3n],
       [move(log, 500n, 501n, 'c'), 3n, 4n],
+      [{ ...move(log, 501n, U64_MAX), check: Buffer.alloc(0) }, 4n, 4n],
     ] as const;
     for (const [request, base_offset, next_offset] of steps) {
       const { ext: _ext, ...answer } = await client.ok(OP, request);
       t.equal(
         answer,
         { cursor: request.next, check: request.check, base_offset, next_offset, log_uid },
-        'the answer',
+        'the response',
       );
+      const { ext: _readExt, ...read } = await client.ok(OP, { log, origin });
+      t.equal(read, { ...answer, base_offset: next_offset }, 'a read of the cursor');
     }
     await holds(t, client, log, ['before', 'a', 'b', 'c']);
   },
@@ -87,6 +90,10 @@ const mismatch = define(
       await client.refused(OP, move(log, expected, 9n, 'x'), 'CURSOR_MISMATCH', stored);
       await client.refused(OP, move(log, expected, 9n), 'CURSOR_MISMATCH', stored);
     }
+    const zero = { log, origin: 'zero', next: 0n };
+    await client.ok(OP, zero);
+    await client.refused(OP, zero, 'CURSOR_MISMATCH', { next_offset: 0n, check: Buffer.alloc(0) });
+    await cursorIs(t, client, log, 0n, 'zero');
     await holds(t, client, log, ['a', 'b']);
   },
 );
@@ -148,7 +155,7 @@ const asks = define(
     await client.ok(OP, move(log, NONE, 7n, 'a'));
     const { cursor, check } = await client.ok(OP, { log, origin, expected: 3n, check: Buffer.from('other') });
     t.equal([cursor, check], [7n, checkOf(7n)], 'cursor and check');
-    await cursorIs(t, client, log, 7n);
+    await client.refused(OP, move(log, NONE, 1n), 'CURSOR_MISMATCH', { next_offset: 7n, check: checkOf(7n) });
     await cursorIs(t, client, log, NONE, 'Edge');
     await cursorIs(t, client, other, NONE);
   },
@@ -158,7 +165,7 @@ const producerFields = define(
   'producer-fields',
   'The producer fields of the batch are ignored.',
   'ORIG-8',
-  { kills: [`swallow:${OP}`] },
+  { kills: ['srv:origin-checks-producer'] },
   async (t) => {
     const { client, log } = await begin(t);
     const batch = buildBatch({ records: [{ value: 'a' }], producer: { id: 77n, epoch: 3, seq: 9n } });
@@ -185,10 +192,31 @@ const order = define(
     await client.refused(OP, wrong, 'LOG_CHANGED');
     await client.refused(OP, { ...wrong, log: soft, ext: [fence] }, 'CORRUPT_BATCH');
     await client.refused(OP, move(soft, 3n, 4n, 'x'), 'INVALID_ARGUMENT', { field: 'log' });
+    const inMemory = await t.log(client, { durability: 3 });
+    await client.refused(OP, move(inMemory, NONE, 4n), 'INVALID_ARGUMENT', { field: 'log' });
     await client.refused(OP, { ...move(log, 3n, 4n, 'x'), ext: [fence] }, 'CURSOR_MISMATCH');
     await client.refused(OP, { ...move(log, NONE, 4n, 'x'), ext: [fence] }, 'FENCED');
     await cursorIs(t, client, log, NONE);
     await holds(t, client, log, []);
+  },
+);
+
+const fenced = define(
+  'fenced',
+  'On a fenced log, a batch needs the current token, and a request without a batch needs none.',
+  'ORIG-9',
+  { needs: ['feature:conditional'], kills: ['strip:fence', 'accept:FENCED', 'srv:fence-stops-cursor'] },
+  async (t) => {
+    const { client, log } = await begin(t);
+    const token = (value: bigint) => [tlv(CRITICAL | 4, u64(value))];
+    await client.ok('FENCE', { log, token: 5n });
+    const request = move(log, NONE, 1n, 'a');
+    for (const ext of [[], token(4n), token(6n)])
+      await client.refused(OP, { ...request, ext }, 'FENCED', { fence: 5n });
+    await client.ok(OP, { ...request, ext: token(5n) });
+    await client.refused(OP, request, 'CURSOR_MISMATCH');
+    await client.ok(OP, move(log, 1n, 2n));
+    await cursorIs(t, client, log, 2n);
   },
 );
 
@@ -201,6 +229,11 @@ const vectors = define(
     const { client, log } = await begin(t);
     await client.ok(OP, { ...move(log, NONE, 5n), origin: '~'.repeat(256), check: Buffer.alloc(64) });
     await client.refused(OP, move(log, 5n, 4n), 'INVALID_ARGUMENT', { field: 'next' });
+    for (const next of [5n, NONE])
+      await client.refused(OP, move(log, 5n, next, 'a'), 'INVALID_ARGUMENT', { field: 'next' });
+    await client.ok(OP, { ...move(log, NONE, 0n, 'a'), origin: '!$/' });
+    for (const name of ['$a', 'a b', 'a\x7f', 'a\n', 'é'])
+      await client.refused(OP, { log, origin: name }, 'INVALID_ARGUMENT', { field: 'origin' });
     await playFeatureRows(t, client, 'origin');
   },
 );
@@ -209,7 +242,7 @@ const trimmed = define(
   'trimmed',
   'A cursor outlives its records.',
   'ORIG-13',
-  { kills: [`answer:${OP}.cursor`] },
+  { kills: ['srv:cursors-trimmed'] },
   async (t) => {
     const { client, log } = await begin(t);
     await client.ok(OP, move(log, NONE, 2n, 'a', 'b'));
@@ -222,7 +255,7 @@ const many = define(
   'ten-thousand',
   'The 10,000 origins that were moved last are kept.',
   'ORIG-15',
-  { slow: true, kills: ['srv:few-origins'] },
+  { slow: true, kills: ['srv:few-origins', 'srv:origins-evicted-by-creation'] },
   async (t) => {
     const { client, log } = await begin(t);
     const first = (n: number): Append => ({ log, origin: `origin-${n}`, next: 1n });
@@ -241,10 +274,25 @@ const killed = define(
   'killed',
   'After a kill under load the cursor says exactly which records are there, and none that was acked is missing.',
   'ORIG-14',
-  { exclusive: true, needs: ['hook:kill', 'hook:start'], kills: [`answer:${OP}.cursor`, `swallow:${OP}`] },
+  { exclusive: true, needs: ['hook:kill', 'hook:start'], kills: ['srv:cursors-in-memory'] },
   async (t) => {
     const { client, log } = await begin(t);
     await client.ok(OP, move(log, NONE, 0n));
+    const trimmedLog = await t.log(client);
+    const moved = [
+      move(trimmedLog, NONE, 7n, 'a'),
+      { ...move(trimmedLog, NONE, 9n), origin: 'without-batch' },
+    ];
+    await client.ok(OP, moved[0]);
+    await client.ok('TRIM', { log: trimmedLog, offset: 1n });
+    await client.ok(OP, moved[1]);
+    const expectKept = async (over: Client): Promise<void> => {
+      for (const request of moved)
+        await over.refused(OP, request, 'CURSOR_MISMATCH', {
+          next_offset: request.next!,
+          check: request.check!,
+        });
+    };
     const ids = Array.from({ length: 400 }, (_, i) =>
       client.request(OP, move(log, BigInt(i), BigInt(i + 1), `${i}`)),
     );
@@ -255,6 +303,10 @@ const killed = define(
     t.ok(stored.length > 20, 'all acked records', `${stored.length} records`);
     t.equal(stored, Array.from(stored.keys(), String), 'the records');
     await cursorIs(t, after, log, BigInt(stored.length));
+    await expectKept(after);
+    if (!t.target.hooks.has('stop')) return;
+    await t.restart('stop');
+    await expectKept(await featured(t));
   },
 );
 
@@ -266,6 +318,7 @@ export const originCases = [
   asks,
   producerFields,
   order,
+  fenced,
   vectors,
   trimmed,
   many,

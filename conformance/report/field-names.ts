@@ -14,11 +14,19 @@ type Format = (value: number | bigint) => string;
 /** `messages` is matched against the op and the kind, for example `CLAIM response`. The first matching row applies. */
 type Row = readonly [field: string, messages: RegExp, format: Format];
 
-const enumeration = (table: names.Names): Format => (value) => names.nameOf(table, value);
-const flags = (table: names.Names): Format => (value) => names.flagNames(table, value);
+const enumeration =
+  (table: names.Names): Format =>
+  (value) =>
+    names.nameOf(table, value);
+const flags =
+  (table: names.Names): Format =>
+  (value) =>
+    names.flagNames(table, value);
 
 const ANY = /./;
-const STATE_BITS = Object.fromEntries(Object.entries(names.JOB_STATE).map(([name, state]) => [name, 1 << (state - 1)]));
+const STATE_BITS = Object.fromEntries(
+  Object.entries(names.JOB_STATE).map(([name, state]) => [name, 1 << (state - 1)]),
+);
 
 const FORMATS: readonly Row[] = [
   ['features', ANY, flags(FEATURE_BITS)],
@@ -28,7 +36,11 @@ const FORMATS: readonly Row[] = [
   ['compressions', ANY, flags({ uncompressed: 1, gzip: 2, zstd: 4 })],
   ['role', ANY, enumeration({ voter: 1, learner: 2 })],
   ['drop_read', ANY, enumeration(names.DROP_READ)],
-  ['from', /^(FETCH|SUBSCRIBE|\w+_GROUP) /, enumeration({ offset: 0, earliest: 1, next: 2, time: 3, position: 4 })],
+  [
+    'from',
+    /^(FETCH|SUBSCRIBE|\w+_GROUP) /,
+    enumeration({ offset: 0, earliest: 1, next: 2, time: 3, position: 4 }),
+  ],
   ['state', /CLUSTER/, enumeration({ alive: 1, suspect: 2, dead: 3, left: 4 })],
   ['state', /SCHEDULED/, enumeration(names.SCHEDULED_STATE)],
   ['state', ANY, enumeration(names.JOB_STATE)],
@@ -45,11 +57,10 @@ const FORMATS: readonly Row[] = [
   ['flags', /PRODUCE|APPEND/, flags(names.RECEIPT_FLAGS)],
   ['flags', /FETCH/, flags(names.READ_FLAGS)],
   ['flags', /CLAIM/, flags(names.CLAIM_FLAGS)],
-  ['flags', /DEFINE_GROUP/, flags({ byKey: 1, update: 2 })],
   ['flags', /GROUP/, flags({ byKey: 1 })],
   ['flags', /FIND_JOBS/, flags({ hasKey: 1, truncated: 2 })],
-  ['flags', /SCHEDULE request/, flags({ after: 1 })],
-  ['flags', /SCHEDULE response/, flags({ duplicate: 1, canceled: 2 })],
+  ['flags', /SCHEDULE request/, flags({ after: 1, replace: 2 })],
+  ['flags', /SCHEDULE response/, flags({ duplicate: 1, canceled: 2, replaced: 4 })],
   ['flags', /CANCEL_SCHEDULED/, flags({ all: 1 })],
   ['flags', /SET_CRON/, flags({ created: 1, changed: 2 })],
   ['flags', /LIST_CRONS request/, flags({ records: 1 })],
@@ -62,7 +73,9 @@ const ELEMENTS_SHOWN_MAX = 10;
 export function fieldText(message: Message, field: string, value: unknown): string {
   if (field === 'ext') return (value as Tlv[]).map((tlv) => tlvText(message, tlv)).join(', ') || 'empty';
   if (typeof value === 'number' || typeof value === 'bigint') {
-    const row = FORMATS.find(([name, messages]) => name === field && messages.test(`${message.op} ${message.kind}`));
+    const row = FORMATS.find(
+      ([name, messages]) => name === field && messages.test(`${message.op} ${message.kind}`),
+    );
     return row?.[2](value) ?? show(value);
   }
   if (Array.isArray(value)) {
@@ -77,7 +90,8 @@ export function fieldText(message: Message, field: string, value: unknown): stri
 
 function tlvText({ op, kind }: Message, { type, value }: Tlv): string {
   const number = type & ~CRITICAL;
-  const name = kind === 'error' || op === 'GOAWAY' ? errorTlvName(number) : tlvName(op, number, kind === 'response');
+  const name =
+    kind === 'error' || op === 'GOAWAY' ? errorTlvName(number) : tlvName(op, number, kind === 'response');
   const content = name === 'field' || name === 'reason' ? value.toString() : value;
   return `${name ?? 'unassigned'} (${number}${type === number ? '' : ', critical'}) = ${show(content)}`;
 }

@@ -1,7 +1,9 @@
 // What is wrong with a mutant of the proxy, in words for the report: by its whole name, else by its
 // family, with the argument in place of `$`.
+import { keyMutationTexts } from './mutants/keys/proxy.ts';
 
 const TEXTS: Readonly<Record<string, string>> = {
+  ...keyMutationTexts,
   accept: 'the error $ becomes an OK that says nothing',
   'accept-waits': 'at most $ FETCHes may wait on a connection',
   'always-active': 'the feature $ is active although the client did not offer it',

@@ -1,4 +1,5 @@
 // All mutations of the proxy by name: `family:argument`, as the cases name them in `kills`.
+import { keyMutations } from './mutants/keys/proxy.ts';
 import { answerMutations } from './mutations-answers.ts';
 import { batchMutations } from './mutations-batches.ts';
 import { featureMutations } from './mutations-features.ts';
@@ -7,7 +8,7 @@ import { linkMutations } from './mutations-link.ts';
 import { requestMutations } from './mutations-requests.ts';
 import type { Mutation } from './proxy.ts';
 
-const FAMILIES = { ...answerMutations, ...batchMutations, ...linkMutations, ...requestMutations, ...groupMutations, ...featureMutations };
+const FAMILIES = { ...answerMutations, ...batchMutations, ...linkMutations, ...requestMutations, ...groupMutations, ...featureMutations, ...keyMutations };
 
 /** Null for a name that no family knows. A fresh one each time: mutations may remember. */
 export function makeMutation(name: string): Mutation | null {

@@ -4,14 +4,13 @@
 import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
-import { originMutants } from './mutants-origins.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { cronMutants } from './mutants-cron.ts';
 import { jobSearchMutants } from './mutants-job-search.ts';
 import { scheduleMutants } from './mutants-schedules.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
-import { keyMutants } from './mutants-keys.ts';
+import { keyMutants } from './mutants/keys/index.ts';
 
 export interface Fault extends Patch {
   /** Name → what is wrong then. */
@@ -19,7 +18,7 @@ export interface Fault extends Patch {
 }
 
 export const patches: readonly Fault[] = [
-  ...wireMutants, ...sessionMutants, ...replicaMutants, ...originMutants, ...keyMutants, ...scheduleMutants, ...cronMutants,
+  ...wireMutants, ...sessionMutants, ...replicaMutants, ...keyMutants, ...scheduleMutants, ...cronMutants,
   ...jobSearchMutants,
 ];
 

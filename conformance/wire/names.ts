@@ -3,9 +3,25 @@
 /** Maps each name of an enumeration, or of a set of flags, to its value on the wire. */
 export type Names = Readonly<Record<string, number | bigint>>;
 
-export const JOB_STATE = { waiting: 1, held: 2, delayed: 3, dying: 4, dead: 5, notReached: 6, finished: 7 } as const;
+export const JOB_STATE = {
+  waiting: 1,
+  held: 2,
+  delayed: 3,
+  dying: 4,
+  dead: 5,
+  notReached: 6,
+  finished: 7,
+} as const;
 export const JOB_ACTION = { run: 1, cancel: 2, retry: 3, discard: 4 } as const;
-export const JOB_OUTCOME = { none: 0, done: 1, dead: 2, canceled: 3, discarded: 4, lost: 5, unknown: 6 } as const;
+export const JOB_OUTCOME = {
+  none: 0,
+  done: 1,
+  dead: 2,
+  canceled: 3,
+  discarded: 4,
+  lost: 5,
+  unknown: 6,
+} as const;
 export const RESULT_KIND = { none: 0, empty: 1, json: 2, bytes: 3, missing: 4, forbidden: 5 } as const;
 export const SETTLE_ACTION = { done: 1, again: 2, release: 3, dead: 4, snooze: 5 } as const;
 export const TOKEN_OUTCOME = { ok: 0, alreadySettled: 1, takenOver: 2, expired: 3, unknownToken: 4 } as const;

@@ -11,7 +11,7 @@ const IN_REQUESTS: readonly AddedTlv[] = [
   ['CLAIM', 16, 'worker_name', 'jobs'],
   ['EXTEND', 16, 'worker_name', 'jobs'],
   ['EXTEND', 17, 'lease_ms', 'jobs'],
-  ['SETTLE', 112, 'failed_together', 'attempts'],
+  ['SETTLE', 112, 'interrupted', 'attempts'],
   ...(['DEFINE_GROUP', 'ALTER_GROUP'] as const).flatMap((op): AddedTlv[] => [
     [op, 16, 'results_ms', 'outcomes'],
     [op, 17, 'fair', 'fair'],
@@ -32,7 +32,9 @@ const IN_RESPONSES: readonly AddedTlv[] = [
 
 /** Returns the TLV types that an OK response may have on a connection with these feature bits. */
 export function responseTlvTypes(op: OpName, features: bigint): number[] {
-  const added = IN_RESPONSES.filter(([to, , , feature]) => to === op && (features & FEATURE_BITS[feature]) !== 0n);
+  const added = IN_RESPONSES.filter(
+    ([to, , , feature]) => to === op && (features & FEATURE_BITS[feature]) !== 0n,
+  );
   return [...(layoutOf(op).answersUid ? [LOG_UID] : []), ...added.map(([, type]) => type)];
 }
 

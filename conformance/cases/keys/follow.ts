@@ -1,42 +1,42 @@
-// docs/protocol-follow-key.md: a FETCH_KEY that waits.
-import { area } from '../engine/case.ts';
-import type { Context } from '../engine/context.ts';
-import type { Client } from '../net/client.ts';
-import { tlv, u32 } from '../wire/codec.ts';
-import { FEATURE_BITS, type InputOf } from '../wire/layouts.ts';
-import { FROM, notAnswered, put } from './help.ts';
-import { byKey, indexedLog, keyedBatch } from './keys.ts';
+// docs/protocol-keys.md: a FETCH_KEY that waits.
+import { area } from '../../engine/case.ts';
+import type { Context } from '../../engine/context.ts';
+import type { Client } from '../../net/client.ts';
+import { tlv, u32 } from '../../wire/codec.ts';
+import { FEATURE_BITS, type InputOf, NONE } from '../../wire/layouts.ts';
+import { APPEND_OPS } from '../appends/append-ops.ts';
+import { featured } from '../featured.ts';
+import { FROM, notAnswered, put } from '../help.ts';
+import { byKey, indexedLog, keyedBatch } from './indexed-log.ts';
 
 const define = area('follow-key', 'follow-key', ['feature:keys']);
 const MAX_WAIT_TLV = 3;
 const LONGEST_WAIT_MS = 600_000;
 const LAST = 2;
 
-function following(log: string, key: string, from: bigint, waitMs = LONGEST_WAIT_MS): InputOf<'FETCH_KEY'> {
+export function following(
+  log: string,
+  key: string,
+  from: bigint,
+  waitMs = LONGEST_WAIT_MS,
+): InputOf<'FETCH_KEY'> {
   return byKey(log, key, { from, ext: [tlv(MAX_WAIT_TLV, u32(waitMs))] });
 }
 
-/** Creates a log with one batch for each key, and waits until its index is built. */
-async function readyLog(t: Context, ...keys: string[]): Promise<{ client: Client; log: string }> {
-  const { client, log } = await indexedLog(t, ...keys);
-  const deadlineMs = performance.now() + t.ms(5_000);
-  while ((await client.call('FETCH_KEY', byKey(log, 'a'))).status === 'OVERLOADED') {
-    t.ok(performance.now() < deadlineMs, 'the index is built');
-    await t.pause(20);
-  }
-  return { client, log };
-}
-
-/** Like `readyLog`, for the rules that bind only a node with a replica. */
+/** Like `indexedLog`, for the rules that bind only a node with a replica. */
 async function localLog(t: Context): Promise<{ client: Client; log: string }> {
-  const { client, log } = await readyLog(t);
+  const { client, log } = await indexedLog(t);
   const { replicas } = await client.ok('DESCRIBE_LOG', { log });
   if (!replicas.some(({ node }) => node === client.hello.node)) t.skip('replica', 'the node has no replica');
   return { client, log };
 }
 
 /** Sends a request that must wait, and returns its id once a read of the same range has finished. */
-async function startWaiting(t: Context, client: Client, request: InputOf<'FETCH_KEY'>): Promise<number> {
+export async function startWaiting(
+  t: Context,
+  client: Client,
+  request: InputOf<'FETCH_KEY'>,
+): Promise<number> {
   const id = client.request('FETCH_KEY', request);
   await client.ok('FETCH_KEY', { ...request, ext: [] });
   await client.barrier();
@@ -54,7 +54,7 @@ const wakes = define(
   'FOLLOW-1 FOLLOW-2',
   { kills: ['drop-tlv:FETCH_KEY.3', 'key-wait-never-wakes'] },
   async (t) => {
-    const { client, log } = await readyLog(t, 'a');
+    const { client, log } = await indexedLog(t, 'a');
     const id = await startWaiting(t, client, following(log, 'a', 1n, 0xffff_ffff));
     await client.ok('PRODUCE', put(log, keyedBatch('b')));
     await client.ok('PRODUCE', put(log, keyedBatch('ab', 'a')));
@@ -64,13 +64,90 @@ const wakes = define(
   },
 );
 
+const everyWaiter = define(
+  'every-waiter',
+  'An append by any op wakes all requests that wait for its key in its log, within their limits.',
+  'FOLLOW-1 FOLLOW-2 INDEX-5',
+  { kills: ['key-wait-never-wakes', 'request-zero:FETCH_KEY.max_records'] },
+  async (t) => {
+    const { client, log } = await indexedLog(t);
+    const other = await indexedLog(t);
+    const unrelated = await startWaiting(t, other.client, following(other.log, '', 0n));
+    const readers = [client, client, other.client];
+    const writer = await featured(t);
+    const appends = APPEND_OPS.filter(({ profile }) => t.has(profile)).map(({ op, request }) => ({
+      op,
+      key: op,
+      request: request(log, op),
+    }));
+    for (const { op, key, request } of [{ op: 'PRODUCE', key: '', request: { log } } as const, ...appends]) {
+      const ids: number[] = [];
+      for (const reader of readers)
+        ids.push(await startWaiting(t, reader, { ...following(log, key, NONE), max_records: 1 }));
+      const { base_offset } = await writer.ok(op, { ...request, batch: keyedBatch(key, key) });
+      for (const [i, reader] of readers.entries()) {
+        const { records, next_offset } = (await reader.okAnswer('FETCH_KEY', ids[i]!)).fields;
+        t.equal(
+          records.map(({ offset }) => offset),
+          [base_offset],
+          `the offsets after ${op}`,
+        );
+        t.equal(next_offset, base_offset + 1n, 'next_offset');
+      }
+    }
+    notAnswered(t, other.client, unrelated, 'a request for the same key in another log');
+  },
+);
+
+const busyLog = define(
+  'busy-log',
+  'Records of other keys neither shorten nor extend a wait, and next_offset moves past them.',
+  'FOLLOW-2 FOLLOW-3',
+  { slow: true, kills: ['drop-tlv:FETCH_KEY.3', 'set-tlv:FETCH_KEY.3.000927c0'] },
+  async (t) => {
+    const { client, log } = await indexedLog(t);
+    const waitMs = 1_500;
+    const startedMs = performance.now();
+    const elapsedMs = (): number => Math.round(performance.now() - startedMs);
+    const id = client.request('FETCH_KEY', following(log, 'a', 0n, waitMs));
+    let earlyEnd = 0n;
+    while (!client.unexpected.some((frame) => frame.id === id)) {
+      t.ok(
+        elapsedMs() < waitMs + t.ms(3_000),
+        `the wait ends after ${waitMs} ms`,
+        `no response after ${elapsedMs()} ms`,
+      );
+      const { next_offset } = await client.ok('PRODUCE', put(log, keyedBatch('b')));
+      if (elapsedMs() < waitMs / 2) earlyEnd = next_offset;
+      await t.pause(100);
+    }
+    t.ok(elapsedMs() >= waitMs * 0.9, `the server waits for ${waitMs} ms`, `${elapsedMs()} ms`);
+    const { records, next_offset, committed_end } = (await client.okAnswer('FETCH_KEY', id)).fields;
+    t.equal([records, next_offset], [[], committed_end], 'the records and next_offset');
+    t.ok(next_offset >= earlyEnd, `next_offset is at least ${earlyEnd}`, next_offset);
+  },
+);
+
+const shutdown = define(
+  'shutdown',
+  'A server that stops responds to its waiting requests with OK.',
+  'FOLLOW-4',
+  { exclusive: true, needs: ['hook:stop', 'hook:start'], kills: ['key-wait-never-wakes'] },
+  async (t) => {
+    const { client, log } = await indexedLog(t);
+    const id = await startWaiting(t, client, following(log, 'a', 0n));
+    await t.restart('stop');
+    t.equal(await offsetsOf(client, id), [], 'the records at shutdown');
+  },
+);
+
 const expires = define(
   'expires',
   'A wait without a record ends after max_wait_ms, at the end of the log.',
   'FOLLOW-2 FOLLOW-3',
   { kills: ['drop-tlv:FETCH_KEY.3', 'set-tlv:FETCH_KEY.3.000927c0', 'answer:FETCH_KEY.next_offset'] },
   async (t) => {
-    const { client, log } = await readyLog(t, 'b');
+    const { client, log } = await indexedLog(t, 'b');
     const startedMs = performance.now();
     const page = await client.ok('FETCH_KEY', following(log, 'a', 0n, 300));
     const waitedMs = performance.now() - startedMs;
@@ -85,7 +162,7 @@ const interrupted = define(
   'FOLLOW-4 FOLLOW-5',
   { kills: ['deaf:CANCEL', 'deaf:GOAWAY'] },
   async (t) => {
-    const { client, log } = await readyLog(t);
+    const { client, log } = await indexedLog(t);
     const canceled = await startWaiting(t, client, following(log, 'a', 0n));
     client.request('CANCEL', {}, { id: canceled });
     const { status } = await client.answer('FETCH_KEY', canceled);
@@ -119,10 +196,11 @@ const notFollowing = define(
   'FOLLOW-7 FOLLOW-9',
   { kills: ['request-zero:FETCH_KEY.flags', 'always-active:follow-key'] },
   async (t) => {
-    const { client, log } = await readyLog(t, 'a');
+    const { client, log } = await indexedLog(t, 'a');
     const last = { ...following(log, 'a', 0n), flags: LAST };
     await client.refused('FETCH_KEY', last, 'INVALID_ARGUMENT', { field: 'max_wait_ms' });
     t.equal((await client.ok('FETCH_KEY', following(log, 'b', 0n, 0))).records, [], 'with max_wait_ms 0');
+    await client.ok('FETCH_KEY', { ...following(log, 'a', 0n, 0), flags: LAST });
     const older = await t.ready({ hello: { minor: 1, features: FEATURE_BITS.keys } });
     t.equal((await older.ok('FETCH_KEY', following(log, 'b', 0n))).records, [], 'without the feature');
   },
@@ -134,7 +212,7 @@ const many = define(
   'FOLLOW-1 FOLLOW-8',
   { kills: ['key-waits-share-limit'] },
   async (t) => {
-    const { client, log } = await readyLog(t);
+    const { client, log } = await indexedLog(t);
     const keys = Array.from({ length: 256 }, (_, i) => `k${i}`);
     const idle = { log: await t.log(client), from: FROM.next, min_bytes: 1, max_wait_ms: LONGEST_WAIT_MS };
     const fetches = keys.map(() => client.request('FETCH', idle));
@@ -162,8 +240,20 @@ const trims = define(
     t.equal(page.records[0]?.offset, 1n, 'the offset of the record after the trim');
     await client.ok('PRODUCE', put(log, keyedBatch('a')));
     await client.ok('TRIM', { log, offset: 2n });
-    await client.refused('FETCH_KEY', following(log, 'a', 1n), 'OFFSET_OUT_OF_RANGE');
+    for (const from of [NONE, 1n, 4n])
+      await client.refused('FETCH_KEY', following(log, 'a', from), 'OFFSET_OUT_OF_RANGE');
   },
 );
 
-export const followKeyCases = [wakes, expires, interrupted, removed, notFollowing, many, trims];
+export const followKeyCases = [
+  wakes,
+  everyWaiter,
+  busyLog,
+  shutdown,
+  expires,
+  interrupted,
+  removed,
+  notFollowing,
+  many,
+  trims,
+];
