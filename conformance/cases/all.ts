@@ -14,9 +14,7 @@ import { helloCases } from './hello.ts';
 import { httpCases } from './http.ts';
 import { idempotenceCases } from './idempotence.ts';
 import { idleCases, stopCases } from './idle.ts';
-import { outcomeCases } from './outcomes.ts';
-import { jobCases } from './jobs.ts';
-import { jobSearchCases } from './job-search.ts';
+import { jobCases } from './jobs/index.ts';
 import { leaseCases } from './leases.ts';
 import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
@@ -28,9 +26,7 @@ import { produceCases } from './produce.ts';
 import { readCases } from './read.ts';
 import { requestCases } from './requests.ts';
 import { budgetCases } from './budget.ts';
-import { cronCases } from './cron.ts';
-import { scheduleIdCases } from './schedule-ids.ts';
-import { scheduleCases } from './schedules.ts';
+import { scheduleCases } from './schedules/index.ts';
 import { sessionCases } from './session.ts';
 import { alterCases, nodeCases, retentionCases, trashCases } from './settings.ts';
 import { streamingCases } from './streaming.ts';
@@ -45,9 +41,9 @@ export const allCases: readonly Case[] = [
   ...payloadCases, ...extCases, ...vectorCases, ...logCases, ...trimCases, ...alterCases, ...trashCases, ...retentionCases, ...nodeCases,
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
-  ...originCases, ...groupCases, ...leaseCases, ...jobCases, ...outcomeCases,
-  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...scheduleIdCases, ...cronCases, ...budgetCases,
-  ...likeProduceCases, ...extensionOpCases, ...fairCases, ...jobSearchCases,
+  ...originCases, ...groupCases, ...leaseCases, ...jobCases,
+  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases,
+  ...likeProduceCases, ...extensionOpCases, ...fairCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

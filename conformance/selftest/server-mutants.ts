@@ -5,9 +5,8 @@ import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
 import { replicaMutants } from './mutants-replica.ts';
-import { cronMutants } from './mutants-cron.ts';
-import { jobSearchMutants } from './mutants-job-search.ts';
-import { scheduleMutants } from './mutants-schedules.ts';
+import { jobMutants } from './mutants/jobs/index.ts';
+import { scheduleMutants } from './mutants/schedules/index.ts';
 import { sessionMutants } from './mutants-session.ts';
 import { wireMutants } from './mutants-wire.ts';
 import { keyMutants } from './mutants/keys/index.ts';
@@ -18,8 +17,8 @@ export interface Fault extends Patch {
 }
 
 export const patches: readonly Fault[] = [
-  ...wireMutants, ...sessionMutants, ...replicaMutants, ...keyMutants, ...scheduleMutants, ...cronMutants,
-  ...jobSearchMutants,
+  ...wireMutants, ...sessionMutants, ...replicaMutants, ...keyMutants, ...scheduleMutants,
+  ...jobMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */

@@ -1,0 +1,49 @@
+// Assertions about state that changes in the background, or that depends on the server's clock.
+import type { Context } from '../engine/context.ts';
+import type { Client } from '../net/client.ts';
+import { produce } from './help.ts';
+
+const POLL_MS = 25;
+const TIMEOUT_MS = 5_000;
+/** A server may take append times and other times from separate readings of its clock. */
+export const CLOCK_SLACK_MS = 250n;
+
+/** Repeats `read` until its result is accepted, and returns that result. */
+export async function poll<T>(
+  t: Context,
+  what: string,
+  read: () => Promise<T>,
+  accepts: (value: T) => boolean,
+  dueInMs = 0,
+): Promise<T> {
+  const deadlineMs = performance.now() + dueInMs + t.ms(TIMEOUT_MS);
+  for (;;) {
+    const isLast = performance.now() > deadlineMs;
+    const value = await read();
+    if (accepts(value)) return value;
+    t.ok(!isLast, what, value);
+    await t.pause(POLL_MS);
+  }
+}
+
+/** Returns a function that reads the server's clock, which may differ from the suite's. */
+export async function serverClock(t: Context, client: Client): Promise<() => Promise<bigint>> {
+  const log = await t.log(client);
+  return async () => (await produce(client, log, 'tick')).append_time;
+}
+
+export function expectTime(t: Context, time: bigint, from: bigint, to: bigint, what: string): void {
+  t.ok(time >= from - CLOCK_SLACK_MS && time <= to + CLOCK_SLACK_MS, `${what} from ${from} to ${to}`, time);
+}
+
+/** Compares only the fields that `expected` has. */
+export function expectFields<T extends object>(
+  t: Context,
+  actual: T,
+  expected: Partial<T>,
+  what: string,
+): void {
+  for (const name of Object.keys(expected) as (keyof T & string)[]) {
+    t.equal(actual[name], expected[name], `${name} of ${what}`);
+  }
+}
