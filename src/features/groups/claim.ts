@@ -111,7 +111,8 @@ abstract class Claim implements Fetching, Waiting {
     // The policy may have changed during the wait.
     if (!this.mayRead) {
       this.service.parts.judged(session.identity, Op.CLAIM, log, false);
-      this.fail(ErrorCode.FORBIDDEN, { message: `"${session.identity.name}" may no longer consume ${log}` });
+      const message = `"${session.identity.name}" may no longer consume ${log}`;
+      this.fail(ErrorCode.FORBIDDEN, { field: 'log', message });
       return false;
     }
     // Only a single record can exceed `maxBytes`, and only one that was written under a higher --max-batch.

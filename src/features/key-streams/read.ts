@@ -200,7 +200,7 @@ export class StreamRead extends StartingRead implements Fetching {
     const { log } = this.#request;
     if (policy.allows(session.identity, 'consume', log)) return true;
     const message = `"${session.identity.name}" has lost its permission to consume ${log}`;
-    this.fail(ErrorCode.FORBIDDEN, { message });
+    this.fail(ErrorCode.FORBIDDEN, { field: 'log', message });
     return false;
   }
 }

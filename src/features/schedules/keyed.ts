@@ -79,7 +79,7 @@ export function refusalOfReplace(
   journal: Journal,
   { key, ids, isForeign }: KeyedRecords,
 ): ProtocolError | null {
-  if (isForeign) return new ProtocolError(ErrorCode.FORBIDDEN, { message: NOT_YOURS });
+  if (isForeign) return new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message: NOT_YOURS });
   if (key === null || ids.length === key.count || (ids.length === 0 && key.isCanceled)) return null;
   const canceled = journal.replica.modules.view(SCHEDULE_HISTORY).countOf(key);
   if (ids.length + canceled >= key.count) return null;

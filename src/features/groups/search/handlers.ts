@@ -79,7 +79,7 @@ async function search(
 function checkMayRead(request: Search, { replica }: Leader): void {
   if (request.mayRead(replica)) return;
   const message = `a job search needs the permission consume on ${request.fields.log} and on its source logs`;
-  throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
+  throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
 }
 
 function firstCursor({ replica }: Leader, { group }: Dispatcher): Cursor {
@@ -95,7 +95,7 @@ async function checkMayReadLetters({ service, client }: Search, log: string): Pr
   } catch (error) {
     if (!hasCode(error, ErrorCode.FORBIDDEN)) throw error;
     const message = `a search for dead jobs reads the dead-letter log ${log}: ${error.message}`;
-    throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
+    throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
   } finally {
     logs.end();
   }
