@@ -14,7 +14,7 @@ import type { Gate } from './gates.ts';
 import { baseOf, kindOf, runMutant, runOn, runOnCluster, startBases, stopBases, targetOf } from './mutant-run.ts';
 import type { Bases, TryOptions } from './mutant-run.ts';
 import { nullServers, serveNull } from './null-servers.ts';
-import { isQuick, plan } from './plan.ts';
+import { isOfExtension, isQuick, plan } from './plan.ts';
 import { canReuseServer, ReusedServer } from './reused-server.ts';
 import type { Found, Pristine } from './saved.ts';
 import { serverFaults } from './server-mutants.ts';
@@ -135,7 +135,9 @@ async function tryMutants(program: string, bases: Bases, areFree: Promise<void>,
 }
 
 async function tryMutant({ mutant: name, cases }: Trial, run: RunTrial, options: SelftestOptions): Promise<Map<string, Status>> {
-  const settings: TryOptions = { scale: options.mode === 'quick' ? QUICK_SCALE : MUTANT_SCALE, seed: options.seed, jobs: 4 };
+  // Extensions get the normal timeouts: on a busy machine, a shortened one expires and makes any mutant look caught.
+  const fullScale = cases.every(isOfExtension) ? 1 : MUTANT_SCALE;
+  const settings: TryOptions = { scale: options.mode === 'quick' ? QUICK_SCALE : fullScale, seed: options.seed, jobs: 4 };
   const began = performance.now();
   const results = await run({ mutant: name, cases }, settings);
   const caught = results.filter(({ status }) => status === 'fail').length;
