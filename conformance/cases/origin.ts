@@ -156,6 +156,7 @@ const asks = define(
     const { cursor, check } = await client.ok(OP, { log, origin, expected: 3n, check: Buffer.from('other') });
     t.equal([cursor, check], [7n, checkOf(7n)], 'cursor and check');
     await client.refused(OP, move(log, NONE, 1n), 'CURSOR_MISMATCH', { next_offset: 7n, check: checkOf(7n) });
+    await cursorIs(t, client, log, 7n);
     await cursorIs(t, client, log, NONE, 'Edge');
     await cursorIs(t, client, other, NONE);
   },

@@ -62,7 +62,8 @@ function fault(json: unknown): string | null {
 const endpoint = { node: 1, host: '127.0.0.1', port: 8400, pid: 12, localAddress: '127.0.0.2' };
 const WHOLE: Json = {
   $schema: './target.schema.json', schema: 'sidelog-target/1', name: 'mine', spec: '1.0', endpoints: [endpoint, { host: '::1', port: 1 }], plaintext: true,
-  tls: { ca: 'waivers.json', cert: 'waivers.json', key: 'waivers.json', servername: 'localhost' }, auth: { token: 'secret', guest_token: 'another secret' },
+  tls: { ca: 'waivers.json', cert: 'waivers.json', key: 'waivers.json', servername: 'localhost' },
+  auth: { token: 'secret', guest_token: 'another secret', producer_token: 'p', consumer_token: 'c', admin_token: 'a' },
   features: Object.fromEntries(Object.keys(schema.properties.features.properties).map((name) => [name, true])),
   limits: { logs: 700 }, timing: { restart_ms: 10_000, election_ms: 3_000 }, far: { ...endpoint },
   hooks: Object.fromEntries(HOOK_NAMES.map((name) => [name, ['./target.sh', name]])),

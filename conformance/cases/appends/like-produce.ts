@@ -98,7 +98,7 @@ function recreated({ op, profile, rules, request }: AppendOp): Case {
     'recreated-log',
     `An ${op} affects neither another log nor a new log with the same name.`,
     `${rules.store} LOG-27`,
-    { kills: [`stale:${op}`] },
+    { kills: ['appends-outlive-log'] },
     async (t) => {
       const client = await featured(t);
       const names = [t.name(), t.name()];

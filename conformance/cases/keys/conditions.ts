@@ -146,7 +146,7 @@ const producerFields = define(
   'producer-fields',
   'The stored batch has the reserved producer_id, and the append_id as its seq.',
   'INDEX-29',
-  { kills: ['srv:conditional-batch-unmarked'] },
+  { kills: ['srv:append-id-not-stored'] },
   async (t) => {
     const { client, log } = await indexedLog(t);
     const batch = buildBatch({ records: [{ key: 'a' }], producer: { id: 77n, epoch: 3, seq: 9n } });

@@ -50,10 +50,10 @@ export const conditionMutants: readonly Fault[] = [
     replace: "end = match.record.offset; if (MUT('conflict-of-first-condition')) break;",
   },
   {
-    faults: { 'conditional-batch-unmarked': "the stored batch keeps the client's producer fields" },
+    faults: { 'append-id-not-stored': "the stored batch's seq is always 0" },
     file: 'src/features/key-index/append.ts',
     find: 'batches.markConditional(batch, appendId);',
-    replace: "if (!MUT('conditional-batch-unmarked')) batches.markConditional(batch, appendId);",
+    replace: "batches.markConditional(batch, MUT('append-id-not-stored') ? 0 : appendId);",
   },
   {
     faults: { 'keys-ack-before-commit': 'APPEND_IF is acknowledged before its commit' },

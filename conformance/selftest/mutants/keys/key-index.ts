@@ -58,8 +58,8 @@ export const keyIndexMutants: readonly Fault[] = [
   {
     faults: { 'trimmed-key-is-absent': 'LAST reports a trimmed key as absent' },
     file: 'src/features/key-index/read.ts',
-    find: 'if (isUnknown) {',
-    replace: "if (isUnknown && !MUT('trimmed-key-is-absent')) {",
+    find: 'const isUnknown =',
+    replace: "const isUnknown = !MUT('trimmed-key-is-absent') &&",
   },
   {
     faults: { 'key-read-never-waits': 'FETCH_KEY does not wait for after' },

@@ -1,8 +1,8 @@
 // Faults of keys, idempotency keys and budgets that a proxy can plant by rewriting one op's fields.
-import { NONE, type OpName, type RequestOf, type ResponseOf } from '../../../wire/layouts.ts';
+import { NONE, type OpName, opName, type RequestOf, type ResponseOf } from '../../../wire/layouts.ts';
 import { DROP_READ } from '../../../wire/names.ts';
 import type { Mutation } from '../../proxy.ts';
-import { altered, editOk, editRequest, isOp } from '../../reframe.ts';
+import { altered, editOk, editRequest, isOp, okFrame } from '../../reframe.ts';
 
 function inRequests<Op extends OpName>(
   op: Op,
@@ -23,7 +23,26 @@ function inRecords(field: 'append_time' | 'term' | 'record'): Mutation {
   }));
 }
 
+/** Log names are unique to a run, so the set of requests needs no reset. */
+function appendsOutliveLog(): Mutation {
+  const seen = new Set<string>();
+  return {
+    request(frame, link) {
+      if (!opName(frame.op)?.startsWith('APPEND_')) return null;
+      const request = frame.payload.toString('hex');
+      if (!seen.has(request)) {
+        seen.add(request);
+        return null;
+      }
+      link.open.delete(frame.id);
+      link.toClient(okFrame(frame.op, frame.id));
+      return [];
+    },
+  };
+}
+
 const FAULTS: Readonly<Record<string, readonly [text: string, mutation: Mutation]>> = {
+  'appends-outlive-log': ['a recreated log drops an append that the deleted log had', appendsOutliveLog()],
   'key-page-skips-rest': [
     'a full page claims to reach the end of the log',
     inPages((page) => ({ next_offset: page.committed_end })),
