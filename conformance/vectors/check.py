@@ -63,6 +63,7 @@ CHANGES = (f"lease_ms:?u32^100-43200000 max_attempts:?u16^1-10000 delay_ms:?u32^
            "labels:?{key:str;value:?str} ")
 CRON = ("name:str expression:str every_ms:u64 zone:str skip_while:str next_due:u64 last_due:u64n last_offset:u64n "
         "runs:u64 missed:u64 skipped:u64 late_ms:u64 blocked:str record:bytes")
+SETTING_TLVS = "ext:ext(2=log_uid.id16,16=results_ms.u32,17=fair.u8,18=max_held_per_key.u32)"
 ONE_JOB = OF_GROUP + "offset:u64 letter_offset:u64n "
 SEARCH = OF_GROUP + "states:u8^1-63 key:?bytes task:?str error:?str cause:?str cursor:bytes "
 SEARCH_PAGE = "scanned:u32 selection:bytes next:bytes ext:ext()"
@@ -149,8 +150,9 @@ LAYOUTS = {
     "JOB_STATUS": (71, ONE_JOB + "wait_ms:u32 " + UID, JOB + " outcome:u8 result_kind:u8 result:bytes ext:ext()"),
     "COMPLETE": (72, OF_GROUP + "completions:+{token:token;result_kind:u8=1,2,3,4;result:bytes} " + UID,
                  "outcomes:u8s ext:ext()"),
-    "DEFINE_GROUP": (80, OF_GROUP + "flags:u8&1 from:u8=0,1,2,3 value:value " + CHANGES + UID, "created:u8 ext:ext()"),
-    "ALTER_GROUP": (81, OF_GROUP + CHANGES + UID, "ext:ext()"),
+    "DEFINE_GROUP": (80, OF_GROUP + "flags:u8&1 from:u8=0,1,2,3 value:value " + CHANGES + SETTING_TLVS,
+                     "created:u8 ext:ext()"),
+    "ALTER_GROUP": (81, OF_GROUP + CHANGES + SETTING_TLVS, "ext:ext()"),
     "INSPECT_GROUPS": (82, "log:name group:name0 " + UID, f"log_uid:id16 groups:[{DETAILS}] ext:ext()"),
     "PURGE_GROUP": (83, OF_GROUP + UID, "canceled:u64 ext:ext()"),
     "LIST_JOBS": (84, OF_GROUP + "state:u8=1,2,3,4,5 from:u64 limit:u16~1-1000 " + UID,

@@ -159,5 +159,5 @@ def bad_feature_values(n):
     bad("no-tokens", "extend", "tokens", u16(0))
     at = n.at("settle-request", "settlements")[0] + 2 + 40
     for name, start, raw, field in (("action-0", at, u8(0), "action"), ("action-6", at, u8(6), "action"),
-                                    ("delay-above-a-week", at + 1, u64(168 * HOUR + 1), "delay_ms")):
+                                    ("delay-above-a-week", at, u8(2) + u64(168 * HOUR + 1), "delay_ms")):
         n.add(f"settle-{name}", "settle-request", start, len(raw), raw, "INVALID_ARGUMENT", field=field, state="features")

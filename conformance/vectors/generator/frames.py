@@ -8,6 +8,7 @@ from .budget import rows_budget
 from .cron import rows_cron
 from .schedule_ids import rows_schedule_ids
 from .schedules import rows_schedules
+from .group_tlvs import rows_group_tlvs
 from .jobs import rows_jobs
 from .job_search import rows_job_search
 from .outcomes import rows_outcomes
@@ -180,6 +181,7 @@ def rows_frames():
     yield from rows_read()
     yield from rows_features()
     yield from rows_jobs()
+    yield from rows_group_tlvs()
     yield from rows_outcomes()
     yield from rows_idempotency()
     yield from rows_keys()
