@@ -7,15 +7,13 @@ import { clusterCases } from './cluster.ts';
 import { clusterFeatureCases } from './cluster-features.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
-import { fairCases } from './fair.ts';
 import { frameCases } from './frames.ts';
-import { groupCases } from './groups.ts';
+import { groupCases } from './groups/index.ts';
 import { helloCases } from './hello.ts';
 import { httpCases } from './http.ts';
 import { idempotenceCases } from './idempotence.ts';
 import { idleCases, stopCases } from './idle.ts';
 import { jobCases } from './jobs/index.ts';
-import { leaseCases } from './leases.ts';
 import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
 import { originCases } from './origin.ts';
@@ -41,9 +39,9 @@ export const allCases: readonly Case[] = [
   ...payloadCases, ...extCases, ...vectorCases, ...logCases, ...trimCases, ...alterCases, ...trashCases, ...retentionCases, ...nodeCases,
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
-  ...originCases, ...groupCases, ...leaseCases, ...jobCases,
+  ...originCases, ...groupCases, ...jobCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases,
-  ...likeProduceCases, ...extensionOpCases, ...fairCases,
+  ...likeProduceCases, ...extensionOpCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

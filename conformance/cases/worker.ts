@@ -47,14 +47,22 @@ export class Worker {
   }
 
   /** Creates a log with these records, and a group that starts at the first one. */
-  static async begin(t: Context, texts: readonly string[], settings: InputOf<'CREATE_GROUP'> = {}): Promise<Worker> {
+  static async begin(
+    t: Context,
+    texts: readonly string[],
+    settings: InputOf<'CREATE_GROUP'> = {},
+  ): Promise<Worker> {
     const worker = await Worker.withLog(t, texts);
     await worker.create(settings);
     return worker;
   }
 
   /** Like `begin`, but uses DEFINE_GROUP. */
-  static async define(t: Context, texts: readonly string[], settings: InputOf<'DEFINE_GROUP'> = {}): Promise<Worker> {
+  static async define(
+    t: Context,
+    texts: readonly string[],
+    settings: InputOf<'DEFINE_GROUP'> = {},
+  ): Promise<Worker> {
     const worker = await Worker.withLog(t, texts);
     await worker.define(settings);
     return worker;
@@ -172,7 +180,12 @@ export class Worker {
     return this.settlesAll([claim], action, wanted, delay_ms);
   }
 
-  async settlesAll(claims: readonly Claim[], action: number, wanted: number = OUTCOME.ok, delay_ms = NONE): Promise<void> {
+  async settlesAll(
+    claims: readonly Claim[],
+    action: number,
+    wanted: number = OUTCOME.ok,
+    delay_ms = NONE,
+  ): Promise<void> {
     const settlements = claims.map(({ token }) => ({ token, action, delay_ms, error: 'it failed' }));
     const { outcomes } = await this.client.ok('SETTLE', { ...this.named, settlements });
     const expected = claims.map(() => wanted);
@@ -211,7 +224,10 @@ export class Worker {
   }
 
   /** Waits until a statistic has risen to this value. */
-  async reaches<Name extends 'dead' | 'expired_leases' | 'waiting_claims'>(name: Name, wanted: GroupEntry[Name]): Promise<void> {
+  async reaches<Name extends 'dead' | 'expired_leases' | 'lowest_offset' | 'waiting_claims'>(
+    name: Name,
+    wanted: GroupEntry[Name],
+  ): Promise<void> {
     const deadlineMs = performance.now() + this.#t.ms(PATIENCE_MS);
     while ((await this.describe())[name] < wanted && performance.now() < deadlineMs)
       await this.#t.pause(POLL_MS);

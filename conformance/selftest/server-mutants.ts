@@ -4,6 +4,7 @@
 import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
+import { groupMutants } from './mutants/groups/index.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { jobMutants } from './mutants/jobs/index.ts';
 import { scheduleMutants } from './mutants/schedules/index.ts';
@@ -19,6 +20,7 @@ export interface Fault extends Patch {
 export const patches: readonly Fault[] = [
   ...wireMutants, ...sessionMutants, ...replicaMutants, ...keyMutants, ...scheduleMutants,
   ...jobMutants,
+  ...groupMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */

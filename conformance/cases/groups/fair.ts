@@ -1,16 +1,15 @@
 // docs/protocol-groups.md: fair groups, the concurrency limit per key, and lane statistics.
-import { area } from '../engine/case.ts';
-import type { Context } from '../engine/context.ts';
-import type { Client } from '../net/client.ts';
-import { CRITICAL, FEATURE_BITS } from '../wire/layouts.ts';
-import { FairGroup, fair, maxHeldPerKey } from './fair-group.ts';
-import { featured } from './featured.ts';
-import { ACTION } from './worker.ts';
+import { area } from '../../engine/case.ts';
+import type { Context } from '../../engine/context.ts';
+import type { Client } from '../../net/client.ts';
+import { CRITICAL, FEATURE_BITS } from '../../wire/layouts.ts';
+import { flagNames, JOB_ACTION, JOB_STATE } from '../../wire/names.ts';
+import { FairGroup, fair, LANE_FLAGS, maxHeldPerKey } from './fair-group.ts';
+import { ACTION } from '../worker.ts';
 
 const define = area('fair', 'fair', ['feature:groups', 'feature:jobs']);
-const [WAITING, NOT_REACHED] = [1, 6];
-const CANCEL = 2;
-const [HAS_KEY, TRUNCATED] = [1, 2];
+const HAS_KEY = flagNames(LANE_FLAGS, LANE_FLAGS.hasKey);
+const HAS_TRUNCATED_KEY = flagNames(LANE_FLAGS, LANE_FLAGS.hasKey | LANE_FLAGS.truncated);
 
 function clientWithoutFeature(t: Context): Promise<Client> {
   return t.ready({ hello: { minor: 1, features: FEATURE_BITS.groups | FEATURE_BITS.jobs } });
@@ -47,6 +46,7 @@ const settings = define(
     const invalid = { fair: [fair(2), maxHeldPerKey(1)], max_held_per_key: [fair(0), maxHeldPerKey(10_001)] };
     for (const [field, ext] of Object.entries(invalid)) {
       await client.refused('ALTER_GROUP', { ...named, ext }, 'INVALID_ARGUMENT', { field });
+      await client.refused('DEFINE_GROUP', { ...named, group: 'other', ext }, 'INVALID_ARGUMENT', { field });
     }
     await group.hasSettings([1, 10_000], 'after invalid requests');
     await group.set(fair(0), maxHeldPerKey(0));
@@ -84,20 +84,11 @@ const shares = define(
     await group.claimsInOrder(0, 1, 2, 3, 4, 5);
     await group.enqueue('b'.repeat(10) + '-'.repeat(10));
     await group.knows(40);
-    const lanes = new Map([
-      ['a', { held: 6, next: 6n }],
-      ['b', { held: 0, next: 20n }],
-      ['-', { held: 0, next: 30n }],
-    ]);
-    let exceptions = 0;
-    for (let i = 0; i < 10; i++) {
-      const job = await group.claimNext();
-      const lane = lanes.get(group.keyOf(job)) ?? t.fail('a claim', 'an offset of the log', `${job.offset}`);
-      t.equal(job.offset, lane.next++, 'the next offset of the lane');
-      if ([...lanes.values()].some(({ held }) => held < lane.held)) exceptions++;
-      lane.held++;
-    }
-    t.ok(exceptions <= 1, 'at most one of ten deliveries passes a lane with fewer held jobs', exceptions);
+    await group.deliversFairly(10, 1, {
+      a: { held: 6, next: 6n },
+      b: { held: 0, next: 20n },
+      '-': { held: 0, next: 30n },
+    });
   },
 );
 
@@ -105,7 +96,7 @@ const noStarvation = define(
   'no-starvation',
   'A lane with held jobs is served although another lane always has fewer.',
   'FAIR-8',
-  { kills: ['fair-in-log-order'] },
+  { kills: ['fair-in-log-order', 'srv:group-lanes-starve'] },
   async (t) => {
     const group = await FairGroup.start(t, fair(1));
     await group.enqueue('aa');
@@ -128,6 +119,7 @@ const limit = define(
   {
     kills: [
       'default-tlv:DEFINE_GROUP.17.01',
+      'srv:group-keyless-lane-limited',
       'set-tlv:DEFINE_GROUP.18.00000003',
       'set-tlv:DEFINE_GROUP.18.00000001',
     ],
@@ -152,14 +144,14 @@ const readAhead = define(
   'read-ahead',
   'A job behind 12,000 jobs of a blocked key is delivered.',
   'FAIR-5 FAIR-11',
-  { kills: ['read-ahead-stops'] },
+  { kills: ['read-ahead-stops', 'srv:group-read-ahead-limited'] },
   async (t) => {
     const group = await FairGroup.start(t, maxHeldPerKey(1));
     for (let i = 0; i < 6; i++) await group.enqueue('a'.repeat(2_000));
     await group.enqueue('b');
     await group.knows(12_001);
     await group.claimsInOrder(0);
-    if ((await group.describe()).blocked !== 0) t.skip('open records', 'the group has reached a limit');
+    if ((await group.describe()).blocked !== 0) t.skip('limit:open-jobs', 'the group has reached a limit');
     await group.claimsInOrder(12_000);
   },
 );
@@ -168,14 +160,21 @@ const skipped = define(
   'skipped',
   'A skipped job is unfinished: it is counted, and can be canceled or purged.',
   'FAIR-12',
-  { kills: ['skipped-job-finished', 'swallow:CHANGE_JOB', 'answer:PURGE_GROUP.canceled'] },
+  {
+    kills: [
+      'skipped-job-finished',
+      'srv:group-skipped-not-in-backlog',
+      'swallow:CHANGE_JOB',
+      'answer:PURGE_GROUP.canceled',
+    ],
+  },
   async (t) => {
     const group = await withSkippedJobs(t);
     const { client, named } = group;
     await group.shows({ lowest_offset: 1n, backlog: 3n, done: 2n });
     const { state } = await client.ok('DESCRIBE_JOB', { ...named, offset: 3n });
-    t.ok(state === WAITING || state === NOT_REACHED, 'the job is waiting or not reached', state);
-    await client.ok('CHANGE_JOB', { ...named, offset: 2n, action: CANCEL });
+    t.oneOfNamed(JOB_STATE, state, [JOB_STATE.waiting, JOB_STATE.notReached], 'the state of a skipped job');
+    await client.ok('CHANGE_JOB', { ...named, offset: 2n, action: JOB_ACTION.cancel });
     t.equal((await client.ok('PURGE_GROUP', named)).canceled, 2n, 'canceled');
     await group.gets([]);
   },
@@ -191,25 +190,6 @@ const turnedOff = define(
     await group.enqueue('c');
     await group.set(maxHeldPerKey(0));
     await group.claimsInOrder(1, 2, 3, 5);
-  },
-);
-
-const crash = define(
-  'crash',
-  'The settings, the skipped jobs and the held jobs of a key survive a crash.',
-  'FAIR-14',
-  { exclusive: true, needs: ['hook:kill', 'hook:start'], kills: ['swallow:ALTER_GROUP'] },
-  async (t) => {
-    const before = await withSkippedJobs(t);
-    await before.set(fair(1));
-    const [held] = await before.claimsInOrder(1);
-    await t.restart('kill');
-    const after = new FairGroup(t, await featured(t), before.named.log, before.named.group);
-    await after.hasSettings([1, 1], 'after the crash');
-    await after.knows(3);
-    await after.gets([]);
-    await after.settles(held!, ACTION.done);
-    await after.gets([2]);
   },
 );
 
@@ -229,11 +209,13 @@ const statistics = define(
     t.equal([lane_count, lanes.length], [13, 10], 'lane_count and the number of listed lanes');
     const beginning = long.slice(0, Math.min(256, lanes[2]!.key.length));
     t.equal(
-      lanes.slice(0, 4).map(({ flags, key, waiting, running }) => [flags, key.toString(), waiting, running]),
+      lanes
+        .slice(0, 4)
+        .map(({ flags, key, waiting, running }) => [flagNames(LANE_FLAGS, flags), `${key}`, waiting, running]),
       [
-        [0, '', 5n, 0],
+        [flagNames(LANE_FLAGS, 0), '', 5n, 0],
         [HAS_KEY, 'a', 3n, 1],
-        [HAS_KEY | TRUNCATED, beginning, 3n, 0],
+        [HAS_TRUNCATED_KEY, beginning, 3n, 0],
         [HAS_KEY, '', 2n, 0],
       ],
       'the four largest lanes',
@@ -253,6 +235,5 @@ export const fairCases = [
   readAhead,
   skipped,
   turnedOff,
-  crash,
   statistics,
 ];

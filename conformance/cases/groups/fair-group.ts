@@ -1,11 +1,11 @@
-// A group with the settings of docs/protocol-groups.md, for the cases in fair.ts.
-import type { Context } from '../engine/context.ts';
-import { DecodeError, decodeFields, tlv, u32 } from '../wire/codec.ts';
-import type { FAIRNESS_FIELDS, LANE_FIELDS } from '../wire/job-layouts.ts';
-import { type ClaimedEntry, CRITICAL, type FieldsOf, type InputOf, type Tlv } from '../wire/layouts.ts';
-import { featured } from './featured.ts';
-import { FROM } from './help.ts';
-import { HOUR_MS, Worker } from './worker.ts';
+// A worker of a group that has `fair` or `max_held_per_key`.
+import type { Context } from '../../engine/context.ts';
+import { DecodeError, decodeFields, tlv, u32 } from '../../wire/codec.ts';
+import type { FAIRNESS_FIELDS, LANE_FIELDS } from '../../wire/job-layouts.ts';
+import { type ClaimedEntry, CRITICAL, type FieldsOf, type InputOf, type Tlv } from '../../wire/layouts.ts';
+import { featured } from '../featured.ts';
+import { FROM } from '../help.ts';
+import { HOUR_MS, Worker } from '../worker.ts';
 
 const PATIENCE_MS = 5_000;
 const RESPONSE_TLVS = { fairness: 17, lanes: 18 } as const;
@@ -14,6 +14,7 @@ const DEFAULTS = { fair: 0, max_held_per_key: 0, lane_count: 0, read_ahead_pause
 type Lane = FieldsOf<typeof LANE_FIELDS>;
 type Fairness = FieldsOf<typeof FAIRNESS_FIELDS>;
 
+export const LANE_FLAGS = { hasKey: 1, truncated: 2 } as const;
 export const fair = (value: number): Tlv => tlv(CRITICAL | 17, Buffer.of(value));
 export const maxHeldPerKey = (value: number): Tlv => tlv(CRITICAL | 18, u32(value));
 
@@ -73,6 +74,38 @@ export class FairGroup extends Worker {
     return { ...fairness, lanes: this.#decode<Lane>(ext, 'lanes') };
   }
 
+  /** Inspects all groups of the log. */
+  async inspectAll(): Promise<{ fairness: Fairness[]; lanes: Lane[] }> {
+    const { ext } = await this.client.ok('INSPECT_GROUPS', { log: this.named.log });
+    return { fairness: this.#decode(ext, 'fairness'), lanes: this.#decode(ext, 'lanes') };
+  }
+
+  /** Checks `count` deliveries against SL-FAIR-6 and SL-FAIR-7. No lane may run out of jobs. */
+  async deliversFairly(
+    count: number,
+    max_records: number,
+    lanes: Record<string, { held: number; next: bigint }>,
+  ): Promise<void> {
+    const t = this.#t;
+    const jobs = [];
+    while (jobs.length < count) {
+      const more = await this.claim({ max_records: Math.min(max_records, count - jobs.length) });
+      t.ok(more.length > 0, 'a job while lanes have eligible jobs', 'an empty response');
+      jobs.push(...more);
+    }
+    const keys = jobs.map((job) => this.keyOf(job)).join('');
+    let lastException = -Infinity;
+    for (const [i, job] of jobs.entries()) {
+      const lane = lanes[this.keyOf(job)] ?? t.fail('a claim', 'an offset of the log', `${job.offset}`);
+      t.equal(job.offset, lane.next++, 'the next offset of the lane');
+      if (Object.values(lanes).some(({ held }) => held < lane.held)) {
+        t.ok(i - lastException >= 10, 'nine of ten deliveries from a lane with the fewest held jobs', keys);
+        lastException = i;
+      }
+      lane.held++;
+    }
+  }
+
   async hasSettings(wanted: [fair: number, maxHeldPerKey: number], when: string): Promise<void> {
     const found = await this.inspect();
     this.#t.equal([found.fair, found.max_held_per_key], wanted, `fair and max_held_per_key ${when}`);
@@ -85,7 +118,7 @@ export class FairGroup extends Worker {
       const { lanes, read_ahead_pause } = await this.inspect();
       const known = lanes.reduce((sum, { waiting, running }) => sum + Number(waiting) + running, 0);
       if (known === jobCount) return;
-      if (read_ahead_pause !== 0) this.#t.skip('read-ahead', 'the server has paused reading ahead');
+      if (read_ahead_pause !== 0) this.#t.skip('limit:read-ahead', 'the server has paused reading ahead');
       if (performance.now() > deadlineMs) this.#t.equal(known, jobCount, 'the jobs in the listed lanes');
       await this.#t.pause(20);
     }

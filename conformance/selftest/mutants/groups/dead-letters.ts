@@ -1,0 +1,87 @@
+// Bugs in writing and retrying dead letters.
+import { mutantsIn } from '../marked.ts';
+
+export const deadLetterMutants = [
+  ...mutantsIn('src/wire/dead-letter.ts', [
+    {
+      name: 'group-letter-drops-headers',
+      bug: 'a dead letter loses the headers of its record',
+      at: '«[...added, ...(record.headers ?? [])]»',
+      code: 'added',
+    },
+    {
+      name: 'group-letter-headers-last',
+      bug: 'the added headers follow those of the record',
+      at: '«[...added, ...(record.headers ?? [])]»',
+      code: '[...(record.headers ?? []), ...added]',
+    },
+    {
+      name: 'group-letter-drops-key',
+      bug: 'a dead letter loses its key',
+      at: 'return { ...«record»,',
+      code: '{ ...record, key: null }',
+    },
+    {
+      name: 'group-letter-drops-time',
+      bug: 'a dead letter loses its client time',
+      at: 'return { ...«record»,',
+      code: '{ ...record, clientTime: 0 }',
+    },
+    {
+      name: 'group-retry-keeps-added-headers',
+      bug: 'a retried record has the headers of its dead letter',
+      at: '«headers.slice(end)»',
+      code: 'headers',
+    },
+    {
+      name: 'group-retry-drops-own-headers',
+      bug: 'a retried record loses its own dead-* headers',
+      at: '«headers.slice(end)»',
+      code: "headers.filter(([name]) => !name.startsWith('dead-'))",
+    },
+  ]),
+  ...mutantsIn('src/features/groups/dead-letters/letters.ts', [
+    {
+      name: 'group-letter-drops-error',
+      bug: 'dead-error is empty',
+      at: '«row.error»',
+      code: "''",
+    },
+    {
+      name: 'group-retry-takes-any-letter',
+      bug: 'a group retries the dead letters of other groups',
+      at: '«facts.series !== series»',
+      code: 'false',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/dead-letters/dead-letters.ts', [
+    {
+      name: 'group-dead-log-not-recreated',
+      bug: 'a deleted dead-letter log is not created again',
+      at: 'mayCreateLog: «!this.#hasDeadQueue»',
+      code: 'false',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/dead-letters/waiting-letters.ts', [
+    {
+      name: 'group-retry-leaves-none',
+      bug: 'RETRY_DEAD always reports left 0',
+      at: '«Math.max(0, scan.end - scan.offset)»',
+      code: '0',
+    },
+    {
+      name: 'group-retried-job-without-key',
+      bug: 'a retried job does not count toward its key',
+      at: '«keyHashOf(record!)»',
+      code: 'NO_KEY',
+    },
+  ]),
+  ...mutantsIn('src/features/dead-letters/writer.ts', [
+    {
+      name: 'group-dead-log-always-shared',
+      bug: 'shares_dead_log 0 is ignored',
+      at: 'SHARING_CHECK : «NO_BYTES»',
+      code: 'SHARING_CHECK',
+    },
+  ]),
+];

@@ -1,0 +1,67 @@
+// Bugs in DESCRIBE_GROUPS and INSPECT_GROUPS.
+import { mutantsIn } from '../marked.ts';
+
+export const statisticsMutants = [
+  ...mutantsIn('src/features/groups/log-groups.ts', [
+    {
+      name: 'group-list-unsorted',
+      bug: 'groups are listed in the order of their creation',
+      at: '«a.name < b.name»',
+      code: 'a.id < b.id',
+    },
+  ]),
+  ...mutantsIn('src/replica/modules/group-rows.ts', [
+    {
+      name: 'group-redeliveries-count-all',
+      bug: 'first attempts count as redeliveries',
+      at: 'if («row.attempts > 1»)',
+      code: 'true',
+    },
+    {
+      name: 'group-failures-count-as-expired',
+      bug: 'AGAIN counts as an expired lease',
+      at: 'if («isExpiry»)',
+      code: 'true',
+    },
+    {
+      name: 'group-first-error-kept',
+      bug: 'a job keeps the error of its first attempt',
+      at: '«this.#shared(error)»',
+      code: 'row.error || error',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/job-queue.ts', [
+    {
+      name: 'group-blocks-zero',
+      bug: 'blocks is always 0',
+      at: '«this.slots.blockedBy(slot)»',
+      code: '0',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/stats.ts', [
+    {
+      name: 'group-age-ignores-open-jobs',
+      bug: 'oldest_age_ms ignores open jobs',
+      at: '«group.rows().next().value»',
+      code: 'undefined',
+    },
+    {
+      name: 'group-wait-includes-held',
+      bug: 'wait_ms includes held jobs',
+      at: '«this.#oldestUntried.ms»',
+      code: 'this.#oldest.ms',
+    },
+    {
+      name: 'group-never-unattended',
+      bug: 'unattended_ms is always 0',
+      at: '«workerCount === 0»',
+      code: 'false',
+    },
+    {
+      name: 'group-dead-waiting-is-total',
+      bug: 'dead_waiting includes retried and discarded dead letters',
+      at: '«group.letters.waiting»',
+      code: 'group.totals.dead',
+    },
+  ]),
+];
