@@ -4,8 +4,7 @@
 //
 // `--all` also builds the rest of the package: the client as an ES module, its type declarations, and the
 // conformance suite.
-import { spawnSync } from 'node:child_process';
-import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
 import { compactBundle } from './build-compact.mjs';
@@ -125,18 +124,6 @@ async function buildClientModule() {
   });
 }
 
-/** One set of declarations, and an entry for each kind of module. */
-function buildDeclarations() {
-  rmSync('dist/types', { recursive: true, force: true });
-  const compile = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.types.json'];
-  if (spawnSync(process.execPath, compile, { stdio: 'inherit' }).status !== 0) process.exit(1);
-  const entry = "export * from './client/client.js';\n";
-  writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n');
-  writeFileSync('dist/types/index.d.mts', entry);
-  // `__esModule` tells the compiler that there is no default export; else it makes one up for `require`.
-  writeFileSync('dist/types/index.d.cts', `${entry}export declare const __esModule: true;\n`);
-}
-
 /** The licenses of the bundled packages require their notices in every copy. */
 function writeBundledLicenses() {
   const notice = (name) => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}`;
@@ -149,6 +136,7 @@ await buildSmallProgram('health');
 if (process.argv.includes('--all')) {
   await buildConformance();
   await buildClientModule();
-  buildDeclarations();
   writeBundledLicenses();
+  const { buildDeclarations } = await import('./build-declarations.mjs');
+  buildDeclarations('dist/types');
 }

@@ -27,7 +27,7 @@ type ServerCode = keyof typeof Status;
 export type ErrorCode = ServerCode | LocalCode;
 
 /** Every name that `error.code` may have, as `ErrorCode.LOG_NOT_FOUND`: the same string. */
-export const ErrorCode: { readonly [Name in ErrorCode]: Name } = {
+export const ErrorCode: { readonly [Name in ServerCode]: Name } & typeof LocalCode = {
   ...(Object.fromEntries(Object.keys(Status).map((name) => [name, name])) as { readonly [Name in ServerCode]: Name }),
   ...LocalCode,
 };
