@@ -2267,9 +2267,11 @@ class Job:
 
     @property
     def value(self) -> bytes | None:
+        """The value of the job's record."""
         return self.record.value
 
     def json(self) -> Any:
+        """Parses the record's value as JSON."""
         return self.record.json()
 
 
@@ -5382,6 +5384,7 @@ class Client:
 
     @property
     def tls(self) -> ssl.SSLContext | None:
+        """The TLS context for new connections, or None for plaintext."""
         return None if self._dialer.tls is None else current_context(self._dialer.tls)
 
     @tls.setter
@@ -6653,6 +6656,7 @@ class BaseTaskJob:
 
     @property
     def key(self) -> str | None:
+        """The job's key, or None if it has none."""
         return None if self.record.key is None else self.record.key.decode(errors="replace")
 
     @property

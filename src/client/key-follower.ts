@@ -22,6 +22,7 @@ const WAIT_MS = 10_000;
 /** The pause after a request has used up its retries, and between polls of a server that cannot wait. */
 const PAUSE_MS = 500;
 
+/** The options of `client.followKey`. */
 export interface FollowKeyOptions {
   /**
    * The offset to start at, `earliest` for the earliest record that the log still has, or `next` for the log's end
@@ -93,10 +94,12 @@ export class KeyFollower implements AsyncIterableIterator<LogRecord> {
     this.#stop.abort(null);
   }
 
+  /** Waits for the key's next record. */
   next(): Promise<IteratorResult<LogRecord, undefined>> {
     return this.#records.next();
   }
 
+  /** Closes the follower. Leaving a `for await` loop calls this method. */
   return(): Promise<IteratorResult<LogRecord, undefined>> {
     this.close();
     return this.#records.return(undefined);

@@ -14,6 +14,7 @@ import type { AppendOptions, LogRecord, Receipt } from './types.ts';
 /** Maps each key to an offset. Use a Map or a list of pairs for keys that are not text. */
 export type KeyConditions = Readonly<Record<string, number>> | Iterable<readonly [BytesInput, number]>;
 
+/** The options of `client.fetchKey`. */
 export interface FetchKeyOptions {
   /**
    * The offset to start at, or `earliest` for the earliest record that the log still has. By default the key's
@@ -30,11 +31,13 @@ export interface FetchKeyOptions {
   logUid?: string | undefined;
 }
 
+/** The records of one key. */
 export interface FetchKeyResult {
   /** Oldest first. */
   readonly records: LogRecord[];
   /** How far the read looked. Pass it as the key's `unchangedSince`, or as `from` to continue reading. */
   readonly nextOffset: number;
+  /** The first offset that the log still has. */
   readonly logStart: number;
   /** If this is greater than `nextOffset`, the key may have more records. */
   readonly committedEnd: number;
@@ -44,12 +47,15 @@ export interface FetchKeyResult {
 
 /** The state of the key index on a log's leader. */
 export interface KeyIndexStatus {
+  /** True if the log has a key index. */
   readonly enabled: boolean;
   /** The index is complete when this offset equals `committedEnd`. */
   readonly indexedEnd: number;
+  /** The offset that follows the log's last committed record. */
   readonly committedEnd: number;
   /** The number of indexed records, which may include some that were trimmed. */
   readonly records: number;
+  /** The size of the index's files, in bytes. */
   readonly diskBytes: number;
 }
 

@@ -14,6 +14,7 @@ import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole, yesOrNo } 
 import type { Checks } from './options.ts';
 import type { RecordInput } from './types.ts';
 
+/** A conditional update of a sender's cursor. */
 export interface OriginMove {
   /** Identifies the sender: 1 to 256 visible ASCII characters, not starting with `$`. */
   origin: string;
@@ -37,17 +38,19 @@ export interface OriginMove {
   retry?: boolean | undefined;
 }
 
+/** A sender's progress, as the log has stored it. */
 export interface OriginCursor {
+  /** The cursor, in the sender's own numbering. */
   readonly next: number;
+  /** The bytes that the sender stored with the cursor. */
   readonly check: Buffer;
 }
 
+/** The result of an append that moves a cursor. */
 export interface OriginReceipt {
-  /**
-   * The offset of the first record. `nextOffset` follows the last record. They are equal if there were no
-   * records.
-   */
+  /** The offset of the first record. It equals `nextOffset` if there were no records. */
   readonly baseOffset: number;
+  /** The offset that follows the last record. */
   readonly nextOffset: number;
   /** The log's uid in hex. */
   readonly logUid: string;

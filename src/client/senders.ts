@@ -11,6 +11,7 @@ import { checkOrigin } from './origins.ts';
 
 const TOO_OLD = 'this server keeps no list of senders: upgrade it, then run "sidelog cluster upgrade"';
 
+/** Reports the senders that forward records to a log. Available as `client.senders`. */
 export class Senders {
   readonly #context: ClientContext;
 

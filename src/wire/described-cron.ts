@@ -4,17 +4,21 @@ import { NONE } from './limits.ts';
 
 /** Times are Unix milliseconds on the server's clock. */
 export interface CronStatus {
+  /** The cron's name, which is unique in its log. */
   readonly name: string;
   /** Null if the cron has an interval. */
   readonly expression: string | null;
   /** Null if the cron has an expression. */
   readonly everyMs: number | null;
+  /** The time zone in which the expression is evaluated. */
   readonly zone: string;
   /** A run is skipped while this group has not finished the previous one. */
   readonly skipWhile: string | null;
+  /** When the next run is due, in Unix milliseconds. */
   readonly nextDue: number;
   /** The due time of the last record that the cron appended, or null if it has appended none. */
   readonly lastDue: number | null;
+  /** The offset of the last record that the cron appended, or null if it has appended none. */
   readonly lastOffset: number | null;
   /** The number of scheduled runs that were appended. Manual runs are not counted. */
   readonly runs: number;

@@ -57,9 +57,11 @@ export const STATE_NAMES = {
 
 /** A record that a group has read and that is neither done nor dead. */
 export interface OpenRecord {
+  /** The record's offset in the log. */
   readonly offset: number;
   /** `dying`: its dead letter is being written. */
   readonly state: (typeof STATE_NAMES)[RowState];
+  /** The number of attempts so far. */
   readonly attempts: number;
   /** The time until the record's lease or delay ends. */
   readonly leftMs: number;
@@ -69,9 +71,13 @@ export interface OpenRecord {
   readonly error: string;
 }
 
+/** The settings and statistics of a group. Durations are in milliseconds. */
 export interface GroupSummary extends GroupSettingValues, GroupStatistics {
+  /** The log that the group reads. */
   readonly log: string;
+  /** The group's name. */
   readonly group: string;
+  /** True if records with the same key run one at a time, in log order. */
   readonly byKey: boolean;
   /** A sentence that says why the group cannot make progress, or null if it is not blocked. */
   readonly blocked: string | null;
@@ -82,22 +88,27 @@ export interface GroupSummary extends GroupSettingValues, GroupStatistics {
   readonly readAheadPaused: ReadAheadPauseName | null;
 }
 
+/** A worker that the group's leader has seen recently. */
 export interface WorkerDescription {
   /** The name that the worker gave, or '' if it gave none. All unnamed HTTP claims share one entry. */
   readonly name: string;
   /** The worker's authenticated identity. */
   readonly identity: string;
+  /** The number of jobs that the worker is running. */
   readonly held: number;
+  /** The number of the worker's claims that are waiting for a record. */
   readonly waitingClaims: number;
   /** The time since the worker's last claim or extension, or 0 while it has a waiting claim. */
   readonly silentMs: number;
 }
 
+/** The result of `groups.describe`. Durations are in milliseconds. */
 export interface GroupDescription extends GroupSummary {
   /** The open records with the lowest offsets. */
   readonly open: readonly OpenRecord[];
   /** The workers, sorted by the number of records held, highest first. */
   readonly workers: readonly WorkerDescription[];
+  /** The application's own metadata about the group. */
   readonly labels: Labels;
   /** The ten keys with the most jobs, largest first. Empty without the permission `consume`. */
   readonly lanes: readonly LaneDescription[];
@@ -170,6 +181,7 @@ export const JOB_ACTIONS = {
 
 /** A record as one group sees it. Times are Unix milliseconds. */
 export interface JobDescription {
+  /** The offset of the job's record in the log. */
   readonly offset: number;
   /** `finished`: the group will not run the job again, and `outcome` says why. */
   readonly state: (typeof JOB_STATE_NAMES)[JobState];
@@ -189,8 +201,11 @@ export interface JobDescription {
    * `heldSince` stays unknown.
    */
   readonly worker: string | null;
+  /** When a running job was claimed, in Unix milliseconds. Otherwise null. */
   readonly heldSince: number | null;
+  /** When a retrying job can run again, in Unix milliseconds. Otherwise null. */
   readonly dueAt: number | null;
+  /** When a dead job became a dead letter, in Unix milliseconds. Otherwise null. */
   readonly diedAt: number | null;
   /** The job's offset in the dead-letter log, if it is dead or was retried from there. */
   readonly letterOffset: number | null;
@@ -200,7 +215,9 @@ export interface JobDescription {
   readonly error: string;
 }
 
+/** The result of `groups.listJobs`. */
 export interface JobPage {
+  /** The jobs on this page. */
   readonly jobs: readonly JobDescription[];
   /** The `from` of the next page, or null on the last page. */
   readonly next: number | null;

@@ -3,6 +3,7 @@ import { NONE } from './limits.ts';
 import type { DescribeScheduledResponse, ScheduleStats } from './schedules.ts';
 import { SCHEDULE_CANCELED, SCHEDULE_DUPLICATE, SCHEDULE_REPLACED } from './schedules.ts';
 
+/** The statistics of a log's scheduled records. */
 export interface ScheduleSummary {
   /** The number of records that have not been appended to the log yet. */
   readonly pending: number;
@@ -21,6 +22,7 @@ export function summaryOf({ pending, nextDue, lateMs, blocked }: ScheduleStats):
 /** The names of the states, in the order of their codes. */
 export const SCHEDULED_STATES = ['unknown', 'pending', 'appended', 'canceled'] as const;
 
+/** The state of one scheduled record. */
 export interface ScheduledStatus {
   /** `unknown`: the id never existed, or it finished too long ago. */
   readonly state: (typeof SCHEDULED_STATES)[number];

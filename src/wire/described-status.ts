@@ -23,6 +23,7 @@ export interface StatusFacts extends JobDescription {
    * - `forbidden`: reading results needs the permission `consume`.
    */
   readonly resultState: (typeof RESULT_STATE_NAMES)[ResultKind];
+  /** Why the result is missing, or null. */
   readonly resultError: string | null;
   /**
    * When the attempt that succeeded was claimed, in Unix milliseconds. Null unless the job is done and its result

@@ -3,6 +3,7 @@ import { answer, layout, list, name, oneOf, str, struct, u8, u64, u64OrNone, typ
 import { NONE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
 
+/** A forward or other client that appends to a log with an origin cursor. */
 export interface Sender {
   /** The sender's name for its stream of records. A forward uses `LOG_UID/FORWARD`. */
   readonly origin: string;

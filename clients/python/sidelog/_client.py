@@ -145,6 +145,7 @@ class Client:
 
     @property
     def tls(self) -> ssl.SSLContext | None:
+        """The TLS context for new connections, or None for plaintext."""
         return None if self._dialer.tls is None else current_context(self._dialer.tls)
 
     @tls.setter

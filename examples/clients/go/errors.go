@@ -13,6 +13,7 @@ import (
 // Every code of the protocol can be written so, also as Code("SEQ_REUSED").
 type Code string
 
+// Error returns the code's name.
 func (c Code) Error() string { return string(c) }
 
 // The server's codes that programs ask for most.
@@ -95,6 +96,7 @@ type ServerError struct {
 	conflict string // the encoded detail of KeyChanged
 }
 
+// Error returns the code's name and the server's message.
 func (e *ServerError) Error() string { return fmt.Sprintf("%v: %s", e.Unwrap(), e.Message) }
 
 // Unwrap returns the error's Code.
@@ -132,9 +134,12 @@ type PartialError struct {
 	Err    error
 }
 
+// Error returns the cause and the number of stored records.
 func (e *PartialError) Error() string {
 	return fmt.Sprintf("%v; the first %d of the records are stored", e.Err, e.Stored)
 }
+
+// Unwrap returns the error that stopped the append.
 func (e *PartialError) Unwrap() error   { return e.Err }
 func (e *PartialError) retriable() bool { return false }
 

@@ -136,6 +136,7 @@ type KeyChangedError struct {
 	Offset uint64 // of the earliest record that violates a condition
 }
 
+// Error names the key that has changed.
 func (e *KeyChangedError) Error() string {
 	const format = "%s: the key %.100q has a newer record at offset %d, so nothing was appended"
 	return fmt.Sprintf(format, KeyChanged, e.Key, e.Offset)

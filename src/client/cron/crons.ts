@@ -21,6 +21,7 @@ export const CRON_OPTIONS: Checks<CronOptions> = {
 
 const QUERY: Checks<CronQuery> = { records: yesOrNo };
 
+/** Manages crons, which append a record on a recurring schedule. Available as `client.cron`. */
 export class Crons {
   readonly #context: ClientContext;
 

@@ -15,23 +15,31 @@ export interface CronOptions {
   skipWhile?: string | undefined;
 }
 
+/** The result of `cron.set`. */
 export interface CronReceipt extends CronStatus {
   /** After an automatic retry, this can be `unchanged` although the first attempt made the change. */
   readonly result: 'created' | 'changed' | 'unchanged';
 }
 
+/** The options of `cron.get` and `cron.list`. */
 export interface CronQuery {
   /** Include each cron's record, which needs the permission `consume`. The default is false. */
   records?: boolean | undefined;
 }
 
+/** The record that a cron appends at each run. */
 export interface CronRecord {
+  /** The record's value, or null if it has none. */
   readonly value: Buffer | null;
+  /** The record's key, or null if it has none. */
   readonly key: Buffer | null;
+  /** The record's headers, as pairs of name and value. */
   readonly headers: readonly [string, Buffer][];
+  /** The timestamp set by the producer, or 0 if unset. */
   readonly clientTime: number;
 }
 
+/** A cron's schedule, statistics and record. */
 export interface Cron extends CronStatus {
   /** Null unless the query asked for records. */
   readonly record: CronRecord | null;

@@ -17,11 +17,15 @@ import { invoke } from '../invoke.ts';
 import { type Checks, checkName, checkOptions, whole, yesOrNo } from '../options.ts';
 import { performance } from '../timers.ts';
 
+/** The state and statistics of a forward. */
 export interface ForwardStatus {
+  /** The forward's name in the server's settings. */
   readonly name: string;
+  /** The log whose records the forward sends. */
   readonly log: string;
   /** The target with possible secrets removed. Empty if the forward is no longer in the settings. */
   readonly target: string;
+  /** The log that receives the forward's dead letters. */
   readonly deadLetterLog: string;
   /** In the state `held`, nothing is sent until an operator intervenes. `lastError` says what to do. */
   readonly state: 'starting' | 'idle' | 'sending' | 'retrying' | 'held' | 'unconfigured' | 'unknown';
@@ -37,13 +41,13 @@ export interface ForwardStatus {
   readonly behind: number;
   /** The age of the oldest undelivered record, or 0 if there is none. */
   readonly oldestAgeMs: number;
-  /**
-   * Record totals since the forward was created: delivered, dead-lettered, deleted unsent, and discarded
-   * manually.
-   */
+  /** Records delivered since the forward was created. */
   readonly sent: number;
+  /** Records written to the dead-letter log since the forward was created. */
   readonly dead: number;
+  /** Records that were deleted or unreadable before they were sent. */
   readonly lost: number;
+  /** Records that an administrator has dropped. */
   readonly discarded: number;
   /** Failed attempts since this leader took over. */
   readonly failures: number;
@@ -64,6 +68,7 @@ export interface ForwardStatus {
   readonly refusalsInARow: number;
 }
 
+/** A record that a forward did not deliver. */
 export interface ForwardDeadLetter {
   /** The offset in the dead-letter log, which identifies the dead letter. */
   readonly letter: number;
@@ -73,22 +78,27 @@ export interface ForwardDeadLetter {
   readonly deadAt: number;
   /** `refused`, `partly accepted`, `unsendable` or `skipped`. */
   readonly reason: string;
-  /** The status and text of the upstream's response. Empty if there was none. */
+  /** The status of the upstream's response. Empty if there was none. */
   readonly status: string;
+  /** The text of the upstream's response. Empty if there was none. */
   readonly answer: string;
   /** True if the dead letter is queued for resending. */
   readonly isQueued: boolean;
-  /** The size of the record's value in bytes. `preview` is the start of the value as text. */
+  /** The size of the record's value in bytes. */
   readonly size: number;
+  /** The start of the record's value, as text. */
   readonly preview: string;
 }
 
+/** The result of `forwards.deadLetters`. */
 export interface ForwardDeadLetterPage {
+  /** The dead letters on this page. */
   readonly letters: ForwardDeadLetter[];
   /** The `from` of the next page, or null on the last page. An empty page is not necessarily the last. */
   readonly next: number | null;
 }
 
+/** Selects a page of `forwards.deadLetters`. */
 export interface ForwardDeadLetterOptions {
   /** The offset in the dead-letter log at which the page starts. */
   from?: number | undefined;
@@ -96,6 +106,7 @@ export interface ForwardDeadLetterOptions {
   limit?: number | undefined;
 }
 
+/** Selects the dead letters that `forwards.retryDead` sends again. */
 export interface ForwardRetryOptions {
   /**
    * The dead letters to retry, even if they were partly accepted. Default: all waiting dead letters except
@@ -106,6 +117,7 @@ export interface ForwardRetryOptions {
   limit?: number | undefined;
 }
 
+/** The result of `forwards.retryDead` and `forwards.discardDead`. */
 export interface ForwardLetterResult extends ForwardStatus {
   /** The number of dead letters that this call queued or discarded. */
   readonly letters: number;
@@ -118,11 +130,13 @@ export interface ForwardLetterResult extends ForwardStatus {
   readonly partlyAccepted: number;
 }
 
+/** The options of `forwards.wait`. */
 export interface ForwardWaitOptions {
   /** Default: no limit. */
   timeoutMs?: number | undefined;
 }
 
+/** The options of `forwards.skip`. */
 export interface ForwardSkipOptions {
   /**
    * Skip only if the next record to send has this offset. Otherwise the call rejects with POSITION_MISMATCH.
@@ -152,6 +166,7 @@ export class Forwards {
     return this.#ask(ForwardAction.LIST, '');
   }
 
+  /** Returns the state and statistics of one forward. */
   async status(name: string): Promise<ForwardStatus> {
     return this.#ask(ForwardAction.STATUS, checkName('name', name));
   }

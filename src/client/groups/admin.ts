@@ -65,6 +65,7 @@ export class GroupAdmin {
     return this.alter(log, group, { paused: true });
   }
 
+  /** Lets a paused group deliver records again. */
   resume(log: string, group: string): Promise<void> {
     return this.alter(log, group, { paused: false });
   }

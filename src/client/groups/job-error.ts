@@ -13,7 +13,9 @@ import type { JobErrorOptions } from './types.ts';
  */
 export class JobError extends Error {
   override name = 'JobError';
+  /** How the worker settles the job. */
   readonly action: 'again' | 'release' | 'dead' | 'snooze';
+  /** The delay before the next attempt, in milliseconds. Undefined means the group's delay. */
   readonly delayMs: number | undefined;
 
   constructor(message: string, options?: JobErrorOptions) {

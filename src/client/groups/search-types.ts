@@ -20,6 +20,7 @@ export interface JobFilter {
   cause?: string;
 }
 
+/** Selects a page of `groups.findJobs`. */
 export interface JobSearch extends JobFilter {
   /** The order of dead jobs, by the time of their death. Default `oldest`. */
   order?: 'oldest' | 'newest' | undefined;
@@ -29,7 +30,9 @@ export interface JobSearch extends JobFilter {
   cursor?: string | undefined;
 }
 
+/** The result of `groups.summarizeJobs`. */
 export interface JobSummary {
+  /** The number of jobs that match the filter. */
   readonly count: number;
   /** The causes of the jobs that have failed, most frequent first. Only the first 10,000 causes are counted. */
   readonly causes: readonly CauseCount[];
@@ -39,10 +42,13 @@ export interface JobSummary {
 
 /** A result of `findJobs` or `summarizeJobs`. It stays valid until its log is restored or its group deleted. */
 export interface JobSelection {
+  /** The `selection` of a page or a summary. Null selects no jobs. */
   readonly selection: string | readonly string[] | null;
 }
 
+/** The result of a bulk action, such as `groups.retryJobs`. */
 export interface ChangeJobsResult {
+  /** The number of jobs to which the action was applied. */
   readonly changed: number;
   /** Jobs whose state does not allow the action. This includes jobs changed by a request whose response was lost. */
   readonly skipped: number;

@@ -54,6 +54,7 @@ export interface GroupChanges extends GroupSettingChanges {
   labels?: Readonly<Record<string, string | null>> | undefined;
 }
 
+/** The settings of a new group, including those that cannot be changed later. */
 export interface GroupOptions extends GroupChanges {
   /** Processes records with the same key one at a time, in log order. Default false. */
   byKey?: boolean | undefined;
@@ -61,12 +62,15 @@ export interface GroupOptions extends GroupChanges {
   from?: { offset: number } | { time: number } | 'earliest' | 'next' | undefined;
 }
 
+/** The result of `groups.create`. */
 export interface CreateGroupResult {
+  /** False if the group already existed. */
   readonly created: boolean;
   /** The number of existing records that a new group starts with, if any. Older servers omit it. */
   readonly backlog?: number;
 }
 
+/** The result of `client.ensureGroup`. */
 export interface EnsureGroupResult extends CreateGroupResult {
   /** The settings of an existing group that the call has altered. */
   readonly changed: readonly (keyof GroupChanges)[];
@@ -77,6 +81,7 @@ export interface EnsureGroupResult extends CreateGroupResult {
  */
 export type JobName = number | { readonly offset: number; readonly letterOffset?: number | null | undefined };
 
+/** A job's state, outcome and result. */
 export interface JobStatus<Result = unknown> extends StatusFacts {
   /**
    * What the handler returned, if `resultState` is `present`. Bytes are a Buffer. An integer whose digits a
@@ -87,6 +92,7 @@ export interface JobStatus<Result = unknown> extends StatusFacts {
   readonly resultJson?: string;
 }
 
+/** Limits the wait for a job's outcome. */
 export interface WaitForJobOptions {
   /** After this time the call resolves with a status whose `outcome` is null. Default: no limit. */
   maxWaitMs?: number | undefined;
@@ -94,6 +100,7 @@ export interface WaitForJobOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** Selects a page of `groups.listJobs`. */
 export interface JobQuery {
   /** `running` means `held`, and `retrying` means `delayed`. */
   state: 'waiting' | 'held' | 'running' | 'delayed' | 'retrying' | 'dying' | 'dead';
@@ -103,18 +110,23 @@ export interface JobQuery {
   limit?: number | undefined;
 }
 
+/** The options of `groups.retryDead` and `groups.discardDead`. */
 export interface DeadLetterOptions {
   /** The maximum number of dead letters to handle, oldest first. Default: all. */
   limit?: number | undefined;
 }
 
+/** The result of `groups.discardDead`. */
 export interface DiscardDeadResult {
+  /** The number of dead letters that this call discarded. */
   readonly discarded: number;
   /** Dead letters that remain because of `limit`. */
   readonly left: number;
 }
 
+/** The result of `groups.retryDead`. */
 export interface RetryDeadResult {
+  /** The number of dead letters that this call returned to the group. */
   readonly retried: number;
   /** Dead letters that were skipped because they do not contain their record. */
   readonly skipped: number;
@@ -125,6 +137,7 @@ export interface RetryDeadResult {
   readonly left: number;
 }
 
+/** The options of `client.claim`. */
 export interface ClaimOptions {
   /** The maximum number of records to claim. Default 1; at most 1,000. */
   limit?: number | undefined;
@@ -143,6 +156,7 @@ export interface ClaimOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** The options of `client.extend`. */
 export interface ExtendOptions {
   /** A new lease length for this and later extensions. */
   leaseMs?: number | undefined;
@@ -152,6 +166,7 @@ export interface ExtendOptions {
 export interface Attempt {
   /** The attempt number, starting at 1. */
   readonly attempt: number;
+  /** The number of attempts after which the record becomes a dead letter. */
   readonly maxAttempts: number;
   /** Identifies this attempt in `settle` and `extend`. */
   readonly token: string;
@@ -162,8 +177,11 @@ export interface Attempt {
   readonly fence: number;
 }
 
+/** A record that is leased to the caller, who must settle it or extend the lease. */
 export interface Claim extends Attempt {
+  /** The record to process. */
   readonly record: LogRecord;
+  /** The length of the lease, in milliseconds. */
   readonly leaseMs: number;
   /** The group's timeout, after which the lease cannot be extended. 0 means no timeout. */
   readonly timeoutMs: number;
@@ -171,7 +189,9 @@ export interface Claim extends Attempt {
   readonly alone: boolean;
 }
 
+/** Reports the outcome of an attempt to `client.settle`. */
 export interface Settlement {
+  /** The token of the claim. */
   token: string;
   /** Default `done`. */
   action?: SettleAction | undefined;
@@ -183,6 +203,7 @@ export interface Settlement {
   result?: unknown;
 }
 
+/** The attempt that a handler is running. */
 export interface Job extends Attempt {
   /** The log of the record. */
   readonly log: string;
@@ -200,6 +221,7 @@ export interface Job extends Attempt {
  */
 export type JobHandler = (record: LogRecord, job: Job) => unknown;
 
+/** The options of `client.work` and `queue.work`. */
 export interface WorkOptions {
   /** The maximum number of concurrent handlers. Default 1; at most 10,000. */
   parallel?: number | undefined;
@@ -225,10 +247,12 @@ export interface WorkOptions {
   onError?: ((error: unknown, record?: LogRecord, job?: Job) => void) | undefined;
 }
 
+/** Determines what happens to a job whose handler throws a JobError. */
 export interface JobErrorOptions {
   /** Default `again`. */
   action?: Exclude<SettleAction, 'done'> | undefined;
   /** The delay before the next attempt, for `again` and `snooze`. */
   delayMs?: number | undefined;
+  /** The underlying error. */
   cause?: unknown;
 }

@@ -58,6 +58,7 @@ const QUERY: Checks<ScheduleQuery> = {
   },
 };
 
+/** Manages the records that `client.schedule` has stored. Available as `client.schedules`. */
 export class Schedules {
   readonly #context: ClientContext;
 

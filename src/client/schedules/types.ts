@@ -29,10 +29,13 @@ export interface ScheduleOptions {
   timeoutMs?: number | undefined;
 }
 
+/** The result of `client.schedule`. */
 export interface ScheduleReceipt {
   /** The id of the first record. The other records have consecutive ids. */
   readonly firstId: number;
+  /** The number of records. */
   readonly count: number;
+  /** When the records are due, in Unix milliseconds. */
   readonly due: number;
   /** True if the idempotency key was already known. Nothing was stored, and this is the original receipt. */
   readonly duplicate: boolean;
@@ -42,13 +45,19 @@ export interface ScheduleReceipt {
   readonly replaced: boolean;
 }
 
+/** A record that the server will append when it is due. */
 export interface ScheduledRecord {
+  /** Identifies the record among the scheduled records of its log. */
   readonly id: number;
+  /** When the record is due, in Unix milliseconds. */
   readonly due: number;
   /** The name of the identity that scheduled the record. */
   readonly scheduledBy: string;
+  /** The record's value, or null if it has none. */
   readonly value: Buffer | null;
+  /** The record's key, or null if it has none. */
   readonly key: Buffer | null;
+  /** The record's headers, as pairs of name and value. */
   readonly headers: readonly [string, Buffer][];
   /** The timestamp set by the producer, or 0 if unset. */
   readonly clientTime: number;
@@ -56,6 +65,7 @@ export interface ScheduledRecord {
   readonly damaged: boolean;
 }
 
+/** Selects a page of `schedules.list`. */
 export interface ScheduleQuery {
   /** The page size: 1 to 1,000, default 100. A page of large records may be shorter. */
   limit?: number | undefined;
@@ -63,6 +73,7 @@ export interface ScheduleQuery {
   after?: Pick<ScheduledRecord, 'due' | 'id'> | undefined;
 }
 
+/** One page of a log's pending records. */
 export interface SchedulePage extends ScheduleSummary {
   /** The records, in the order in which they will be appended. */
   readonly records: ScheduledRecord[];

@@ -32,6 +32,7 @@ export class JobFailedError extends Error {
 
 /** Applications use the subclass `Queue`. It supplies the client, which this file cannot import without a cycle. */
 export abstract class BaseQueue {
+  /** The queue's name, which is also the name of its log. */
   readonly name: string;
   readonly #definition: QueueDefinition;
   readonly #server: ServerBackend;
@@ -178,6 +179,7 @@ export abstract class BaseQueue {
     await this.#server.close();
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -17,8 +17,11 @@ const CHUNK_LENGTH = 4 * 1024 * 1024;
 /** Runs a write on the queue's current backend. `Queue.close` waits for it. */
 export type Write = <T>(action: (backend: Backend) => Promise<T>) => Promise<T>;
 
+/** A named function whose jobs a worker runs. `queue.task` creates it. */
 export class Task<Input, Result> {
+  /** The task's name, which is unique in its queue. */
   readonly name: string;
+  /** The queue that defines the task. */
   readonly queue: Queue;
   readonly #definition: QueueDefinition;
   readonly #write: Write;

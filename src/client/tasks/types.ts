@@ -53,6 +53,7 @@ export interface QueueOptions extends GroupChanges {
   connection?: string | readonly string[] | ConnectOptions | undefined;
   /** How long checkpoints and output are kept, in milliseconds. Default 30 days. */
   checkpointsMs?: number | undefined;
+  /** Functions that wrap each enqueue and each attempt, for example to propagate a trace. */
   hooks?: QueueHooks | undefined;
 }
 
@@ -64,14 +65,19 @@ export interface QueueHooks {
   run?: ((job: TaskJob, next: () => Promise<unknown>) => unknown) | undefined;
 }
 
+/** Describes a call of `enqueue` or `enqueueMany` to a hook. */
 export interface EnqueueInfo {
+  /** The queue's name. */
   readonly queue: string;
+  /** The task's name. */
   readonly task: string;
+  /** The job's key, or null if it has none. */
   readonly key: string | null;
   /** The hook may add headers before it calls `next`. */
   readonly headers: Record<string, string>;
 }
 
+/** The options of `task.enqueue`. */
 export interface EnqueueOptions {
   /** The tenant or other owner of the job. Keys share the workers fairly. */
   key?: string | undefined;
@@ -81,10 +87,13 @@ export interface EnqueueOptions {
   at?: Date | number | undefined;
   /** A repeated call with this key returns the first job, for ten minutes by default. */
   idempotencyKey?: string | undefined;
+  /** Metadata that the handler receives in `job.headers`. */
   headers?: Readonly<Record<string, string>> | undefined;
 }
 
+/** A job that the queue has stored. */
 export interface EnqueuedJob {
+  /** Identifies the job in `status`, `result`, `output` and `cancel`, in any process. */
   readonly id: string;
   /** True if an earlier request had already stored the job under its `idempotencyKey`. */
   readonly duplicate: boolean;
@@ -104,12 +113,17 @@ export interface TaskCronOptions extends Omit<CronOptions, 'skipWhile'> {
 export interface TaskJob {
   /** The job's permanent id. */
   readonly id: string;
+  /** The queue's name. */
   readonly queue: string;
+  /** The task's name. */
   readonly task: string;
+  /** The job's key, or null if it has none. */
   readonly key: string | null;
+  /** The headers with which the job was enqueued. */
   readonly headers: Readonly<Record<string, string>>;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
+  /** The number of attempts after which the job is dead. */
   readonly maxAttempts: number;
   /** A fencing token that increases with every claim on the queue. */
   readonly fence: number;
@@ -121,6 +135,7 @@ export interface TaskJob {
   emit(value: unknown): Promise<void>;
 }
 
+/** The argument of a step's function. */
 export interface StepContext {
   /** Identifies this step of this job in every attempt. Pass it to services that deduplicate requests. */
   readonly idempotencyKey: string;
@@ -128,15 +143,18 @@ export interface StepContext {
   emit(value: unknown): Promise<void>;
 }
 
+/** Runs one attempt of a job. Its return value is the job's result. */
 export type TaskHandler<Input, Result> = (input: Input, job: TaskJob) => Result;
 
 /** `lost` means that the job was trimmed before it finished. */
 export type TaskState =
   'scheduled' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'canceled' | 'discarded' | 'lost';
 
+/** The state and result of a task's job. */
 export interface TaskStatus<Result = unknown> {
   /** The job's permanent id, unless the job is delayed and has not been appended. */
   readonly id: string;
+  /** A job has ended unless it is `scheduled`, `waiting`, `running` or `retrying`. */
   readonly state: TaskState;
   /** 0 for a done job unless the queue keeps results. */
   readonly attempts: number;
@@ -144,6 +162,7 @@ export interface TaskStatus<Result = unknown> {
   readonly error: string | null;
   /** When a scheduled or retrying job is due, in Unix milliseconds. */
   readonly dueAt: number | null;
+  /** What the handler returned, if the job is done and the queue keeps results. */
   readonly result?: Result;
   /** Why the result of a done job is not available. */
   readonly resultError: string | null;
@@ -157,17 +176,23 @@ export type OutputEvent<Value = unknown> =
 
 /** A job in the test mode. It has its `result` even if the queue keeps no results. */
 export interface TestJob extends TaskStatus {
+  /** The task's name. */
   readonly task: string;
   /** The input after a round trip through JSON. */
   readonly input: unknown;
+  /** The job's key, or null if it has none. */
   readonly key: string | null;
+  /** The headers with which the job was enqueued. */
   readonly headers: Readonly<Record<string, string>>;
+  /** The requested delay in milliseconds, or null. */
   readonly afterMs: number | null;
+  /** The requested due time, or null. */
   readonly at: Date | number | null;
   /** The emitted values that a reader would have now. */
   readonly output: readonly unknown[];
 }
 
+/** Inspects and runs the jobs of a queue in the test mode. */
 export interface TestQueue {
   /** A snapshot of the enqueued jobs, oldest first. */
   readonly jobs: readonly TestJob[];
@@ -178,5 +203,6 @@ export interface TestQueue {
   run(id?: string): Promise<void>;
   /** Ends the test mode. */
   restore(): void;
+  /** Calls `restore` at the end of a `using` block. */
   [Symbol.dispose](): void;
 }

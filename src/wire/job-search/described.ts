@@ -23,6 +23,7 @@ export function stateMask(names: readonly SearchedState[] = SEARCHED_STATE_NAMES
   return names.reduce((mask, name) => mask | wire.stateBit(SEARCHED_STATES[name]), implied);
 }
 
+/** A job that matches a search, with its record's key and task. */
 export interface FoundJob extends JobDescription {
   /** Null if the record has no key, if the record is unreadable, or if the key is in `keyBase64`. */
   readonly key: string | null;
@@ -45,13 +46,17 @@ export interface SearchPage {
   readonly next: string | null;
 }
 
+/** The result of `groups.findJobs`. */
 export interface FoundJobs extends SearchPage {
+  /** The matching jobs on this page. */
   readonly jobs: readonly FoundJob[];
 }
 
+/** A group of jobs that failed with similar errors. */
 export interface CauseCount {
   /** An error without its stack frames, and with `#` in place of numbers and ids. */
   readonly cause: string;
+  /** The number of jobs with this cause. */
   readonly count: number;
 }
 

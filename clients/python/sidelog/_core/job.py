@@ -59,9 +59,11 @@ class Job:
 
     @property
     def value(self) -> bytes | None:
+        """The value of the job's record."""
         return self.record.value
 
     def json(self) -> Any:
+        """Parses the record's value as JSON."""
         return self.record.json()
 
 

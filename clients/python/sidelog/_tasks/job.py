@@ -64,6 +64,7 @@ class BaseTaskJob:
 
     @property
     def key(self) -> str | None:
+        """The job's key, or None if it has none."""
         return None if self.record.key is None else self.record.key.decode(errors="replace")
 
     @property
