@@ -1,0 +1,22 @@
+// Renders Markdown and highlights code.
+import { requireTool } from './tools/index.mjs';
+
+const highlighter = requireTool('highlight.js');
+const MarkdownIt = requireTool('markdown-it');
+
+/** Returns HTML. Code in an unknown language is only escaped. */
+export function highlight(code, language) {
+  return highlighter.getLanguage(language)
+    ? highlighter.highlight(code, { language }).value
+    : escapeHtml(code);
+}
+
+export const markdown = new MarkdownIt({ html: true, highlight });
+/** Angle brackets in a doc comment are text. */
+export const commentMarkdown = new MarkdownIt({ highlight });
+export const { escapeHtml } = markdown.utils;
+
+/** By default, the parser would not decode the contents of `pre`. */
+export function parseHtml(html) {
+  return requireTool('node-html-parser').parse(html, { blockTextElements: {} });
+}

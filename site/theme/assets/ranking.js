@@ -1,0 +1,59 @@
+// Ranks search entries. The definition of a name comes first, followed by MiniSearch's full-text matches.
+const DEFINITIONS_MAX = 4;
+const STOP_WORDS = new Set('a an and can do does how i in is my of the to what'.split(' '));
+
+const wordsOf = (text) => text.match(/[\p{L}\d_]+/gu) ?? [];
+const normalize = (text) => wordsOf(text).join(' ').toLowerCase();
+const isGeneratedReference = (entry) => entry.url.startsWith('docs/reference.html#');
+
+/** Ignores case and plural endings. Returns null for a word that is not indexed. */
+function termOf(word) {
+  const term = word.toLowerCase();
+  return STOP_WORDS.has(term) ? null : term.replace(/(?<=..)ies$/, 'y').replace(/(?<=..[^s])s$/, '');
+}
+
+/** Indexes `maxAttempts` and `max_attempts` both whole and by their parts. */
+function indexedTermsOf(word) {
+  const parts = word.split(/_|(?<=[a-z])(?=[A-Z])/);
+  return [...new Set([word, ...parts])].map(termOf).filter(Boolean);
+}
+
+/** Returns how closely the query names the entry, or 0. A pasted log line or metric sample contains the name. */
+function closeness(entry, query, normalized) {
+  const isExact = entry.names.includes(query) || entry.names[0].replace(/ [A-Z].*/, '') === query;
+  // Many tables have a row for a plain word, so elsewhere only an identifier counts.
+  if (!isGeneratedReference(entry)) return isExact && /[_.-]|.[A-Z]/.test(query) ? 1 : 0;
+  if (isExact) return entry.url.includes('#row-') ? 2000 : 1000;
+  const line = ` ${normalized} ${normalized.replace(/_(bucket|sum|count)\b/g, '')} `;
+  const contained = entry.keys.find((key) => /[_ ]/.test(key) && line.includes(` ${key} `));
+  return contained?.length ?? 0;
+}
+
+/** Resolves with a function that returns the entries for a query, best first. */
+window.createSearch = async (source) => {
+  const entries = source.map((entry, id) => ({ ...entry, id, keys: entry.names.map(normalize) }));
+  const index = new MiniSearch({
+    fields: ['names', 'place', 'text'],
+    tokenize: wordsOf,
+    processTerm: indexedTermsOf,
+    searchOptions: {
+      processTerm: termOf,
+      prefix: (term) => term.length > 2,
+      boost: { names: 3, place: 0.5 },
+      boostDocument: (id) => entries[id].weight,
+    },
+  });
+  await index.addAllAsync(entries, { chunkSize: 500 });
+
+  return (query) => {
+    const normalized = normalize(query);
+    const definitions = entries
+      .map((entry) => ({ id: entry.id, score: closeness(entry, query, normalized) }))
+      .filter(({ score }) => score > 0)
+      .sort((a, b) => b.score - a.score)
+      .slice(0, DEFINITIONS_MAX);
+    let matches = index.search(query, { combineWith: 'AND' });
+    if (matches.length === 0) matches = index.search(query, { fuzzy: 0.2 });
+    return [...new Set([...definitions, ...matches].map(({ id }) => entries[id]))];
+  };
+};

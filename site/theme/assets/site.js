@@ -1,0 +1,117 @@
+// The search box and the menu. The scripts are not modules, because browsers do not load modules from disk.
+const RESULTS_MAX = 20;
+const QUERY_LENGTH_MAX = 400;
+const EXCERPT_LENGTH = 220;
+
+const siteRoot = new URL('..', document.currentScript.src);
+const form = document.getElementById('site-search');
+const field = document.getElementById('site-query');
+const panel = document.getElementById('site-results');
+const menu = document.getElementById('site-menu');
+const [message, list] = panel.children;
+let loading = null;
+
+function element(tag, ...children) {
+  const created = document.createElement(tag);
+  created.append(...children);
+  return created;
+}
+
+function loadScript(path) {
+  return new Promise((onload, onerror) => {
+    document.head.append(Object.assign(element('script'), { src: new URL(path, siteRoot), onload, onerror }));
+  });
+}
+
+/** Resolves with null if the download fails. The next call then tries again. */
+function loadSearch() {
+  loading ??= Promise.all(['assets/minisearch.js', 'assets/search-index.js'].map(loadScript)).then(
+    () => window.createSearch(window.searchEntries),
+    () => {
+      loading = null;
+      return null;
+    },
+  );
+  return loading;
+}
+
+/** Returns the text around the first match, with the query's words marked. */
+function excerpt(text, query) {
+  const words = query.match(/[\p{L}\d_]{3,}/gu) ?? ['$^'];
+  const pattern = new RegExp(`(${words.join('|')})`, 'i');
+  const match = text.search(pattern);
+  const start = match < EXCERPT_LENGTH - 40 ? 0 : text.lastIndexOf(' ', match - 40) + 1;
+  const end = start + EXCERPT_LENGTH;
+  const shown = `${start > 0 ? '…' : ''}${text.slice(start, end)}${end < text.length ? '…' : ''}`;
+  return shown.split(pattern).map((part, index) => (index % 2 === 1 ? element('mark', part) : part));
+}
+
+function renderResult({ url, names, place, text }, query) {
+  const link = element(
+    'a',
+    element('strong', names.join(', ')),
+    element('small', place),
+    ...excerpt(text, query),
+  );
+  link.href = new URL(url, siteRoot);
+  return element('li', link);
+}
+
+async function showResults() {
+  const typed = field.value;
+  const query = typed.trim().slice(0, QUERY_LENGTH_MAX);
+  panel.hidden = query === '';
+  message.textContent = 'Loading the search index…';
+  const search = await loadSearch();
+  if (field.value !== typed) return;
+  if (search === null) {
+    message.textContent = 'The search index could not be loaded. Check your connection, and type again.';
+    return;
+  }
+  const results = query === '' ? [] : search(query).slice(0, RESULTS_MAX);
+  message.textContent = `${results.length === 0 ? 'No results' : 'Results'} for “${query}”`;
+  list.replaceChildren(...results.map((result) => renderResult(result, query)));
+  panel.scrollTop = 0;
+}
+
+function showMenu(isOpen) {
+  menu.setAttribute('aria-expanded', isOpen);
+  document.body.classList.toggle('menu-open', isOpen);
+}
+
+field.addEventListener('focus', showResults);
+field.addEventListener('input', showResults);
+
+form.addEventListener('submit', async (event) => {
+  event.preventDefault();
+  await showResults();
+  list.querySelector('a')?.click();
+});
+
+form.addEventListener('keydown', (event) => {
+  if (event.key === 'Escape') {
+    field.focus();
+    panel.hidden = true;
+  }
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (step === undefined) return;
+  event.preventDefault();
+  const stops = [field, ...list.querySelectorAll('a')];
+  stops[stops.indexOf(document.activeElement) + step]?.focus();
+});
+
+document.addEventListener('keydown', (event) => {
+  if (event.key !== '/' || event.target === field) return;
+  event.preventDefault();
+  field.focus();
+  field.select();
+});
+
+document.addEventListener('click', ({ target }) => {
+  panel.hidden = target !== field || field.value.trim() === '';
+  if (target === menu) showMenu(!document.body.classList.contains('menu-open'));
+  else if (target.closest('a')) showMenu(false);
+});
+
+const sidebar = document.getElementById('site-pages');
+sidebar.scrollTop = (sidebar.querySelector('[aria-current]')?.offsetTop ?? 0) - sidebar.clientHeight * 0.75;
