@@ -18,6 +18,7 @@ source .ci/judges-codegen.sh
 source .ci/judges-pydantic.sh
 source .ci/judges-web-servers.sh
 source .ci/judges-django.sh
+source .ci/judges-site.sh
 
 chosen=" $* "
 names=$(sed -nE 's/^ *(step|beside|compute) ([a-z0-9-]+) .*/\2/p' "$script")
