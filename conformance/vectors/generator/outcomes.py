@@ -1,12 +1,13 @@
 """Rows of job outcomes and results."""
-from .encode import P, u16, u8
+from .batch import APPEND_TIME
+from .encode import P, u16, u64, u8
 from .features import of_group, token
 from .jobs import job, one_job
 from .rows import UID_ASK, request, response
 
 
-def status(described, outcome, kind=0, result=b""):
-    return described.u8("outcome", outcome).u8("result_kind", kind).bytes("result", result).ext()
+def status(described, outcome, kind=0, result=b"", *ext):
+    return described.u8("outcome", outcome).u8("result_kind", kind).bytes("result", result).ext(*ext)
 
 
 def completion(number, kind, result=b""):
@@ -20,6 +21,9 @@ def rows_outcomes():
     yield response("job-status-response-held", op, 57, status(job(41, 2, 1, 29000, "web-1:4711"), 0))
     yield response("job-status-response-canceled", op, 57, status(job(41, 7, 0), 3))
     yield response("job-status-response-done", op, 57, status(job(41, 7, 0), 1, 2, b'{"width":3}'))
+    yield response("job-status-response-completion", op, 57,
+                   status(job(41, 7, 2), 1, 1, b"", (16, u16(2) + u64(APPEND_TIME + 100) + u64(APPEND_TIME + 350))),
+                   note="feature bit 11: the second attempt succeeded after 250 ms")
     yield request("complete-request", "COMPLETE", 58, of_group().list("completions", [completion(7, 2, b"true")]).ext())
     yield request("complete-request-all-kinds", "COMPLETE", 58, of_group().list("completions", [
         completion(7, 1), completion(8, 3, b"\xff\x00"), completion(9, 4, b"it is circular")]).ext(UID_ASK))
