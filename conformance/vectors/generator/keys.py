@@ -36,6 +36,8 @@ def rows_keys():
     yield request("fetch-key-request", op, 65, fetch_key(b"k"))
     yield request("fetch-key-request-full", op, 66, fetch_key(b"k", 3, 41, 2, 65536, ((1, u64(900)), UID_ASK)),
                   note="linearizable, only the last record, from offset 41, after, log_uid")
+    yield request("fetch-key-request-following", op, 69, fetch_key(b"k", start=912, ext=((3, u32(30_000)),)),
+                  note="max_wait_ms 30,000, with feature bit 12")
     yield response("fetch-key-response", op, 65, page(700, (41, 388)), note="more records may follow from 700")
     yield response("fetch-key-response-empty", op, 66, page(912, ()))
     yield request("set-key-index-request", "SET_KEY_INDEX", 67, P().str("log", "t").u8("enabled", 1).ext())
