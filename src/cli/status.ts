@@ -2,19 +2,13 @@
 import type { Status } from '../monitor/status.ts';
 import type { PeerView } from '../peers/peers.ts';
 import { formatSize, parseDuration } from '../text/units.ts';
-import { bucketRows } from './status/bucket.ts';
-import { poolRows } from './status/pool.ts';
 import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
 import type { ServerOptions } from './connection.ts';
 import { formatAge } from './output.ts';
 import { fetchPage } from './page.ts';
-import { describeCrons } from './cron/describe.ts';
-import { describeSchedules } from './schedules/describe.ts';
-import { describePushes } from './status/pushes.ts';
-import { memoryRows } from './status/memory.ts';
-import { describeWork } from './status/work.ts';
+import { describeReports, summaryRows } from './status-reports.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
@@ -28,7 +22,7 @@ export const statusCommand: Command = {
   summary: 'show the health and activity of a server',
   options: {
     wait: { type: 'string', hint: 'DURATION', help: 'wait up to this long, such as 30s, until the server is ready' },
-    json: { type: 'boolean', help: 'the full response as JSON, as in a pipe' },
+    json: { type: 'boolean', help: 'print the full response as JSON (default when piped)' },
     ...CONNECTION_OPTIONS,
   },
   details: 'Exits 1 when the server is not ready or a log has stopped.',
@@ -62,9 +56,7 @@ function describe(status: Status): string {
     ['state', status.ready ? 'ready' : `not ready: ${status.notReady}`],
     ['logs', `${status.logs}, ${formatSize(status.bytes)}`],
     ['disk', `${formatSize(status.freeBytes)} free, ${formatSize(status.reserveBytes)} kept in reserve${status.storageFull ? `: FULL, records are refused: ${status.storageReason}` : ''}`],
-    ...memoryRows(status.memory),
-    ...bucketRows(status.bucket),
-    ...poolRows(status.pool),
+    ...summaryRows(status),
     ['connections', String(status.connections)],
     ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],
@@ -74,7 +66,7 @@ function describe(status: Status): string {
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
   ];
-  return formatTable(rows) + describeWork(status) + describePushes(status) + describeSchedules(status) + describeCrons(status) + describeReaders(status);
+  return formatTable(rows) + describeReports(status) + describeReaders(status);
 }
 
 function describeClock({ timeMs }: Status): string {

@@ -12,18 +12,18 @@ import type { Counters } from '../replica/counters.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
-import { RemoteWork } from '../monitor/remote.ts';
+import { LOGS_SHOWN, RemoteWork } from '../monitor/remote.ts';
 import { slotsByName } from '../monitor/local-logs.ts';
-import { GROUPS_SHOWN, nodeStatus } from '../monitor/status.ts';
+import { nodeStatus } from '../monitor/status.ts';
 import type { SidecarFacts, Status } from '../monitor/status.ts';
-import { busiest } from '../monitor/reports/groups.ts';
+import { REPORTS } from '../monitor/reports/all.ts';
+import { findingsOf } from '../monitor/warnings.ts';
 
 /** Of src/page/build.mjs. Builds for tests have no page. */
 declare const __SIDELOG_PAGE__: string | undefined;
 
 const EVERY_MS = 1000;
 const VIEWERS_MAX = 32;
-const LOGS_SHOWN = 200;
 const CATALOG = '$cluster';
 const UNTRUSTED = 'Records are shown only over loopback or TLS.';
 /** One of LATENCY_BOUNDS_MS. */
@@ -95,23 +95,24 @@ export class Live {
   #eventFor(request: IncomingMessage, common: string): string {
     const snapshot = this.#snapshot!;
     const status = this.#statusFor(request, snapshot.status);
-    return status === snapshot.status ? common : eventOf({ ...snapshot, status });
+    return status === snapshot.status ? common : snapshotEventOf({ ...snapshot, status });
   }
 
   async #tell(): Promise<void> {
     this.#last = '';
-    const { node, work, settings } = this.#facts();
+    const facts = this.#facts();
+    const { node } = facts;
     void node.replicas.opener.makeKnown(slotsByName(node).slice(0, LOGS_SHOWN));
-    const remote = new RemoteWork(this.#ports.service);
+    const remote = new RemoteWork(this.#ports.service, REPORTS);
     let elsewhere: string[] = [];
     while (this.#viewers.size > 0) {
       // First, so that no backlog is counted from an end that the logs' figures have not reached.
-      if (node.cluster !== null) await remote.refresh(work, elsewhere, settings.httpOpen);
+      if (node.cluster !== null) await remote.refresh(facts, elsewhere);
       const sight = await sightOf(this.#facts(), remote);
       const others = sight.logs.filter(({ leader }) => leader !== sight.status.node);
       elsewhere = others.map(({ name }) => name).filter((name) => name !== CATALOG);
       this.#snapshot = sight;
-      this.#last = eventOf(sight);
+      this.#last = snapshotEventOf(sight);
       for (const viewer of this.#viewers) viewer(this.#last);
       await new Promise((resolve) => setTimeout(resolve, EVERY_MS).unref());
     }
@@ -132,6 +133,7 @@ export class Live {
 }
 
 const eventOf = (event: PageEvent): string => `data:${JSON.stringify(event)}\n\n`;
+const snapshotEventOf = (snapshot: Snapshot): string => eventOf({ ...snapshot, findings: findingsOf(snapshot) });
 
 async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSnapshot> {
   const { node } = facts;
@@ -155,10 +157,7 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
     logs: shown.map((log) => ({ ...log, figures: log.figures ?? here.get(log.name) ?? undefined })),
     logCount: ofUsers.length,
     isWell: cluster?.isWell,
-    forwards: remote.forwards(status.forwards),
-    groups: busiest(remote.groups(status.groups), GROUPS_SHOWN),
-    schedules: remote.schedules(status.schedules).slice(0, LOGS_SHOWN),
-    crons: remote.crons(status.crons).slice(0, LOGS_SHOWN),
+    ...remote.merge(status),
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
   };

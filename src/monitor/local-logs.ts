@@ -17,7 +17,10 @@ export function slotBytes(slot: LogSlot): number {
 
 /** At most `most` readers of all logs that were open since the start, furthest behind first. */
 export function nodeLags(node: Node, most: number): ReaderLag[] {
-  return furthestBehind(slotsByName(node).flatMap((slot) => (slot.replica === null ? slot.lags : readerLags(slot.replica, most))), most);
+  return furthestBehind(
+    slotsByName(node).flatMap((slot) => (slot.replica === null ? slot.lags : readerLags(slot.replica, most))),
+    most,
+  );
 }
 
 /** Logs that accept no records, by name. A log that is not served at all is named by its folder. */

@@ -1,15 +1,14 @@
-// Fetches, for the dashboard, the forwards, groups, schedules and crons of logs that other nodes lead. A
-// dashboard event waits only briefly for them, because a log may have no leader.
-import type { CronSummary, ForwardView, GroupView, ScheduleView } from '../page/sight.ts';
-import { summaryOf } from '../wire/described-schedules.ts';
+// Fetches, for the dashboard, the rows of logs that other nodes lead. A dashboard event waits only briefly for
+// them, because a log may have no leader.
+import type { ReportRows } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { allCrons, LIST_CRONS } from '../wire/operations/cron.ts';
-import { INSPECT_GROUPS } from '../wire/operations/groups.ts';
-import { LIST_SCHEDULED, STATISTICS_ONLY } from '../wire/operations/schedules.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { LogService, Logs } from '../wire/session/logs.ts';
-import { forwardViewOf, groupViewOf, type Work } from './reports/groups.ts';
+import type { Report } from './report.ts';
+import type { SidecarFacts, Status } from './status.ts';
 
+/** The maximum number of logs in one of the dashboard's lists. */
+export const LOGS_SHOWN = 200;
 /**
  * How often a query that returned no rows, such as a log without groups or a cluster without forwards, is
  * repeated.
@@ -21,6 +20,23 @@ const SEARCHES_AT_ONCE = 16;
 /** How long an event waits for responses. A slower response appears in the next event. */
 const RESPONSE_TIMEOUT_MS = 200;
 
+export interface RemoteLogs {
+  readonly facts: SidecarFacts;
+  readonly service: LogService;
+  /** The users' logs that this node does not lead. */
+  readonly userLogs: readonly string[];
+  /** The logs whose scheduled records another node appends. */
+  readonly scheduledLogs: readonly string[];
+}
+
+/** One feature's rows for the whole cluster. */
+export interface ClusterView {
+  /** Starts the queries that are due. */
+  refresh(remote: RemoteLogs): Promise<void>[];
+  /** Merges the results with this node's rows, which take precedence because they are fresher. */
+  merge(local: Status): Partial<ReportRows>;
+}
+
 /** The latest result of one query. */
 interface CachedRows<Row> {
   rows: readonly Row[];
@@ -29,20 +45,20 @@ interface CachedRows<Row> {
   isPending: boolean;
 }
 
-const emptyCache = <Row>(): CachedRows<Row> => ({
+export const emptyCache = <Row>(): CachedRows<Row> => ({
   rows: [],
   atMs: 0,
   requestedMs: -SEARCH_EVERY_MS,
   isPending: false,
 });
 
-const isStale = ({ atMs }: CachedRows<unknown>): boolean => performance.now() - atMs > STALE_MS;
+export const isStale = ({ atMs }: CachedRows<unknown>): boolean => performance.now() - atMs > STALE_MS;
 
-function isDue({ rows, requestedMs, isPending }: CachedRows<unknown>): boolean {
+export function isDue({ rows, requestedMs, isPending }: CachedRows<unknown>): boolean {
   return !isPending && (rows.length > 0 || performance.now() - requestedMs >= SEARCH_EVERY_MS);
 }
 
-async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise<Row[]>): Promise<void> {
+export async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise<Row[]>): Promise<void> {
   cache.isPending = true;
   cache.requestedMs = performance.now();
   try {
@@ -57,7 +73,7 @@ async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise<Row[]>
 }
 
 /** Runs the same query on each log of a set. */
-class PerLogQuery<Row extends { readonly log: string }> {
+export class PerLogQuery<Row extends { readonly log: string }> {
   cache = new Map<string, CachedRows<Row>>();
 
   /** Adds the recent results of the other logs to `local`, and sorts by log. */
@@ -81,94 +97,40 @@ class PerLogQuery<Row extends { readonly log: string }> {
   }
 }
 
+/** Runs a query as the server itself. */
+export async function queryLog<Row>(
+  { service, facts }: RemoteLogs,
+  log: string,
+  query: (logs: Logs, log: string) => Promise<Row[]>,
+): Promise<Row[]> {
+  const logs = service.open(facts.identity);
+  try {
+    return await query(logs, log);
+  } finally {
+    logs.end();
+  }
+}
+
 export class RemoteWork {
   readonly #service: LogService;
-  readonly #forwards = emptyCache<ForwardView>();
-  readonly #groups = new PerLogQuery<GroupView>();
-  readonly #schedules = new PerLogQuery<ScheduleView>();
-  readonly #crons = new PerLogQuery<CronSummary>();
+  readonly #views: readonly ClusterView[];
 
-  constructor(service: LogService) {
+  constructor(service: LogService, reports: readonly Report[]) {
     this.#service = service;
+    this.#views = reports.flatMap((report) => report.clusterView?.() ?? []);
   }
 
-  /**
-   * Starts the queries that are due, and waits briefly for them. `logs` are the logs that this node does not
-   * lead.
-   */
-  async refresh(work: Work, logs: readonly string[], isPublic: boolean): Promise<void> {
+  /** Starts the queries that are due, and waits briefly for them. This node does not lead `logs`. */
+  async refresh(facts: SidecarFacts, logs: readonly string[]): Promise<void> {
     const userLogs = logs.filter((log) => !isScheduleLog(log));
-    const scheduled = logs.filter(isScheduleLog).map(targetOf);
-    const responses = [
-      ...this.#groups.refresh(userLogs, (log) => this.#query(work, log, groupsOf)),
-      ...this.#schedules.refresh(scheduled, (log) => this.#query(work, log, schedulesOf)),
-      ...this.#crons.refresh(userLogs, (log) => this.#query(work, log, cronsOf)),
-    ];
-    if (isDue(this.#forwards)) responses.push(runQuery(this.#forwards, () => forwardsOf(work, isPublic)));
+    const scheduledLogs = logs.filter(isScheduleLog).map(targetOf);
+    const remote = { facts, service: this.#service, userLogs, scheduledLogs };
+    const responses = this.#views.flatMap((view) => view.refresh(remote));
     const timeout = new Promise((resolve) => setTimeout(resolve, RESPONSE_TIMEOUT_MS).unref());
     await Promise.race([Promise.all(responses), timeout]);
   }
 
-  /**
-   * Merges local and remote forwards. `local` takes precedence, because it is fresher than the query results.
-   */
-  forwards(local: readonly ForwardView[]): ForwardView[] {
-    const cache = this.#forwards;
-    const unknown = isStale(cache) ? { state: 'unknown', behind: null, oldestAgeMs: null } : {};
-    const others = cache.rows.filter(
-      (one) => !local.some(({ name, log }) => name === one.name && log === one.log),
-    );
-    const all = [...local, ...others.map((one) => ({ ...one, ...unknown }))];
-    return all.sort((a, b) => a.name.localeCompare(b.name));
+  merge(local: Status): ReportRows {
+    return Object.assign({}, ...this.#views.map((view) => view.merge(local)));
   }
-
-  groups(local: readonly GroupView[]): GroupView[] {
-    const others = [...this.#groups.cache]
-      .filter(([log]) => !local.some((one) => one.log === log))
-      .flatMap(([, cache]) => cache.rows.map((one) => ({ ...one, isStale: isStale(cache) })));
-    return [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
-  }
-
-  /** Returns only the schedules that have pending records. */
-  schedules(local: readonly ScheduleView[]): ScheduleView[] {
-    return this.#schedules.merge(local).filter(({ pending }) => pending > 0);
-  }
-
-  crons(local: readonly CronSummary[]): CronSummary[] {
-    return this.#crons.merge(local);
-  }
-
-  async #query<Row>(
-    { identity }: Work,
-    log: string,
-    query: (logs: Logs, log: string) => Promise<Row[]>,
-  ): Promise<Row[]> {
-    const logs = this.#service.open(identity);
-    try {
-      return await query(logs, log);
-    } finally {
-      logs.end();
-    }
-  }
-}
-
-async function groupsOf(logs: Logs, log: string): Promise<GroupView[]> {
-  const { groups } = await logs.invoke(INSPECT_GROUPS, { log, group: '' });
-  return groups.map((info) => groupViewOf(log, info));
-}
-
-async function schedulesOf(logs: Logs, log: string): Promise<ScheduleView[]> {
-  const summary = summaryOf(await logs.invoke(LIST_SCHEDULED, { log, ...STATISTICS_ONLY }));
-  return summary.pending > 0 ? [{ log, ...summary }] : [];
-}
-
-async function cronsOf(logs: Logs, log: string): Promise<CronSummary[]> {
-  const crons = await allCrons((after) => logs.invoke(LIST_CRONS, { log, flags: 0, name: '', after }));
-  if (crons.length === 0) return [];
-  const { name, nextDue, lateMs, blocked } = crons.reduce((a, b) => (b.nextDue < a.nextDue ? b : a));
-  return [{ log, count: crons.length, next: name, nextDue, lateMs, blocked: blocked || null }];
-}
-
-async function forwardsOf({ forwards, identity }: Work, isPublic: boolean): Promise<ForwardView[]> {
-  return (await forwards.list(identity)).map((status) => forwardViewOf(status, isPublic));
 }

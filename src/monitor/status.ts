@@ -7,31 +7,21 @@ import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/known-damage.ts';
 import { logLimitNote } from '../node/log-limit.ts';
-import type { SenderStats } from '../node/sender-watch.ts';
 import type { Gossip } from '../membership/gossip.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
-import type { ForwardView, GroupView } from '../page/sight.ts';
+import type { Identity } from '../wire/session/ports.ts';
+import { type ReportFields, REPORTS, type Work } from './reports/all.ts';
+import type { SpoolRefusals } from './reports/forwards.ts';
 import type { LinkStatistics } from './reports/links.ts';
 import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './local-logs.ts';
-import type { MetricsText } from './metrics/text.ts';
-import { type CronView, type CronWork, localCrons } from './reports/cron.ts';
-import { keyIndexNotes, type KeyIndexWork } from './reports/key-index.ts';
-import { memoryStatus } from './reports/memory.ts';
-import type { MemoryStatus } from './reports/memory.ts';
-import { localSchedules } from './reports/schedules.ts';
-import type { ScheduleView, ScheduleWork } from './reports/schedules.ts';
-import { busiest, localForwards, localGroups } from './reports/groups.ts';
-import type { Work } from './reports/groups.ts';
 
 /** In `sidelog status`. */
 const READERS_SHOWN = 100;
-const SENDERS_SHOWN = 100;
-export const GROUPS_SHOWN = 200;
 
 /** The answer of /status. `sidelog status` prints unknown fields of a newer server in JSON only. */
-export interface Status {
+export interface Status extends ReportFields {
   readonly node: string;
   readonly version: string;
   /** The version of what this node writes, and the highest one that its build understands. */
@@ -49,8 +39,6 @@ export interface Status {
   readonly runtime: string;
   readonly indexBackend: string;
   readonly threadPool: number;
-  /** Older releases do not report it. */
-  readonly memory?: MemoryStatus;
   readonly connections: number;
   readonly logs: number;
   readonly bytes: number;
@@ -67,33 +55,17 @@ export interface Status {
   readonly stopped: readonly { readonly log: string; readonly reason: string }[];
   /** The named positions that are furthest behind, in that order. */
   readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
-  /** Those of the logs that this node leads; of very many groups, those with the largest backlogs. */
-  readonly forwards: readonly ForwardView[];
-  readonly groups: readonly GroupView[];
-  /** The names of the other forwards in this node's settings. */
-  readonly forwardsElsewhere: readonly string[];
-  /** Those in this node's settings. */
-  readonly pushes: readonly PushStatus[];
-  /** Of the logs with a replica here: the senders that are silent longest, and how many each log has. */
-  readonly senders: SenderStats['silent'];
-  readonly senderCounts: SenderStats['counts'];
-  /** Of the logs whose scheduled records this node releases. */
-  readonly schedules: readonly ScheduleView[];
-  /** One entry for each log with crons that this node leads. */
-  readonly crons: readonly CronView[];
-  /** Null without `--bucket`. */
-  readonly bucket: BucketStatus | null;
-  /** Null without `--bucket-pool`. */
-  readonly pool: PoolStatus | null;
 }
 
 export interface SidecarFacts {
   readonly settings: Settings;
   readonly node: Node;
   readonly listener: Listener;
-  readonly work: Work & ScheduleWork & CronWork & KeyIndexWork;
+  readonly work: Work;
+  /** Every policy allows this identity. Only clients that may describe all logs see the data that it fetches. */
+  readonly identity: Identity;
   readonly pushes: readonly PushStatus[];
-  readonly spool: { addMetrics(text: MetricsText): void };
+  readonly spool: { readonly refusals: readonly SpoolRefusals[] };
   readonly bucket: BucketStatus | null;
   /** Null without `--bucket-pool`. */
   readonly pool: PoolStatus | null;
@@ -118,9 +90,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
   const { node, settings, listener } = facts;
   const { space, clock } = node.context;
   const slots = slotsByName(node);
-  const forwards = localForwards(facts.work, settings.httpOpen);
-  const configured = facts.work.forwards.configured.map(({ name }) => name);
-  const senders = facts.work.senders.stats(SENDERS_SHOWN);
+  const fields: ReportFields = Object.assign({}, ...REPORTS.map((report) => report.fields?.(facts)));
   return {
     node: settings.nodeName,
     version: facts.version,
@@ -135,7 +105,6 @@ export function nodeStatus(facts: SidecarFacts): Status {
     runtime: process.version,
     indexBackend: facts.indexBackend,
     threadPool: facts.threadPool,
-    memory: memoryStatus(node),
     connections: listener.connectionCount,
     logs: slots.length,
     bytes: slots.reduce((sum, slot) => sum + slotBytes(slot), 0),
@@ -148,26 +117,18 @@ export function nodeStatus(facts: SidecarFacts): Status {
     peers: facts.peers?.list() ?? [],
     stopped: stoppedLogs(node),
     readers: nodeLags(node, READERS_SHOWN),
-    forwards,
-    groups: busiest(localGroups(facts.work), GROUPS_SHOWN),
-    forwardsElsewhere: configured.filter((name) => !forwards.some((forward) => forward.name === name)),
-    // With --http-open anybody may read this, so it has no address and no response of an endpoint.
-    pushes: facts.pushes.map((push) => (settings.httpOpen ? { ...push, target: '', lastError: '' } : push)),
-    senders: senders.silent,
-    senderCounts: senders.counts,
-    schedules: localSchedules(facts.work),
-    crons: localCrons(facts.work),
-    bucket: facts.bucket,
-    pool: facts.pool,
+    ...fields,
   };
 }
 
-function notesOf({ node, settings, work }: SidecarFacts): string[] {
+function notesOf(facts: SidecarFacts): string[] {
+  const { node, settings } = facts;
   const damaged = slotsByName(node).flatMap(({ name, replica }) => {
     const damage = replica && damageIn(replica);
     return damage ? [`${name} is damaged here: ${damage.detail}`] : [];
   });
   const ofNode = node.cluster?.notes ?? [logLimitNote(node.directory, node.context)];
-  const notes = [addressWarning(settings), ...ofNode, ...damaged, ...keyIndexNotes(work)];
+  const ofReports = REPORTS.flatMap(({ warnings = [] }) => warnings.flatMap((one) => one.notes?.(facts) ?? []));
+  const notes = [addressWarning(settings), ...ofNode, ...damaged, ...ofReports];
   return notes.filter((note) => note !== '');
 }

@@ -27,13 +27,3 @@ function rowOf({ url, ack, state, lagSeconds, requests, errors, sentBytes }: Buc
     size(sentBytes),
   ]);
 }
-
-/**
- * Reports a lagging bucket only if the node acknowledges from its disk. A node that acknowledges from its
- * bucket is already reported as not ready.
- */
-export function problemOfBucket(bucket: BucketView | null | undefined): string | null {
-  if (bucket?.state !== 'away' || bucket.ack !== 'disk') return null;
-  const reason = bucket.problem || 'uploads are slower than appends';
-  return `acknowledged records are only on this disk, because the bucket is behind: ${reason}`;
-}

@@ -4,9 +4,10 @@ import { badge, type Cell, type Child, element, numberColumn, stacked, textColum
 import { counted, number, size, UNKNOWN } from './format.ts';
 import { levels, statisticsOf } from './history.ts';
 import { showQueueChoice } from './jobs/search/filter.ts';
-import { stoppedPushOf } from './pushes.ts';
+import { stoppedPushOf } from './push-state.ts';
 import { ageOf, countLink, lostOf, newerThan, ofLog, showSection, trendColumn } from './readers.ts';
 import { linkTo, logLink, type Route, SQS_GROUP, TASK_GROUP } from './route.ts';
+import { scheduleCountsOf } from './schedules.ts';
 import type { GroupView, Snapshot } from './sight.ts';
 
 const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead', 'Oldest', 'Done', 'Lost'];
@@ -54,8 +55,7 @@ function countsOf(snapshot: Snapshot, view: GroupView): Cell[] {
     waiting: view.waiting + newerThan(snapshot, view),
     held: view.inWork,
     delayed: view.failed - view.dying,
-    scheduled: snapshot.schedules.find((one) => one.log === log)?.pending ?? 0,
-    recurring: snapshot.crons.find((one) => one.log === log)?.count ?? 0,
+    ...scheduleCountsOf(snapshot, log),
     dead: view.deadWaiting + view.dying,
   };
   return Object.entries(counts).map(([state, count]) => countLink(count, { log, group, state }));

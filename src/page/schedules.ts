@@ -4,23 +4,19 @@ import { numberColumn, textColumn } from './dom.ts';
 import { duration } from './format.ts';
 import { countLink, ofLog, showSection } from './readers.ts';
 import { logLink } from './route.ts';
-import type { ScheduleView, Snapshot } from './sight.ts';
-
-/**
- * Lateness up to this is not reported, because a new leader needs several seconds to resume appending due
- * records.
- */
-const LATE_MS_MAX = 60_000;
+import type { Snapshot } from './sight.ts';
 
 const COLUMNS = [textColumn('Log'), ...['Scheduled', 'Recurring', 'Next'].map(numberColumn)];
 
-/** `what` names the schedule or cron in the message. */
-export function problemOfSchedule(
-  what: string,
-  { blocked, lateMs }: Pick<ScheduleView, 'blocked' | 'lateMs'>,
-): string | null {
-  if (blocked !== null) return `${what} cannot be appended: ${blocked}`;
-  return lateMs > LATE_MS_MAX ? `${what} is ${duration(lateMs)} late` : null;
+/** Returns the counts of a log, by the state that lists them. */
+export function scheduleCountsOf(
+  { schedules, crons }: Snapshot,
+  log: string,
+): Record<'scheduled' | 'recurring', number> {
+  return {
+    scheduled: schedules.find((one) => one.log === log)?.pending ?? 0,
+    recurring: crons.find((one) => one.log === log)?.count ?? 0,
+  };
 }
 
 export function dueIn(dueMs: number, { status }: Snapshot): string {
@@ -30,16 +26,15 @@ export function dueIn(dueMs: number, { status }: Snapshot): string {
 
 export function showSchedules(snapshot: Snapshot, shownLog: string): void {
   const { schedules, crons, groups } = snapshot;
-  const logs = new Set(ofLog([...schedules, ...crons], shownLog).map(({ log }) => log));
+  const all = [...schedules, ...crons];
+  const logs = new Set(ofLog(all, shownLog).map(({ log }) => log));
   for (const { log } of groups) logs.delete(log);
   const rows = [...logs].sort().map((log) => {
-    const schedule = schedules.find((one) => one.log === log);
-    const cron = crons.find((one) => one.log === log);
-    const dueTimes = [schedule, cron].flatMap((one) => one?.nextDue ?? []);
+    const dueTimes = ofLog(all, log).flatMap(({ nextDue }) => nextDue ?? []);
+    const counts = Object.entries(scheduleCountsOf(snapshot, log));
     return [
       logLink(log),
-      countLink(schedule?.pending ?? 0, { log, state: 'scheduled' }),
-      countLink(cron?.count ?? 0, { log, state: 'recurring' }),
+      ...counts.map(([state, count]) => countLink(count, { log, state })),
       dueIn(dueTimes.length > 0 ? Math.min(...dueTimes) : 0, snapshot),
     ];
   });

@@ -119,7 +119,27 @@ export interface BucketView {
   readonly problem: string;
 }
 
-export interface Snapshot {
+/** An entry in the list of problems, or in the list of notes. */
+export interface Finding {
+  /** The name of a node or a log, or a queue or a forward to link to. */
+  readonly subject:
+    | string
+    | { readonly log: string; readonly group: string }
+    | { readonly log: string; readonly forward: string };
+  readonly message: string;
+  readonly isNote?: boolean;
+}
+
+/** The rows that the reports supply for the whole cluster. */
+export interface ReportRows {
+  readonly forwards: readonly ForwardView[];
+  readonly groups: readonly GroupView[];
+  /** Of the logs that have scheduled records. */
+  readonly schedules: readonly ScheduleView[];
+  readonly crons: readonly CronSummary[];
+}
+
+export interface Snapshot extends ReportRows {
   readonly status: {
     readonly node: string;
     readonly version: string;
@@ -153,11 +173,8 @@ export interface Snapshot {
   /** Those with a problem first; `logCount` says how many users have in all, without the server's own. */
   readonly logs: readonly LogSnapshot[];
   readonly logCount: number;
-  readonly forwards: readonly ForwardView[];
-  readonly groups: readonly GroupView[];
-  /** Of the logs that have scheduled records. */
-  readonly schedules: readonly ScheduleView[];
-  readonly crons: readonly CronSummary[];
+  /** The warnings that the server derives from the other fields. */
+  readonly findings?: readonly Finding[];
   readonly fsync: Timing;
   readonly loop: Timing;
 }

@@ -21,7 +21,6 @@ import { createHttpHandler } from '../http/handler.ts';
 import type { HttpPorts } from '../http/handler.ts';
 import type { Live } from '../http/live.ts';
 import type { ProbePort } from '../http/probe-port.ts';
-import { nodeStatus } from '../monitor/status.ts';
 import type { SidecarFacts, Status } from '../monitor/status.ts';
 import { createHttpServer } from '../http/server.ts';
 import type { SidecarBucket } from './bucket.ts';
@@ -212,7 +211,7 @@ export class RunningSidecar implements Sidecar {
     this.#apiPorts = streamPorts;
     this.#streams = new Api(streamPorts);
     const metrics = async (): Promise<string> =>
-      (await import('../monitor/metrics/node.ts')).renderMetrics(this.#facts());
+      (await import('../monitor/metrics/scrape.ts')).renderMetrics(this.facts());
     const probes = { notReady: () => this.#notReady, metrics };
     parts.probes.ports = probes;
     this.#http = createHttp(
@@ -244,7 +243,7 @@ export class RunningSidecar implements Sidecar {
     const { Live } = await import('../http/live.ts');
     return new Live(
       ports,
-      () => this.#facts(),
+      () => this.facts(),
       (request, status) => this.#statusFor(request, status),
     );
   }
@@ -528,7 +527,7 @@ export class RunningSidecar implements Sidecar {
     const { replicas } = this.node;
     const reading = replicas.opener.makeKnown(replicas.slots());
     if (reading !== null) await within(CLOSED_LOGS_MS, reading);
-    return this.statusNow();
+    return (await import('../monitor/status.ts')).nodeStatus(this.facts());
   }
 
   /** Adds the text that only some clients may see. `request` is undefined if its transport is not trusted. */
@@ -540,11 +539,7 @@ export class RunningSidecar implements Sidecar {
     return { ...status, pushes: pushes.withFullErrors(status.pushes, identity, service) };
   }
 
-  statusNow(): Status {
-    return nodeStatus(this.#facts());
-  }
-
-  #facts(): SidecarFacts {
+  facts(): SidecarFacts {
     const { settings, node, threadPool, disk, config } = this.#parts;
     return {
       settings,
@@ -557,7 +552,8 @@ export class RunningSidecar implements Sidecar {
       version: __SIDELOG_VERSION__,
       certificateExpiresMs: this.tls?.expiresMs ?? null,
       forwardCertificates: this.#parts.forwardCertificates.expiries(),
-      work: { ...this.#parts.features, forwards: this.forwards, identity: SERVER_IDENTITY },
+      work: { ...this.#parts.features, forwards: this.forwards },
+      identity: SERVER_IDENTITY,
       pushes: this.pushes?.status() ?? [],
       spool: this.#streams.spool,
       bucket: this.bucket?.owner.status ?? null,

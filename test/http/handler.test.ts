@@ -175,8 +175,9 @@ test('a connection that drips, stays silent or does not read is closed after its
 
 test('the text format escapes labels and counts histograms up', () => {
   const text = new MetricsText();
-  text.single('up', 'gauge', 'Is it?', 1, { name: 'a"b\\c\nd' });
-  text.histogram('took_seconds', 'How long.', { counts: Float64Array.from([1, 0, 2]), sumSeconds: 0.5 }, [1, 250]);
+  text.metric('up', 'gauge', 'Is it?').sample('up', 1, { name: 'a"b\\c\nd' });
+  text.metric('took_seconds', 'histogram', 'How long.');
+  text.histogram('took_seconds', { counts: Float64Array.from([1, 0, 2]), sumSeconds: 0.5 }, [1, 250]);
   assert.is(
     text.toString(),
     [

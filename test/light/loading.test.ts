@@ -96,7 +96,7 @@ test('a plain server that is probed loads no cluster, TLS, upstream, client, pag
     ...FEATURE_ROUTES,
     ...OTHER_COMMANDS,
   ]);
-  checkAbsent(loaded, [...TLS, 'http/live', 'http/routes.ts', 'monitor/metrics/node.ts']);
+  checkAbsent(loaded, [...TLS, 'http/live', 'http/routes.ts', 'monitor/metrics/', 'monitor/reports/']);
 });
 
 test('logs over HTTP and metrics load neither the routes of features nor the OpenAPI document', async () => {

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { forwardViewOf } from '../../src/monitor/reports/groups.ts';
+import { forwardViewOf } from '../../src/monitor/reports/forwards.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';

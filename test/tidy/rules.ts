@@ -41,8 +41,8 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
   'http/': ['http/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'monitor/': [
-    'monitor/', 'page/sight.ts', 'page/format.ts', 'start/config.ts', 'start/start-checks.ts', 'features/',
-    'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
+    'monitor/', 'page/sight.ts', 'page/format.ts', 'page/push-state.ts', 'start/config.ts', 'start/start-checks.ts',
+    'features/', 'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
   ],
   'page/': ['page/', 'text/units.ts', 'wire/statistics.ts'],
   'files/': ['files/', 'text/'],

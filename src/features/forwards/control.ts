@@ -7,28 +7,11 @@
 // - POSITION_MISMATCH: the forward has nothing to skip, or is at a different offset
 // - INVALID_ARGUMENT: the call does not apply to this forward
 // - the errors of any request: NO_LEADER, TIMEOUT, OFFSET_OUT_OF_RANGE, …
+import type { FORWARD_STATES } from '../../wire/forward-states.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { ForwardStatistics } from '../../wire/statistics.ts';
 
-export const FORWARD_STATES = [
-  /** The log or the position is being set up. */
-  'starting',
-  /** The upstream has everything. */
-  'idle',
-  'sending',
-  /** The last attempt failed and will be retried. */
-  'retrying',
-  /** Nothing is sent until an operator intervenes. `lastError` says what to do. */
-  'held',
-  /** The position exists, but the log's leader has no such forward in its settings. */
-  'unconfigured',
-  /**
-   * The log's leader did not respond. The lag is NaN, and the other fields are this node's last known values,
-   * or 0.
-   */
-  'unknown',
-] as const;
 export type ForwardState = (typeof FORWARD_STATES)[number];
 
 /** Plain data that can be shown as JSON. It holds no secret. */

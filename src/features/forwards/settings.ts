@@ -39,9 +39,6 @@ export interface ForwardSettings {
 export const REFUSAL_POLICIES = ['dead-letter', 'hold'] as const;
 export type RefusalPolicy = (typeof REFUSAL_POLICIES)[number];
 
-/** This many consecutive refusals suggest a problem with the settings rather than with the records. */
-export const REFUSALS_IN_A_ROW = 10;
-
 export const FORWARD_DEFAULTS = {
   budgetBytes: 2 ** 30,
   joinRecords: 1,

@@ -8,7 +8,7 @@ import { excerpt } from '../../text/lines.ts';
 import type { Logger } from '../../text/logger.ts';
 import { type SpoolSettings, spoolSettingsOfAll } from '../../wire/spooled.ts';
 import type { HttpError } from '../http-error.ts';
-import type { MetricsText } from '../../monitor/metrics/text.ts';
+import type { SpoolRefusals } from '../../monitor/reports/forwards.ts';
 
 const SPOOL_URL = /^\/v1\/spool\/([^/?]*)/;
 const LINE_EVERY_MS = 60_000;
@@ -84,15 +84,7 @@ export class SpoolWatch {
     });
   }
 
-  addMetrics(text: MetricsText): void {
-    const name = 'sidelog_spool_refused_requests_total';
-    text.metric(
-      name,
-      'counter',
-      'Requests that the spool has refused; log is empty for one without a forward.',
-    );
-    for (const { log, status, count } of this.#refusals.values()) {
-      text.sample(name, count, { log, status: String(status) });
-    }
+  get refusals(): SpoolRefusals[] {
+    return [...this.#refusals.values()];
   }
 }

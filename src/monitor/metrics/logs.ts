@@ -1,38 +1,98 @@
-// The metrics of idempotency keys.
-import type { Node } from '../../node/node.ts';
+// The metrics of this node's logs, with their positions and idempotency keys.
+import { logLimitShare } from '../../node/log-limit.ts';
+import type { LogSlot } from '../../node/opener.ts';
 import { keyStatsOf } from '../../replica/idempotency.ts';
-import type { MetricsText } from './text.ts';
-import { slotsByName } from '../local-logs.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { nodeLags, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
+import type { SidecarFacts } from '../status.ts';
+import { metricsOf } from './table.ts';
 
-const REPEATS = 'sidelog_idempotency_repeats_total';
-const EVICTED = 'sidelog_idempotency_keys_evicted_total';
-const KEYS = 'sidelog_idempotency_keys';
-const WINDOW = 'sidelog_idempotency_window_seconds';
+/** A node may have millions of positions, and a scrape must stay small. */
+const LAGS_MAX = 1000;
 
-export function addKeys(text: MetricsText, node: Node): void {
-  const { keysRepeated, keysEvicted } = node.counters;
-  text.single(
-    REPEATS,
-    'counter',
-    'Appends that stored nothing, because their idempotency key was known.',
-    keysRepeated,
-  );
-  text.single(
-    EVICTED,
-    'counter',
+export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
+  const logs = slotsByName(node).map((slot) => ({
+    log: slot.name,
+    slot,
+    keyStats: slot.replica && keyStatsOf(slot.replica),
+  }));
+  return { node, logs };
+})
+  .gauge('sidelog_logs', 'Logs with a replica on this node.', ({ logs }) => logs.length)
+  .gauge('sidelog_logs_limit_used_ratio', 'Logs of the whole cluster, divided by --max-logs.', ({ node }) =>
+    logLimitShare(node.directory, node.context),
+  )
+  .gauge('sidelog_logs_open', 'Logs that are open.', ({ node }) => node.replicas.opener.openCount)
+  .gauge(
+    'sidelog_logs_stopped',
+    'Logs that refuse records until an operator intervenes.',
+    ({ node }) => stoppedLogs(node).length,
+  )
+  .gauge(
+    'sidelog_logs_leaderless',
+    'Open logs whose leader this node does not know.',
+    ({ logs }) => logs.filter(({ slot }) => slot.replica?.condition.writes === ErrorCode.NO_LEADER).length,
+  )
+  .gauge(
+    'sidelog_logs_in_trash',
+    'Deleted logs that can be undeleted.',
+    ({ node }) => node.replicas.trash.size,
+  )
+  .counter('sidelog_log_opens_total', 'Logs opened.', ({ node }) => node.counters.logsOpened)
+  .counter(
+    'sidelog_snapshots_written_total',
+    'Snapshots written.',
+    ({ node }) => node.counters.snapshotsWritten,
+  )
+  .counter(
+    'sidelog_segments_trimmed_total',
+    'Segment files deleted by trims and retention.',
+    ({ node }) => node.counters.segmentsTrimmed,
+  )
+  .counter(
+    'sidelog_idempotency_repeats_total',
+    'Appends that were deduplicated by their idempotency key.',
+    ({ node }) => node.counters.keysRepeated,
+  )
+  .counter(
+    'sidelog_idempotency_keys_evicted_total',
     'Idempotency keys that were evicted before their window ended.',
-    keysEvicted,
-  );
-  const logs = slotsByName(node).flatMap(({ name: log, replica }) => {
-    const stats = replica && keyStatsOf(replica);
-    return stats === null ? [] : [{ log, ...stats }];
-  });
-  text.metric(KEYS, 'gauge', 'Idempotency keys that an open log has in memory.');
-  for (const { log, keys } of logs) text.sample(KEYS, keys, { log });
-  text.metric(
-    WINDOW,
-    'gauge',
+    ({ node }) => node.counters.keysEvicted,
+  )
+  .per(['log'], ({ logs }) => logs)
+  .gauge(
+    'sidelog_idempotency_keys',
+    'Idempotency keys that an open log has in memory.',
+    ({ keyStats }) => keyStats?.keys ?? null,
+  )
+  .gauge(
+    'sidelog_idempotency_window_seconds',
     'How long an open log remembers keys: its window, or less when keys are evicted.',
+    ({ keyStats }) => keyStats && Math.round(keyStats.heldMs / 1000),
+  )
+  .gauge(
+    'sidelog_log_bytes',
+    'Size of each log that has been open since startup.',
+    ({ slot }) => slotBytes(slot) || null,
+  )
+  .gauge(
+    'sidelog_log_budget_bytes',
+    'Size at which an open log refuses records.',
+    ({ slot }) => slot.replica?.state.stream.rules.budgetBytes || null,
+  )
+  .gauge(
+    'sidelog_log_records',
+    'Records readable in each log that has been open since startup.',
+    ({ slot }) => recordCount(slot),
+  )
+  .per(['log', 'position'], ({ node }) => nodeLags(node, LAGS_MAX))
+  .gauge(
+    'sidelog_position_lag_records',
+    `Records after a position, for the ${LAGS_MAX} positions furthest behind in logs opened since startup.`,
+    ({ lag }) => lag,
   );
-  for (const { log, heldMs } of logs) text.sample(WINDOW, Math.round(heldMs / 1000), { log });
+
+function recordCount(slot: LogSlot): number | null {
+  const offsets = slot.replica ?? slot.figures;
+  return offsets && offsets.committedEnd - offsets.logStart;
 }

@@ -23,14 +23,8 @@ export class MetricsText {
     return this;
   }
 
-  /** A metric of one sample. */
-  single(name: string, type: MetricType, help: string, value: number, labels: Record<string, string> = {}): this {
-    return this.metric(name, type, help).sample(name, value, labels);
-  }
-
   /** `boundsMs` are the buckets' upper bounds in milliseconds; Prometheus wants seconds. */
-  histogram(name: string, help: string, histogram: HistogramCounts, boundsMs: readonly number[]): this {
-    this.metric(name, 'histogram', help);
+  histogram(name: string, histogram: HistogramCounts, boundsMs: readonly number[]): this {
     let cumulative = 0;
     histogram.counts.forEach((count, bucket) => {
       cumulative += count;

@@ -1,77 +1,204 @@
-// The metrics of forwards and groups. Only a log's leader reports them. An unknown value has no sample, so a
-// backlog is never reported as 0 by mistake.
-import { FORWARD_STATES } from '../../features/forwards/control.ts';
-import type { ForwardView, GroupView } from '../../page/sight.ts';
-import { FORWARD_STATISTICS, GROUP_STATISTICS, type StatisticTable } from '../../wire/statistics.ts';
-import type { MetricsText } from '../metrics/text.ts';
-import { busiest, type GroupStatus, localForwards, localGroups, type Work } from './groups.ts';
+// The report of forwards and the spool. Only the leader of a log reports its forwards.
+import type { ForwardControl, ForwardStatus } from '../../features/forwards/control.ts';
+import { counted } from '../../page/format.ts';
+import type { ForwardView } from '../../page/sight.ts';
+import { FORWARD_STATES, REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';
+import { FORWARD_STATISTICS, monitored } from '../../wire/statistics.ts';
+import { metricsOf } from '../metrics/table.ts';
+import { type ClusterView, emptyCache, isDue, isStale, runQuery } from '../remote.ts';
+import type { Report, Warning } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
+import { ageOf, deadOf, formatOldest, UNKNOWN } from './backlog.ts';
 
-/** Limits the size of a scrape. */
-const GROUPS_MAX = 1000;
+export interface ForwardWork {
+  readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
+}
 
-/** A name that ends in `_total` is a counter. */
-type Metric<Row> = readonly [name: string, help: string, value: (row: Row) => number | null];
+export interface ForwardFields {
+  /** The forwards of the logs that this node leads. */
+  readonly forwards: readonly ForwardView[];
+  /** The names of the other forwards in this node's settings. */
+  readonly forwardsElsewhere: readonly string[];
+}
 
-/** The metrics of a table. `read` returns the statistic of that name, or null if it is unknown. */
-function metricsOf<Row>(table: StatisticTable, read: (row: Row, name: keyof Row) => unknown): Metric<Row>[] {
-  return Object.entries(table).flatMap(([name, { metric, description }]): Metric<Row>[] => {
-    if (metric === undefined) return [];
-    const divisor = metric.endsWith('_seconds') ? 1000 : 1;
-    const sample = (row: Row): number | null => {
-      const value = read(row, name as keyof Row);
-      return typeof value === 'number' ? value / divisor : null;
-    };
-    return [[metric, description, sample]];
-  });
+/** The number of requests that the spool has refused with one HTTP status. */
+export interface SpoolRefusals {
+  readonly log: string;
+  readonly status: number;
+  readonly count: number;
 }
 
 /** These statistics do not depend on the stored totals of a forward. */
-const WITHOUT_TOTALS: ReadonlySet<keyof ForwardView> = new Set(['behind', 'oldestAgeMs', 'refusalsInARow']);
+const WITHOUT_TOTALS: ReadonlySet<string> = new Set(['behind', 'oldestAgeMs', 'refusalsInARow']);
 
-/** Totals are known only while the forward runs. A sample of 0 in between would look like a counter reset. */
-const FORWARD_METRICS = metricsOf<ForwardView>(FORWARD_STATISTICS, (forward, name) => {
-  const hasTotals = forward.behind !== null && forward.state !== 'unconfigured';
-  return hasTotals || WITHOUT_TOTALS.has(name) ? forward[name] : null;
-});
+const METRICS = metricsOf((facts: SidecarFacts) => ({
+  facts,
+  forwards: localForwards(facts.work, true).map((view) => ({ ...view, forward: view.name })),
+}))
+  .per(['log', 'forward', 'state'], ({ forwards }) =>
+    forwards.flatMap(({ log, forward, state: current }) =>
+      FORWARD_STATES.map((state) => ({ log, forward, state, current })),
+    ),
+  )
+  .gauge(
+    'sidelog_forward_state',
+    `1 for the current state of a forward: ${FORWARD_STATES.join(', ')}.`,
+    ({ state, current }) => state === current,
+  )
+  .per(['log', 'forward'], ({ forwards }) => forwards)
+  .statistics('sidelog_forward_', FORWARD_STATISTICS, (forward, field) => {
+    // Totals are known only while the forward runs. A sample of 0 would look like a counter reset.
+    const hasTotals = forward.behind !== null && forward.state !== 'unconfigured';
+    return hasTotals || WITHOUT_TOTALS.has(field) ? forward[field] : null;
+  })
+  .per(['forward'], ({ facts }) => facts.forwardCertificates)
+  .gauge(
+    'sidelog_forward_certificate_expiry_timestamp_seconds',
+    "When a forward's client certificate expires, in Unix time.",
+    ({ expiresMs }) => expiresMs / 1000,
+  )
+  .per(['log', 'status'], ({ facts }) => facts.spool.refusals)
+  .counter(
+    'sidelog_spool_refused_requests_total',
+    'Requests that the spool has refused. The label log is empty if the log has no forward.',
+    ({ count }) => count,
+  );
 
-const GROUP_METRICS: readonly Metric<GroupStatus>[] = [
-  ...metricsOf<GroupView>(GROUP_STATISTICS, (group, name) => group[name]),
-  ['in_work_records', 'Jobs that are running.', ({ inWork }) => inWork],
-  ['failed_records', 'Records of the backlog that wait for a retry or a dead letter.', (one) => one.failed],
-  ['blocked', '1 while the group cannot move on to new records.', (one) => Number(one.blockedReason !== '')],
-  ['paused', '1 while the group is paused.', ({ paused }) => Number(paused)],
-  [
-    'read_ahead_paused',
-    '1 while a limit keeps the group from sorting more jobs by key.',
-    ({ readAheadPaused }) => Number(readAheadPaused !== null),
-  ],
-];
+const reasonOf = ({ lastError }: ForwardView): string => lastError || 'see sidelog forward list';
+const unsentOf = ({ behind }: ForwardView): string =>
+  behind === null ? 'records unsent' : `${counted(behind, 'record')} unsent`;
 
-export function addWork(text: MetricsText, work: Work): void {
-  const forwards = localForwards(work, true);
-  text.metric('sidelog_forward_state', 'gauge', '1 for the state that a forward is in, 0 for the others.');
-  for (const { name, log, state: present } of forwards) {
-    for (const state of FORWARD_STATES) {
-      text.sample('sidelog_forward_state', Number(state === present), { log, forward: name, state });
-    }
-  }
-  addAll(text, 'sidelog_forward_', FORWARD_METRICS, forwards, ({ log, name }) => ({ log, forward: name }));
-  const groups = busiest(localGroups(work), GROUPS_MAX);
-  addAll(text, 'sidelog_group_', GROUP_METRICS, groups, ({ log, group }) => ({ log, group }));
+type Trouble = 'retrying' | 'held' | 'refused' | 'unconfigured';
+
+function troubleOf({ state, isRefused }: ForwardView): Trouble | null {
+  if (state === 'retrying' || state === 'held') return state;
+  if (isRefused) return 'refused';
+  return state === 'unconfigured' ? state : null;
 }
 
-function addAll<Row>(
-  text: MetricsText,
-  prefix: string,
-  metrics: readonly Metric<Row>[],
-  rows: readonly Row[],
-  labelsOf: (row: Row) => Record<string, string>,
-): void {
-  for (const [name, help, read] of metrics) {
-    text.metric(prefix + name, name.endsWith('_total') ? 'counter' : 'gauge', help);
-    for (const row of rows) {
-      const value = read(row);
-      if (value !== null) text.sample(prefix + name, value, labelsOf(row));
-    }
-  }
+function findingsFor(
+  trouble: Trouble,
+  describe: (view: ForwardView) => string,
+): NonNullable<Warning['findings']> {
+  return ({ forwards }) =>
+    forwards
+      .filter((view) => troubleOf(view) === trouble)
+      .map((view) => ({ subject: { log: view.log, forward: view.name }, message: describe(view) }));
+}
+
+const WARNINGS: readonly Warning[] = [
+  {
+    phrases: ['delivery failed and is being retried'],
+    explanation: 'A forward is `retrying`. Its records wait in the log. Check the target.',
+    findings: findingsFor(
+      'retrying',
+      (view) => `delivery failed and is being retried, with ${unsentOf(view)}: ${reasonOf(view)}`,
+    ),
+  },
+  {
+    phrases: ['delivery has stopped'],
+    explanation: 'A forward is `held`. It sends nothing until you fix the cause that the message names.',
+    findings: findingsFor(
+      'held',
+      (view) => `delivery has stopped, with ${unsentOf(view)}: ${reasonOf(view)}`,
+    ),
+  },
+  {
+    phrases: ['the upstream rejects the records'],
+    explanation: `The target rejected ${REFUSALS_IN_A_ROW} consecutive records. Check the forward's settings.`,
+    findings: findingsFor(
+      'refused',
+      (view) => `the upstream rejects the records, so they become dead letters: ${reasonOf(view)}`,
+    ),
+  },
+  {
+    phrases: ['the forward is not configured'],
+    explanation: "A forward is missing from the leader's settings. Add it, or run `sidelog forward forget`.",
+    findings: findingsFor('unconfigured', ({ name }) => {
+      const remedy = `add it to the settings of the log's leader, or run sidelog forward forget ${name}`;
+      return `the forward is not configured, so it sends nothing → ${remedy}`;
+    }),
+  },
+  {
+    phrases: ['see sidelog forward list'],
+    explanation: "Another node runs the forward, or `--http-open` hides the forward's last error.",
+    lines: ({ forwards = [], forwardsElsewhere = [] }) => [
+      ...forwards
+        .filter((view) => view.lastError !== '' || troubleOf(view) !== null)
+        .map((view) => `forward ${view.name}: ${reasonOf(view)}`),
+      ...forwardsElsewhere.map(
+        (name) => `forward ${name}: this node does not lead its log; see sidelog forward list`,
+      ),
+    ],
+  },
+];
+
+export const FORWARD_REPORT: Report<ForwardFields> = {
+  metrics: METRICS,
+  warnings: WARNINGS,
+  fields({ work, settings }) {
+    const forwards = localForwards(work, settings.httpOpen);
+    const configured = work.forwards.configured.map(({ name }) => name);
+    const forwardsElsewhere = configured.filter((name) => !forwards.some((view) => view.name === name));
+    return { forwards, forwardsElsewhere };
+  },
+  table: ({ forwards = [] }, format) =>
+    format.table(forwards, {
+      FORWARD: ({ name }) => name,
+      LOG: ({ log }) => log,
+      STATE: ({ state }) => state,
+      BEHIND: ({ behind }) => behind ?? UNKNOWN,
+      OLDEST: ({ behind, oldestAgeMs }) => formatOldest(behind, oldestAgeMs, format),
+      SENT: ({ behind, sent }) => (behind === null ? UNKNOWN : sent),
+      DEAD: (forward) => (forward.behind === null ? UNKNOWN : deadOf(forward)),
+      LOST: ({ behind, lost }) => (behind === null ? UNKNOWN : lost),
+    }),
+  clusterView,
+};
+
+function clusterView(): ClusterView {
+  const cache = emptyCache<ForwardView>();
+  return {
+    refresh: ({ facts }) => (isDue(cache) ? [runQuery(cache, () => allForwards(facts))] : []),
+    merge({ forwards: local }) {
+      const unknown = isStale(cache) ? { state: 'unknown', behind: null, oldestAgeMs: null } : {};
+      const others = cache.rows.filter(
+        (one) => !local.some(({ name, log }) => name === one.name && log === one.log),
+      );
+      const all = [...local, ...others.map((one) => ({ ...one, ...unknown }))];
+      return { forwards: all.sort((a, b) => a.name.localeCompare(b.name)) };
+    },
+  };
+}
+
+async function allForwards({ work, identity, settings }: SidecarFacts): Promise<ForwardView[]> {
+  return (await work.forwards.list(identity)).map((status) => forwardViewOf(status, settings.httpOpen));
+}
+
+function localForwards(work: ForwardWork, isPublic: boolean): ForwardView[] {
+  return work.forwards.local().map((status) => forwardViewOf(status, isPublic));
+}
+
+/**
+ * If `isPublic`, anybody may see the result, so it omits the target and the upstream's response, which are
+ * not statistics.
+ */
+export function forwardViewOf(status: ForwardStatus, isPublic: boolean): ForwardView {
+  const { name, log, deadLetterLog, state, behind, oldestAgeMs } = status;
+  // The state `held` with an end of 0 may mean that setup failed before the forward read its log, so the
+  // backlog is unknown.
+  const isKnown = state !== 'starting' && state !== 'unknown' && !(state === 'held' && status.end === 0);
+  return {
+    name,
+    log,
+    target: isPublic ? '' : status.target,
+    deadLetterLog,
+    state,
+    end: status.end,
+    ...monitored(FORWARD_STATISTICS, status),
+    behind: isKnown ? behind : null,
+    oldestAgeMs: isKnown ? ageOf(behind, oldestAgeMs) : null,
+    isRefused: status.refusalsInARow >= REFUSALS_IN_A_ROW,
+    lastError: isPublic ? '' : status.lastError,
+  };
 }

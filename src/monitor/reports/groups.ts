@@ -1,59 +1,158 @@
-// Forwards and groups as /status, the metrics and the dashboard show them.
-//
-// Invariant: an unknown value is null, never 0.
-import type { ForwardControl, ForwardStatus } from '../../features/forwards/control.ts';
-import { REFUSALS_IN_A_ROW } from '../../features/forwards/settings.ts';
+// The report of groups. Only the leader of a log reports its groups.
 import type { LogGroupStats } from '../../features/groups/service.ts';
-import type { SenderWatch } from '../../node/sender-watch.ts';
-import type { ForwardView, GroupView } from '../../page/sight.ts';
+import { duration } from '../../page/format.ts';
+import { stoppedPushOf } from '../../page/push-state.ts';
+import type { GroupView } from '../../page/sight.ts';
 import type { GroupDetails } from '../../wire/jobs.ts';
-import type { Identity } from '../../wire/session/ports.ts';
 import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../../wire/lanes.ts';
-import { FORWARD_STATISTICS, GROUP_STATISTICS, monitored } from '../../wire/statistics.ts';
+import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { GROUP_STATISTICS, monitored } from '../../wire/statistics.ts';
+import { metricsOf } from '../metrics/table.ts';
+import { type ClusterView, isStale, PerLogQuery, queryLog } from '../remote.ts';
+import type { Report, Warning } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
+import { ageOf, deadOf, formatOldest } from './backlog.ts';
 
+/** The maximum number of groups in a scrape. */
+const GROUPS_MAX = 1000;
+/** The maximum number of groups in /status and on the dashboard. */
+const GROUPS_SHOWN = 200;
 /** A worker that restarts or looks for a new leader reconnects within this time. */
 const UNATTENDED_MS_MIN = 10_000;
 
-export interface Work {
-  readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
+export interface GroupWork {
   readonly groups: { stats(): LogGroupStats[] };
-  readonly senders: Pick<SenderWatch, 'stats'>;
-  /**
-   * An identity that every policy allows. Data fetched with it is shown only to clients that may describe all
-   * logs.
-   */
-  readonly identity: Identity;
 }
 
-/**
- * If `isPublic`, anybody may see the result, so it omits the target and the upstream's response, which are
- * not statistics.
- */
-export function forwardViewOf(status: ForwardStatus, isPublic: boolean): ForwardView {
-  const { name, log, deadLetterLog, state, behind, oldestAgeMs } = status;
-  // The state `held` with an end of 0 may mean that setup failed before the forward read its log, so the
-  // backlog is unknown.
-  const isKnown = state !== 'starting' && state !== 'unknown' && !(state === 'held' && status.end === 0);
-  return {
-    name,
-    log,
-    target: isPublic ? '' : status.target,
-    deadLetterLog,
-    state,
-    end: status.end,
-    ...monitored(FORWARD_STATISTICS, status),
-    behind: isKnown ? behind : null,
-    oldestAgeMs: isKnown ? ageOf(behind, oldestAgeMs) : null,
-    isRefused: status.refusalsInARow >= REFUSALS_IN_A_ROW,
-    lastError: isPublic ? '' : status.lastError,
-  };
+export interface GroupFields {
+  /** The groups with the largest backlogs, of the logs that this node leads. */
+  readonly groups: readonly GroupView[];
 }
 
-export interface GroupStatus extends GroupView {
+interface GroupStatus extends GroupView {
   readonly readAheadPaused: ReadAheadPauseName | null;
 }
 
-export function groupViewOf(log: string, info: GroupDetails): GroupStatus {
+const METRICS = metricsOf(({ work }: SidecarFacts) => busiest(localGroups(work), GROUPS_MAX))
+  .per(['log', 'group'], (groups) => groups)
+  .statistics('sidelog_group_', GROUP_STATISTICS, (group, field) => group[field])
+  .gauge('sidelog_group_in_work_records', 'Jobs that are running.', ({ inWork }) => inWork)
+  .gauge(
+    'sidelog_group_failed_records',
+    'Jobs that are retrying, or whose dead letters are being written.',
+    ({ failed }) => failed,
+  )
+  .gauge(
+    'sidelog_group_blocked',
+    '1 while the group cannot deliver new records.',
+    ({ blockedReason }) => blockedReason !== '',
+  )
+  .gauge('sidelog_group_paused', '1 while the group is paused.', ({ paused }) => paused)
+  .gauge(
+    'sidelog_group_read_ahead_paused',
+    '1 while a limit keeps the group from sorting more jobs by key.',
+    ({ readAheadPaused }) => readAheadPaused !== null,
+  );
+
+const lineOf = ({ log, group }: GroupView, message: string): string => `group ${group} of ${log}: ${message}`;
+const isBlocked = ({ blockedReason }: GroupView): boolean => blockedReason !== '';
+
+const WARNINGS: readonly Warning[] = [
+  {
+    phrases: ['NO WORKER', 'without a worker'],
+    explanation: 'Jobs are waiting, and no worker is claiming them. Start a worker, or pause the group.',
+    lines: ({ groups = [] }, format) =>
+      groups
+        .filter((view) => view.isUnattended)
+        .map((view) => {
+          const age = format.age(view.unattendedMs);
+          return lineOf(view, `NO WORKER for ${age}, and jobs wait: start one, or pause the group`);
+        }),
+    // A stopped push is reported separately, with the actual cause.
+    findings: (snapshot) =>
+      snapshot.groups
+        .filter((view) => view.isUnattended && !view.isStale && stoppedPushOf(snapshot, view) === undefined)
+        .map(({ log, group, unattendedMs }) => ({
+          subject: { log, group },
+          message: `jobs have waited ${duration(unattendedMs)} without a worker → start a worker, or pause the queue`,
+        })),
+  },
+  {
+    phrases: ['paused until'],
+    explanation: 'The group delivers no jobs until you run `sidelog group resume`.',
+    lines: ({ groups = [] }) =>
+      groups
+        .filter((view) => view.paused)
+        .map((view) => lineOf(view, `paused until sidelog group resume ${view.log} ${view.group}`)),
+  },
+  {
+    phrases: [
+      'dead letters cannot be written',
+      'records cannot be read',
+      'which is the limit',
+      'deleted messages on disk',
+    ],
+    explanation:
+      'The group is blocked. Fix the log that the message names, or finish or cancel the oldest jobs.',
+    lines: ({ groups = [] }) => groups.filter(isBlocked).map((view) => lineOf(view, view.blockedReason)),
+    findings: ({ groups }) =>
+      groups
+        .filter(isBlocked)
+        .map(({ log, group, blockedReason }) => ({
+          subject: { log, group },
+          message: blockedReason,
+          isNote: true,
+        })),
+  },
+  {
+    phrases: ['too many keys or jobs to sort'],
+    explanation: 'The group has reached a read-ahead limit, so later jobs wait in log order. Add workers.',
+  },
+];
+
+export const GROUP_REPORT: Report<GroupFields> = {
+  metrics: METRICS,
+  warnings: WARNINGS,
+  fields: ({ work }) => ({ groups: busiest(localGroups(work), GROUPS_SHOWN) }),
+  table({ groups = [], peers = [] }, format) {
+    const table = format.table(groups, {
+      GROUP: ({ group }) => group,
+      LOG: ({ log }) => log,
+      BACKLOG: ({ backlog }) => backlog,
+      RUNNING: ({ inWork }) => inWork,
+      OLDEST: ({ backlog, oldestAgeMs }) => formatOldest(backlog, oldestAgeMs, format),
+      ATTEMPTS: ({ attempts }) => attempts,
+      DONE: ({ done }) => done,
+      DEAD: deadOf,
+      LOST: ({ lost }) => lost,
+    });
+    if (table === '' || peers.length === 0) return table;
+    return `${table}\nThese are the groups of logs that this node leads; sidelog group list shows all.\n`;
+  },
+  clusterView,
+};
+
+function clusterView(): ClusterView {
+  const query = new PerLogQuery<GroupView>();
+  return {
+    refresh: (remote) => query.refresh(remote.userLogs, (log) => queryLog(remote, log, groupsOf)),
+    merge({ groups: local }) {
+      const others = [...query.cache]
+        .filter(([log]) => !local.some((one) => one.log === log))
+        .flatMap(([, cache]) => cache.rows.map((one) => ({ ...one, isStale: isStale(cache) })));
+      const all = [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
+      return { groups: busiest(all, GROUPS_SHOWN) };
+    },
+  };
+}
+
+async function groupsOf(logs: Logs, log: string): Promise<GroupView[]> {
+  const { groups } = await logs.invoke(INSPECT_GROUPS, { log, group: '' });
+  return groups.map((info) => groupViewOf(log, info));
+}
+
+function groupViewOf(log: string, info: GroupDetails): GroupStatus {
   const { group, backlog, held, blockedReason, laneCount = 0, readAheadPause = ReadAheadPause.NONE } = info;
   const failed = info.delayed + info.dying;
   const unread = backlog - info.waiting - held - failed;
@@ -75,21 +174,10 @@ export function groupViewOf(log: string, info: GroupDetails): GroupStatus {
   };
 }
 
-/**
- * Returns null if the age is unknown: with a backlog, 0 means that the oldest record has not been read yet.
- */
-function ageOf(backlog: number, ageMs: number): number | null {
-  return backlog > 0 && ageMs === 0 ? null : ageMs;
-}
-
 /** The groups of the logs that this node leads, by log and name. */
-export function localGroups(work: Work): GroupStatus[] {
+function localGroups(work: GroupWork): GroupStatus[] {
   const stats = work.groups.stats();
   return stats.flatMap(({ log, groups }) => groups.map((info) => groupViewOf(log, info)));
-}
-
-export function localForwards(work: Work, isPublic: boolean): ForwardView[] {
-  return work.forwards.local().map((status) => forwardViewOf(status, isPublic));
 }
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */

@@ -1,6 +1,8 @@
-// The status notes and the metrics of key indexes. Each node reports its own replicas.
+// The report of key indexes. Each node reports its own replicas.
 import type { KeyIndexStats } from '../../features/key-index/stats.ts';
-import type { MetricsText } from '../metrics/text.ts';
+import { metricsOf } from '../metrics/table.ts';
+import type { Report, Warning } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
 
 export interface KeyIndexWork {
   readonly keyIndex: { stats(): KeyIndexStats[]; readonly memoryBytes: number };
@@ -15,15 +17,29 @@ export function keyIndexNotes({ keyIndex }: KeyIndexWork): string[] {
   });
 }
 
-export function addKeyIndexes(text: MetricsText, { keyIndex }: KeyIndexWork): void {
-  const indexes = keyIndex.stats();
-  const lag = 'sidelog_key_index_lag_records';
-  text.metric(lag, 'gauge', 'Committed records of an open log that its key index does not cover yet.');
-  for (const { log, indexedEnd, committedEnd } of indexes)
-    text.sample(lag, committedEnd - indexedEnd, { log });
-  const bytes = 'sidelog_key_index_bytes';
-  text.metric(bytes, 'gauge', 'Size of the key index files of an open log.');
-  for (const { log, diskBytes } of indexes) text.sample(bytes, diskBytes, { log });
-  const memory = 'sidelog_key_index_memory_bytes';
-  text.single(memory, 'gauge', 'Memory that all key indexes use.', keyIndex.memoryBytes);
-}
+const METRICS = metricsOf(({ work: { keyIndex } }: SidecarFacts) => ({ keyIndex, indexes: keyIndex.stats() }))
+  .gauge(
+    'sidelog_key_index_memory_bytes',
+    'Memory that all key indexes use.',
+    ({ keyIndex }) => keyIndex.memoryBytes,
+  )
+  .per(['log'], ({ indexes }) => indexes)
+  .gauge(
+    'sidelog_key_index_lag_records',
+    'Committed records of an open log that its key index does not cover yet.',
+    ({ committedEnd, indexedEnd }) => committedEnd - indexedEnd,
+  )
+  .gauge(
+    'sidelog_key_index_bytes',
+    'Size of the key index files of an open log.',
+    ({ diskBytes }) => diskBytes,
+  );
+
+const INCOMPLETE: Warning = {
+  phrases: ['the key index of'],
+  explanation:
+    'The index does not cover the whole log yet. Wait for the build, or fix the error in the message.',
+  notes: ({ work }) => keyIndexNotes(work),
+};
+
+export const KEY_INDEX_REPORT: Report = { metrics: METRICS, warnings: [INCOMPLETE] };

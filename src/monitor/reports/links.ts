@@ -1,5 +1,7 @@
-// The metrics of signed links. A node without `--link-listen` declares them but reports no samples.
-import type { MetricsText } from '../metrics/text.ts';
+// The report of signed links. Without `--link-listen`, its metrics have no samples.
+import { ifEnabled, metricsOf } from '../metrics/table.ts';
+import type { Report } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
 
 export interface LinkStatistics {
   readonly connections: number;
@@ -8,15 +10,21 @@ export interface LinkStatistics {
   readonly requests: Readonly<Record<string, number>>;
 }
 
-export function addLinks(text: MetricsText, links: LinkStatistics | null): void {
-  const open = 'sidelog_link_connections';
-  text.metric(open, 'gauge', 'Open connections to the link port.');
-  if (links !== null) text.sample(open, links.connections);
-  const refused = 'sidelog_link_connections_refused_total';
-  text.metric(refused, 'counter', 'Connections to the link port that were closed because of its limit.');
-  if (links !== null) text.sample(refused, links.connectionsRefused);
-  const requests = 'sidelog_link_requests_total';
-  text.metric(requests, 'counter', 'Requests for signed links, by result: accepted, invalid or expired.');
-  for (const [result, count] of Object.entries(links?.requests ?? {}))
-    text.sample(requests, count, { result });
-}
+const METRICS = metricsOf((facts: SidecarFacts) => facts)
+  .per([], ({ links }) => ifEnabled(links))
+  .gauge('sidelog_link_connections', 'Open connections to the link port.', (links) => links.connections)
+  .counter(
+    'sidelog_link_connections_refused_total',
+    'Connections to the link port that were closed because of its limit.',
+    (links) => links.connectionsRefused,
+  )
+  .per(['result'], ({ links }) =>
+    Object.entries(links?.requests ?? {}).map(([result, count]) => ({ result, count })),
+  )
+  .counter(
+    'sidelog_link_requests_total',
+    'Requests for signed links, by result: accepted, invalid or expired.',
+    ({ count }) => count,
+  );
+
+export const LINK_REPORT: Report = { metrics: METRICS };

@@ -1,7 +1,10 @@
-// Reports the node's memory budget and its use, for /status and /metrics.
+// The report of the node's memory budget and its use.
 import type { MemoryUse } from '../../node/memory-budget.ts';
 import type { Node } from '../../node/node.ts';
-import type { MetricsText } from '../metrics/text.ts';
+import { formatSize } from '../../text/units.ts';
+import { metricsOf } from '../metrics/table.ts';
+import type { Report } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
 
 export interface MemoryStatus {
   /** The memory that the process may use, or null if there is no limit. */
@@ -16,7 +19,12 @@ export interface MemoryStatus {
   readonly usedBytes: Readonly<Record<MemoryUse, number>>;
 }
 
-export function memoryStatus({ context: { memoryBudget, memory } }: Node): MemoryStatus {
+export interface MemoryFields {
+  /** Older releases do not report it. */
+  readonly memory?: MemoryStatus;
+}
+
+function memoryStatus({ context: { memoryBudget, memory } }: Node): MemoryStatus {
   const { rss, heapTotal } = process.memoryUsage();
   return {
     budgetBytes: memoryBudget.plan.processBytes,
@@ -28,22 +36,34 @@ export function memoryStatus({ context: { memoryBudget, memory } }: Node): Memor
   };
 }
 
-export function addMemory(text: MetricsText, node: Node): void {
-  const { budgetBytes, heapBytes, usedBytes } = memoryStatus(node);
-  text.single(
+const METRICS = metricsOf(({ node }: SidecarFacts) => ({ ...memoryStatus(node), node }))
+  .gauge(
     'sidelog_memory_budget_bytes',
-    'gauge',
     'Memory that the process may use; 0 if there is no limit.',
-    budgetBytes ?? 0,
-  );
-  text.metric('sidelog_memory_used_bytes', 'gauge', 'Memory held by caches and in-flight data, by use.');
-  for (const [use, bytes] of Object.entries(usedBytes))
-    text.sample('sidelog_memory_used_bytes', bytes, { use });
-  text.single('sidelog_memory_heap_bytes', 'gauge', 'Size of the JavaScript heap.', heapBytes);
-  text.single(
+    ({ budgetBytes }) => budgetBytes ?? 0,
+  )
+  .gauge('sidelog_memory_heap_bytes', 'Size of the JavaScript heap.', ({ heapBytes }) => heapBytes)
+  .counter(
     'sidelog_memory_evicted_bytes_total',
-    'counter',
     'Bytes evicted from caches to stay within the memory budget.',
-    node.context.memoryBudget.evictedBytes,
+    ({ node }) => node.context.memoryBudget.evictedBytes,
+  )
+  .per(['use'], ({ usedBytes }) => Object.entries(usedBytes).map(([use, bytes]) => ({ use, bytes })))
+  .gauge(
+    'sidelog_memory_used_bytes',
+    'Memory held by caches and in-flight data, by use.',
+    ({ bytes }) => bytes,
   );
-}
+
+export const MEMORY_REPORT: Report<MemoryFields> = {
+  metrics: METRICS,
+  fields: ({ node }) => ({ memory: memoryStatus(node) }),
+  summary({ memory }) {
+    if (memory === undefined) return [];
+    const budget = memory.budgetBytes === null ? 'no limit' : `budget ${formatSize(memory.budgetBytes)}`;
+    const uses = Object.entries({ heap: memory.heapBytes, ...memory.usedBytes })
+      .filter(([, bytes]) => bytes > 0)
+      .map(([use, bytes]) => `${use} ${formatSize(bytes)}`);
+    return [['memory', `${formatSize(memory.residentBytes)} resident, ${budget} (${uses.join(', ')})`]];
+  },
+};

@@ -1,45 +1,84 @@
-// Scheduled records in /status and the metrics. Only the leader of a log's schedule reports them.
+// The report of scheduled records. Only the leader of a log's schedule reports them.
 import type { LogScheduleStats } from '../../features/schedules/service.ts';
-import type { ScheduleSummary } from '../../wire/described-schedules.ts';
+import type { ScheduleView } from '../../page/sight.ts';
 import { summaryOf } from '../../wire/described-schedules.ts';
-import type { MetricsText } from '../metrics/text.ts';
+import { LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/operations/schedules.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { metricsOf } from '../metrics/table.ts';
+import { LOGS_SHOWN, PerLogQuery, queryLog } from '../remote.ts';
+import type { Report, Warning } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
+import { overdueFindings, shownLateness } from './due.ts';
 
 export interface ScheduleWork {
   readonly schedules: { stats(): LogScheduleStats[] };
 }
 
-export interface ScheduleView extends ScheduleSummary {
-  readonly log: string;
+export interface ScheduleFields {
+  /** One entry for each log whose scheduled records this node appends. */
+  readonly schedules: readonly ScheduleView[];
 }
 
-type Gauge = readonly [name: string, help: string, value: (view: ScheduleView) => number | null];
+const hasPending = ({ pending }: ScheduleView): boolean => pending > 0;
 
-const GAUGES: readonly Gauge[] = [
-  ['sidelog_scheduled_records', 'Scheduled records that have not been appended yet.', (view) => view.pending],
-  [
+const METRICS = metricsOf(localSchedules)
+  .per(['log'], (schedules) => schedules)
+  .gauge(
+    'sidelog_scheduled_records',
+    'Scheduled records that have not been appended yet.',
+    ({ pending }) => pending,
+  )
+  .gauge(
     'sidelog_scheduled_next_due_timestamp_seconds',
-    'When the first of them is due, in Unix time; no sample without one.',
+    'When the next scheduled record is due, in Unix time.',
     ({ nextDue }) => (nextDue === null ? null : nextDue / 1000),
-  ],
-  [
+  )
+  .gauge(
     'sidelog_scheduled_late_seconds',
-    'For how long the first of them has been due.',
-    (view) => view.lateMs / 1000,
-  ],
-];
+    'How long the next scheduled record is overdue.',
+    ({ lateMs }) => lateMs / 1000,
+  );
 
-/** The schedules that this node leads, by log name. */
-export function localSchedules({ schedules }: ScheduleWork): ScheduleView[] {
-  return schedules.stats().map((stats) => ({ log: stats.log, ...summaryOf(stats) }));
+const OVERDUE: Warning = {
+  phrases: ['scheduled records cannot enter', 'a scheduled record'],
+  explanation:
+    "The log refuses a due record, or the record is over a minute late. Check the log's budget and leader.",
+  lines: ({ schedules = [] }) =>
+    schedules
+      .filter(hasPending)
+      .flatMap(({ log, blocked }) =>
+        blocked === null ? [] : `scheduled records cannot enter ${log}: ${blocked}`,
+      ),
+  findings: ({ schedules }) => schedules.flatMap((row) => overdueFindings('a scheduled record', row)),
+};
+
+export const SCHEDULE_REPORT: Report<ScheduleFields> = {
+  metrics: METRICS,
+  warnings: [OVERDUE],
+  fields: (facts) => ({ schedules: localSchedules(facts) }),
+  table: ({ schedules = [] }, format) =>
+    format.table(schedules.filter(hasPending), {
+      LOG: ({ log }) => log,
+      SCHEDULED: ({ pending }) => pending,
+      'NEXT DUE': ({ nextDue }) => (nextDue === null ? '-' : format.time(nextDue)),
+      LATE: ({ lateMs }) => format.age(shownLateness(lateMs)),
+    }),
+  clusterView() {
+    const query = new PerLogQuery<ScheduleView>();
+    return {
+      refresh: (remote) => query.refresh(remote.scheduledLogs, (log) => queryLog(remote, log, schedulesOf)),
+      merge: ({ schedules }) => ({
+        schedules: query.merge(schedules).filter(hasPending).slice(0, LOGS_SHOWN),
+      }),
+    };
+  },
+};
+
+function localSchedules({ work }: SidecarFacts): ScheduleView[] {
+  return work.schedules.stats().map((stats) => ({ log: stats.log, ...summaryOf(stats) }));
 }
 
-export function addSchedules(text: MetricsText, work: ScheduleWork): void {
-  const views = localSchedules(work);
-  for (const [name, help, read] of GAUGES) {
-    text.metric(name, 'gauge', help);
-    for (const view of views) {
-      const value = read(view);
-      if (value !== null) text.sample(name, value, { log: view.log });
-    }
-  }
+async function schedulesOf(logs: Logs, log: string): Promise<ScheduleView[]> {
+  const summary = summaryOf(await logs.invoke(LIST_SCHEDULED, { log, ...STATISTICS_ONLY }));
+  return summary.pending > 0 ? [{ log, ...summary }] : [];
 }

@@ -1,17 +1,38 @@
-// The metrics of senders. Every replica of a log reports them.
-import type { SenderWatch } from '../../node/sender-watch.ts';
-import type { MetricsText } from '../metrics/text.ts';
+// The report of senders. Every replica of a log reports them.
+import type { SenderStats, SenderWatch } from '../../node/sender-watch.ts';
+import { metricsOf } from '../metrics/table.ts';
+import type { Report } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
 
 /** Limits the size of a scrape. An alert needs only the senders that have been silent longest. */
 const SENDERS_MAX = 1000;
+/** The maximum number of senders in /status. */
+const SENDERS_SHOWN = 100;
 
-export function addSenders(text: MetricsText, senders: Pick<SenderWatch, 'stats'>): void {
-  const { counts, silent } = senders.stats(SENDERS_MAX);
-  text.metric('sidelog_senders', 'gauge', 'Origins that have sent to a log, and are not forgotten.');
-  for (const { log, count } of counts) text.sample('sidelog_senders', count, { log });
-  const help = `Time since a sender sent last, for the ${SENDERS_MAX} that are silent longest.`;
-  text.metric('sidelog_sender_silent_seconds', 'gauge', help);
-  for (const { silentMs, ...labels } of silent) {
-    text.sample('sidelog_sender_silent_seconds', silentMs / 1000, labels);
-  }
+export interface SenderWork {
+  readonly senders: Pick<SenderWatch, 'stats'>;
 }
+
+export interface SenderFields {
+  /** The senders that have been inactive the longest. */
+  readonly senders: SenderStats['silent'];
+  readonly senderCounts: SenderStats['counts'];
+}
+
+const METRICS = metricsOf(({ work }: SidecarFacts) => work.senders.stats(SENDERS_MAX))
+  .per(['log'], ({ counts }) => counts)
+  .gauge('sidelog_senders', 'Known senders of a log.', ({ count }) => count)
+  .per(['log', 'origin', 'identity'], ({ silent }) => silent)
+  .gauge(
+    'sidelog_sender_silent_seconds',
+    `How long a sender has been inactive, for the ${SENDERS_MAX} senders inactive the longest.`,
+    ({ silentMs }) => silentMs / 1000,
+  );
+
+export const SENDER_REPORT: Report<SenderFields> = {
+  metrics: METRICS,
+  fields({ work }) {
+    const { silent, counts } = work.senders.stats(SENDERS_SHOWN);
+    return { senders: silent, senderCounts: counts };
+  },
+};

@@ -5,7 +5,8 @@ import { badge, byId, type Child, element, facts, heading, numberColumn, row, sh
 import { stacked, table, textColumn } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
 import { latest } from '../history.ts';
-import { pushesOf, showPushes, stoppedPushOf } from '../pushes.ts';
+import { pushesOf, stoppedPushOf } from '../push-state.ts';
+import { showPushes } from '../pushes.ts';
 import { isFiltered, logLink, queryOf, type Route, SQS_GROUP } from '../route.ts';
 import { offerSelections } from './changes.ts';
 import { groupButtons, pathOf } from './group-changes.ts';

@@ -112,19 +112,6 @@ export interface ScheduledPage {
   readonly cursor: string | null;
 }
 
-export interface Cron {
-  readonly name: string;
-  readonly expression: string | null;
-  readonly everyMs: number | null;
-  readonly zone: string;
-  readonly nextDue: number;
-  readonly runs: number;
-  readonly missed: number;
-  readonly skipped: number;
-  readonly blocked: string | null;
-  readonly record?: Content;
-}
-
 export interface JobPage {
   readonly jobs: readonly Job[];
   readonly next: number | null;

@@ -19,7 +19,7 @@ import { dueIn } from '../schedules.ts';
 import { changeButton } from './changes.ts';
 import { LIST_LENGTH, type List, pageFrom, showList, type Tab, tabBar } from './list.ts';
 import { headerOf, NO_PERMISSION, PayloadAccess, previewOf } from './previews.ts';
-import type { Content, Cron, ScheduledPage } from './responses.ts';
+import type { Content, ScheduledPage } from './responses.ts';
 import { labelOf } from './search/filter.ts';
 import type { Loaded, Subject } from './subject.ts';
 
@@ -30,6 +30,19 @@ const CRON_COLUMNS = [
   ...['Runs', 'Missed', 'Skipped'].map(numberColumn),
   PAYLOAD,
 ];
+
+interface Cron {
+  readonly name: string;
+  readonly expression: string | null;
+  readonly everyMs: number | null;
+  readonly zone: string;
+  readonly nextDue: number;
+  readonly runs: number;
+  readonly missed: number;
+  readonly skipped: number;
+  readonly blocked: string | null;
+  readonly record?: Content;
+}
 
 type CronList = { readonly crons: readonly Cron[] };
 

@@ -1,7 +1,7 @@
 // A sidecar with `--bucket` across takeovers. When its node is fenced or hands the prefix over, it shuts the node
 // down and starts it again in the same process, on the same port and directory. That startup stands by until the
 // prefix is free.
-import type { Status } from '../../monitor/status.ts';
+import { nodeStatus, type Status } from '../../monitor/status.ts';
 import type { Settings } from '../../start/config.ts';
 import type { Logger } from '../../text/logger.ts';
 import { parseAddress } from '../../text/units.ts';
@@ -143,7 +143,7 @@ class StandbySidecar implements Sidecar {
   async #restart(): Promise<void> {
     this.#state.isStandby = true;
     const { owner } = this.#bucket!;
-    const lastStatus = this.#current!.statusNow();
+    const lastStatus = nodeStatus(this.#current!.facts());
     await this.#stopNode();
     if (this.#state.isStopping) return;
     try {

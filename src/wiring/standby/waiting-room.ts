@@ -3,7 +3,8 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Access } from '../../access/access.ts';
 import type { BucketStatus } from '../../features/bucket/status.ts';
-import { addBucket } from '../../monitor/reports/bucket.ts';
+import { READY_METRIC } from '../../monitor/metrics/node.ts';
+import { BUCKET_METRICS } from '../../monitor/reports/bucket.ts';
 import { HttpDeadlines } from '../../http/deadlines.ts';
 import { MetricsText } from '../../monitor/metrics/text.ts';
 import type { ProbePort } from '../../http/probe-port.ts';
@@ -142,7 +143,7 @@ function notReadyReason({ standby, problem }: BucketStatus): string {
 
 function metricsOf(status: BucketStatus): string {
   const text = new MetricsText();
-  text.single('sidelog_ready', 'gauge', '1 while /readyz answers 200.', 0);
-  addBucket(text, status);
+  READY_METRIC.write(text, { notReady: notReadyReason(status) });
+  BUCKET_METRICS.write(text, { bucket: status });
   return text.toString();
 }

@@ -1,7 +1,7 @@
 // The request that a job becomes, and what a response means.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describePushes } from '../../../src/cli/status/pushes.ts';
+import { describeReports } from '../../../src/cli/status-reports.ts';
 import { jobIdOf, requestOf } from '../../../src/features/push/request.ts';
 import { jobErrorOf } from '../../../src/features/push/response.ts';
 
@@ -98,10 +98,10 @@ test('sidelog status explains why a push is not sending', () => {
     state: 'unreachable',
     lastError: 'refused',
   };
-  const text = describePushes({ pushes: [{ ...push, ...counts }] });
+  const text = describeReports({ pushes: [{ ...push, ...counts }] });
   assert.match(text, /jobs\/mail +http:\/\/app +unreachable +0 +3 +2\n/);
   assert.match(text, 'push jobs/mail: jobs wait and use no attempts: refused\n');
-  assert.is(describePushes({}), '');
+  assert.is(describeReports({}), '');
 });
 
 test.run();

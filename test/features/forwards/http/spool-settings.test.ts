@@ -5,7 +5,6 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { SpoolWatch } from '../../../../src/http/forwards/spool-watch.ts';
 import { HttpError } from '../../../../src/http/http-error.ts';
-import { MetricsText } from '../../../../src/monitor/metrics/text.ts';
 import { endAll, type Server, serve, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { ask, drained, fileWith, Receiver, recordsOf } from './support.ts';
 
@@ -151,11 +150,10 @@ test('a flood of names gives a line a minute, one series, and a bounded number o
   const watch = new SpoolWatch([], { log: (_level, event) => events.push(event) }, () => nowMs);
   for (; nowMs <= 120_000; nowMs += 100) watch.refused(`/v1/spool/log${nowMs}`, new HttpError(404, 'no'));
   assert.is(events.splice(0).length, 3);
-  const text = new MetricsText();
-  watch.addMetrics(text);
-  assert.equal(String(text).match(/^sidelog.*/gm), [
-    'sidelog_spool_refused_requests_total{log="",status="404"} 1201',
-  ]);
+  assert.equal(
+    watch.refusals.map(({ log, status, count }) => [log, status, count]),
+    [['', 404, 1201]],
+  );
   for (let i = 0; i < 1000; i++) watch.dropped('a', `x-signature-${i}`);
   assert.is(events.length, 256);
 });

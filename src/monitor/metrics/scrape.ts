@@ -1,0 +1,29 @@
+// Builds the response of /metrics from the node's own metrics and those of the reports.
+import { REPORTS } from '../reports/all.ts';
+import type { SidecarFacts } from '../status.ts';
+import { GOSSIP_METRICS, HEALTH_METRICS, PEER_METRICS, verdictOf } from './cluster.ts';
+import { LOG_METRICS } from './logs.ts';
+import { NODE_METRICS } from './node.ts';
+import type { Metric, Metrics } from './table.ts';
+import { MetricsText } from './text.ts';
+
+const TABLES: readonly Metrics<SidecarFacts>[] = [
+  ...NODE_METRICS,
+  LOG_METRICS,
+  ...REPORTS.map(({ metrics }) => metrics),
+  PEER_METRICS,
+  GOSSIP_METRICS,
+];
+
+/** Every metric that a node can report. */
+export const METRICS: readonly Metric[] = [...TABLES, HEALTH_METRICS].flatMap(({ declared }) => declared);
+
+/** A scrape changes nothing, so several scrapers can read the same node. */
+export async function renderMetrics(facts: SidecarFacts): Promise<string> {
+  const { cluster } = facts.node;
+  const health = cluster === null ? null : await verdictOf(cluster);
+  const text = new MetricsText();
+  for (const table of TABLES) table.write(text, facts);
+  HEALTH_METRICS.write(text, health);
+  return text.toString();
+}

@@ -1,0 +1,41 @@
+// The list of reports, in the order in which they are shown.
+import type { Report } from '../report.ts';
+import { BUCKET_REPORT, type BucketFields } from './bucket.ts';
+import { CRON_REPORT, type CronFields, type CronWork } from './cron.ts';
+import { FORWARD_REPORT, type ForwardFields, type ForwardWork } from './forwards.ts';
+import { GROUP_REPORT, type GroupFields, type GroupWork } from './groups.ts';
+import { KEY_INDEX_REPORT, type KeyIndexWork } from './key-index.ts';
+import { LINK_REPORT } from './links.ts';
+import { MEMORY_REPORT, type MemoryFields } from './memory.ts';
+import { POOL_REPORT, type PoolFields } from './pool.ts';
+import { PUSH_REPORT, type PushFields } from './pushes.ts';
+import { SCHEDULE_REPORT, type ScheduleFields, type ScheduleWork } from './schedules.ts';
+import { SENDER_REPORT, type SenderFields, type SenderWork } from './senders.ts';
+
+export const REPORTS: readonly Report[] = [
+  MEMORY_REPORT,
+  KEY_INDEX_REPORT,
+  FORWARD_REPORT,
+  GROUP_REPORT,
+  PUSH_REPORT,
+  SENDER_REPORT,
+  SCHEDULE_REPORT,
+  CRON_REPORT,
+  BUCKET_REPORT,
+  POOL_REPORT,
+  LINK_REPORT,
+];
+
+/** The fields that the reports add to /status. */
+export type ReportFields = MemoryFields &
+  ForwardFields &
+  GroupFields &
+  PushFields &
+  SenderFields &
+  ScheduleFields &
+  CronFields &
+  BucketFields &
+  PoolFields;
+
+/** The services that the reports read. */
+export type Work = KeyIndexWork & ForwardWork & GroupWork & SenderWork & ScheduleWork & CronWork;

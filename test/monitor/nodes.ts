@@ -1,0 +1,64 @@
+// Starts nodes that together use every feature. A bucket, a pool and a cluster exclude each other.
+import { join } from 'node:path';
+import { connect } from '../../src/client/client.ts';
+import { linkFlags } from '../http/links/support.ts';
+import { TestCluster } from '../support/cluster.ts';
+import { S3Mock } from '../support/s3-mock.ts';
+import { freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
+
+const TIMEOUT_MS = 60_000;
+
+export const scrape = async (address) => (await fetch(`http://${address}/metrics`)).text();
+
+function untilScraped(address, ...texts) {
+  return until(async () => {
+    const metrics = await scrape(address);
+    return texts.every((text) => metrics.includes(text)) && address;
+  }, TIMEOUT_MS);
+}
+
+/** Returns the nodes' addresses. `program` selects another build. */
+export function startNodes(program) {
+  return Promise.all([busyNode(program), poolNode(program), clusterNode(program)]);
+}
+
+async function busyNode(program) {
+  const certs = join(temporaryFolder(), 'certs');
+  await run(['certs', 'init', '--dir', certs]);
+  const store = await S3Mock.start();
+  const args = [
+    ...['--tls-cert', `${certs}/server.pem`, '--tls-key', `${certs}/server-key.pem`],
+    ...['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`],
+    ...['--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`, '--bucket', store.url('shop')],
+    ...linkFlags(),
+  ];
+  const { address } = await serve({ args, env: store.env, program });
+  const client = await connect(address);
+  const record = { key: 'k', value: 'a' };
+  await client.logs.create('orders', { keyIndex: true });
+  await client.origins.append('orders', [], { origin: 'box', expected: null, next: 1 });
+  await client.produce('orders', record, { idempotencyKey: 'k' });
+  await client.positions.put('orders', 'reader', 0);
+  await client.schedule('orders', record, { afterMs: 3_600_000 });
+  await client.cron.set('orders', 'report', record, { expression: '@yearly' });
+  await client.logs.describe('missing').catch(() => null);
+  await client.close();
+  await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
+  return untilScraped(address, 'state="idle"} 1', 'state="active"} 1', 'key_index_bytes{', 'cron="report"');
+}
+
+async function poolNode(program) {
+  const store = await S3Mock.start();
+  const args = [
+    '--bucket-pool',
+    store.url('spools'),
+    '--forward',
+    `out=http://127.0.0.1:${await freePort()}`,
+  ];
+  return untilScraped((await serve({ args, env: store.env, program })).address, 'state="idle"} 1');
+}
+
+async function clusterNode(program) {
+  const cluster = await TestCluster.start(3, { program });
+  return untilScraped(cluster.addresses[0], 'peer="n2"', 'peer="n3"');
+}
