@@ -40,6 +40,17 @@ export interface Route extends Filter {
 /** Names from a link are untrusted and become segments of request paths, so `..` must not match. */
 const NAME = /^[\w-][\w.-]*$/;
 
+/** The API's names of job states, and the displayed words. Links contain the words, and both are accepted. */
+const STATE_WORDS = [
+  { name: 'held', word: 'running' },
+  { name: 'delayed', word: 'retrying' },
+];
+
+const stateNameOf = (text?: string): string | undefined =>
+  STATE_WORDS.find(({ word }) => word === text)?.name ?? text;
+const stateWordOf = (text?: string): string | undefined =>
+  STATE_WORDS.find(({ name }) => name === text)?.word ?? text;
+
 export function currentRoute(): Route {
   const [log = '', query] = location.hash.slice(2).split(/\?(.*)/s);
   const parameters = new URLSearchParams(query);
@@ -53,7 +64,8 @@ export function currentRoute(): Route {
     const text = parameters.get(key) ?? '';
     return NAME.test(log) && NAME.test(text) ? text : undefined;
   };
-  const jobs = { group: name('group'), forward: name('forward'), state: name('state'), from: whole('from') };
+  const state = stateNameOf(name('state')?.toLowerCase());
+  const jobs = { group: name('group'), forward: name('forward'), state, from: whole('from') };
   const text = (key: string): string | undefined => (NAME.test(log) && parameters.get(key)) || undefined;
   const keys = { key: text('key'), keyBase64: text('keyBase64') };
   const search = {
@@ -98,7 +110,7 @@ export function queryOf(values: Record<string, string | number | undefined>): st
 }
 
 export function hrefOf({ log, ...place }: Route): string {
-  const query = queryOf(place);
+  const query = queryOf({ ...place, state: stateWordOf(place.state) });
   return `#/${log}${query && `?${query}`}`;
 }
 

@@ -38,7 +38,7 @@ inBrowser('a delayed job can be canceled, or run and followed into its log', asy
   assert.ok((await browser.evaluate('document.documentElement.scrollWidth')) <= 360);
   await browser.click('Cancel');
   await browser.click('Cancel job');
-  await browser.sees('#subject', /Delayed job Canceled/);
+  await browser.sees('#subject', /Scheduled job Canceled/);
   await browser.open(`http://${address}/#/?job=${await queue.delay()}`);
   await browser.click('Run now');
   await browser.click('Run job');

@@ -129,10 +129,11 @@ inBrowser('runs, cancels, discards and pauses, pages through jobs, and fits a ph
   const { address } = await serve();
   const later = { action: 'again', delayMs: 300_000, error: 'busy' };
   const api = await withJobs(address, [later, later, null, ...Array(23).fill(DEAD)]);
-  await browser.open(`http://${address}/#/default?group=mail&state=held`);
+  await browser.open(`http://${address}/#/default?group=mail&state=running`);
   await browser.sees('#job-list', / 2 – – web-1 [\d:]+ \d+ min.* 1 of 2 /);
   await browser.click('Retrying 2');
   await browser.sees('#job-list', / 0 – – \d min.* 1 of 2 job-0 busy /);
+  assert.match(await browser.evaluate('location.hash'), /&state=retrying$/);
   await confirm('Run job 0 ', /Job 0 is ready to run/);
   await confirm('Cancel job 1 ', /Job 1 was canceled/);
   await browser.sees('#job-list', /No jobs are retrying/);

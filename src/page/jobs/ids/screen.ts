@@ -54,6 +54,6 @@ function showDelayed(id: string, job: JobLocation, record: ScheduledRecord | nul
     const [key, task] = keyAndTask(record);
     pairs.push(['Key', key!], ['Task', task!], ['Due', dueTime(record.due)], ['Payload', previewOf(record)]);
   }
-  show('subject', element('div', { class: 'bar' }, heading('Delayed job'), ...state), facts(pairs));
+  show('subject', element('div', { class: 'bar' }, heading('Scheduled job'), ...state), facts(pairs));
   byId('jobs').hidden = true;
 }
