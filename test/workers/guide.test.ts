@@ -82,7 +82,9 @@ test('the commands and programs of the guide print what it shows', async () => {
   const child = real.spawnSidelog([], worker);
   let said = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (said += chunk));
-  await real.until(() => said.includes('welcome, user-3 (attempt 1)') && said.includes('the job has no user'));
+  await real.until(
+    () => said.includes('welcome, user-3 (attempt 1)') && said.includes('the job has no user'),
+  );
   child.kill('SIGTERM');
   assert.is(await real.exitOf(child), 0);
 });
