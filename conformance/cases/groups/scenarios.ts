@@ -131,8 +131,8 @@ export const changedSettings: Scenario = async (t, before) => {
   await before.extends(extended!, OUTCOME.ok, 3 * HOUR_MS);
 
   return async (after) => {
-    t.equal(await after.define(), 0, 'created, for the original settings');
     await after.inspects({ ...settings, snoozed: 2n, held: 1 });
+    t.equal(await after.define(), 0, 'created, for the original settings');
     await expectTimer(t, after, 3 * HOUR_MS, 'the lengthened lease');
     const job = await after.getsAfter(2, () => after.alter({ paused: 0 }));
     t.equal(job.attempt, 1, 'the attempt of the snoozed job');
