@@ -13,7 +13,7 @@ const cursor = clusterCase(
   'origin-cursor',
   'Appends in one write through a follower keep their order, and the next leader has their cursor.',
   'ORIG-4 ORIG-17',
-  { needs: ['feature:origin', ...KILLS_LEADER], exclusive: true, kills: [`swallow:${OP}`] },
+  { needs: ['feature:origin', ...KILLS_LEADER], exclusive: true, kills: ['srv:cursors-in-memory'] },
   async (t, nodes) => {
     const { log, leader, others } = await nodes.log();
     const texts = Array.from({ length: 50 }, (_, i) => `record ${i}`);

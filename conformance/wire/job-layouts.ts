@@ -73,7 +73,7 @@ export const COMPLETION_FIELDS = [
   ['result', 'bytes'],
 ] as const;
 
-/** The elements of the two TLVs that docs/protocol-fair.md adds to INSPECT_GROUPS. */
+/** The elements of the two TLVs that docs/protocol-groups.md defines for fair groups. */
 export const FAIRNESS_FIELDS = [
   ['fair', 'u8'],
   ['max_held_per_key', 'u32'],
