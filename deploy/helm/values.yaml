@@ -52,7 +52,7 @@ external:
 metrics:
   enabled: false
 
-# Port 8401 and a service for signed links (docs/reference/links.md). Route /v1/link/ of your ingress to that service.
+# Port 8401 and a service for signed links (docs/reference/streams.md#signed-links). Route /v1/link/ of your ingress to that service.
 links:
   # Your secret whose key `secrets` has lines like "SECRET LOG". sidelog reloads it without a restart.
   existingSecret: ""

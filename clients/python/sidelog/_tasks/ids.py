@@ -1,4 +1,4 @@
-"""The codec of job ids (docs/reference/job-ids.md)."""
+"""The codec of job ids (docs/reference/tasks.md#job-ids)."""
 
 from __future__ import annotations
 
