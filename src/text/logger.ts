@@ -1,6 +1,6 @@
 // Structured log lines: one JSON object per line, or a short form for a terminal. It never throws. Repeated
 // lines and long fields are cut: a client or disk that fails all the time must not fill the log.
-import { ALARMS } from './alarms.ts';
+import { EVENTS } from './events/events.ts';
 import { printable } from './printable.ts';
 
 const LEVELS = { debug: 10, info: 20, warn: 30, error: 40 } as const;
@@ -29,7 +29,8 @@ const REPEATS_WINDOW_MS = 10_000;
  * many were. `pretty` is for people, JSON for programs.
  */
 export function createLogger(write: (line: string) => boolean, format: 'json' | 'pretty', least: LogLevel): Logger {
-  const line = format === 'json' ? jsonLine : prettyLine;
+  const formatLine = format === 'json' ? jsonLine : prettyLine;
+  const line: typeof formatLine = (level, event, fields) => formatLine(level, event, explained(level, event, fields));
   let lost = 0;
   const say: Say = (level, event, fields) => {
     if (lost > 0 && write(line('warn', 'log lines lost', { lines: lost }))) lost = 0;
@@ -47,14 +48,18 @@ export function createLogger(write: (line: string) => boolean, format: 'json' | 
     log(level, event, fields = {}) {
       if (LEVELS[level] < LEVELS[least]) return;
       if (level !== 'debug' && !repeats.admits(level, event, fields)) return;
-      say(level, event, LEVELS[level] < LEVELS.warn ? fields : withAdvice(event, fields));
+      say(level, event, fields);
     },
   };
 }
 
-function withAdvice(event: string, fields: LogFields): LogFields {
-  const advice = ALARMS[event];
-  return { ...fields, effect: fields['effect'] ?? advice?.effect, remedy: fields['remedy'] ?? advice?.remedy };
+/** Adds the event's declared texts. A field that the caller supplies keeps its value, even an empty one. */
+function explained(level: LogLevel, event: string, fields: LogFields): LogFields {
+  const declared = EVENTS[event];
+  const message = fields['message'] ?? declared?.message;
+  if (LEVELS[level] < LEVELS.warn) return { ...fields, message };
+  const effect = fields['effect'] ?? declared?.effect;
+  return { ...fields, message, effect, remedy: fields['remedy'] ?? declared?.remedy };
 }
 
 type Say = (level: LogLevel, event: string, fields: LogFields) => void;

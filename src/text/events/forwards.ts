@@ -1,0 +1,88 @@
+// Log events about forwards and the spool.
+import type { EventTable } from './declaration.ts';
+
+export const FORWARD_EVENTS: EventTable = {
+  'log created as a buffer for a forward': { message: 'A forward created its log with a disk budget.' },
+  'forward works again': { message: 'The forward has resumed delivery.' },
+  'forward is not set up': {
+    message: "Preparing the forward's log failed.",
+    effect: 'nothing is sent, and the spool refuses requests for this log; other writes continue',
+    remedy: 'fix the cause; the forward then starts automatically',
+  },
+  'forwarded log has no limit': {
+    message: 'The log keeps forwarded records indefinitely.',
+    remedy: 'limit it with "sidelog log buffer"',
+  },
+  'dead-letter log is not ready': {
+    message: "Preparing a forward's dead-letter log failed.",
+    effect: 'the forward holds at the first record that is refused or lost',
+    remedy: 'fix the cause, or name another deadLetterLog',
+  },
+  'forward is retrying': {
+    message: 'A delivery attempt failed.',
+    remedy: 'if this lasts, check the upstream',
+  },
+  'forward is held': {
+    message: 'An error blocks delivery.',
+    remedy: 'fix the cause; the forward then resumes',
+  },
+  'forward is refused again and again': {
+    message: 'The upstream rejected several consecutive records.',
+    remedy: 'check the settings, then run "sidelog forward retry-dead"',
+  },
+  'forward wrote a dead letter': {
+    message: 'The forward gave up on a record.',
+    effect: 'the forward continues after this record',
+    remedy: 'read the dead-letter log; at most one such line is logged per second',
+  },
+  'forward has lost records': {
+    message: 'Records were deleted, unreadable or too large for a dead letter.',
+    effect: 'these records may never reach the upstream; the forward continues after them',
+    remedy: 'see the dead-letter log; give the log a budget instead of a retention limit',
+  },
+  'dead letters were deleted before they were sent again': {
+    message: 'Dead letters queued for a retry no longer exist.',
+    remedy: 'undelete their log, if possible',
+  },
+  'forward changed by an administrator': {
+    message: 'An administrator ran a forward command.',
+    effect: 'the position, the origin or the dead letters of the forward have changed',
+    remedy: 'none, if this was intended',
+  },
+  'forward goes back: the upstream lacks records that were sent': {
+    message: "The forward rewound to the upstream's cursor.",
+    effect: 'they are sent again, as far as this log still has them',
+    remedy: 'check whether the upstream was restored from a backup',
+  },
+  'forward has no cursor at its upstream': {
+    message: "The upstream lacks this forward's earlier records.",
+    effect: 'the forward continues without resending those records',
+    remedy: 'resend them with "sidelog forward move"',
+  },
+  'records may arrive twice after a restore in a chain': {
+    message: 'Senders may resend records that this log already forwarded.',
+    effect: 'the upstream may store duplicates; writes continue',
+    remedy: 'deduplicate at the final readers',
+  },
+  "forward is not in the settings of its log's leader": {
+    message: 'An unconfigured forward still has a position.',
+    remedy: 'configure it, or run "sidelog forward forget"',
+  },
+  'new forward starts over, beside the position of a former one': {
+    message: 'A renamed forward may resend records.',
+    remedy: 'restore the name, or run "sidelog forward move"',
+  },
+  'forward has unsent records': {
+    message: 'The server stopped with a backlog.',
+    effect: 'they stay in the data directory',
+    remedy: 'restart sidelog with this directory and this forward',
+  },
+  'spool refused a request': {
+    message: 'The spool responded with an error.',
+    remedy: 'fix the cause, and resend the request',
+  },
+  'spool dropped a header': {
+    message: 'A request header was not stored.',
+    remedy: 'add it to keepHeaders if it is needed',
+  },
+};

@@ -1,0 +1,72 @@
+// Log events about certificates, tokens and policies.
+import { CHECK_DISK, type EventTable } from './declaration.ts';
+
+export const SECURITY_EVENTS: EventTable = {
+  'certificate renewed': { message: 'The server reloaded its certificate.' },
+  'authorities or revocations changed': { message: 'The server reloaded its CAs and CRLs.' },
+  'tokens renewed': { message: 'The server reloaded the tokens.' },
+  'policy renewed': { message: 'The server reloaded the policy.' },
+  'link secrets renewed': { message: 'The server reloaded the link secrets.' },
+  'certificate unchanged': { message: 'A reload found no change.' },
+  'tokens unchanged': { message: 'A reload found no change.' },
+  'policy unchanged': { message: 'A reload found no change.' },
+  'link secrets unchanged': { message: 'A reload found no change.' },
+  'certificate not renewed': {
+    message: 'A reloaded file is invalid or unreadable.',
+    remedy: 'correct the file',
+  },
+  'tokens not renewed': {
+    message: 'A reloaded file is invalid or unreadable.',
+    remedy: 'correct the file',
+  },
+  'policy not renewed': {
+    message: 'A reloaded file is invalid or unreadable.',
+    remedy: 'correct the file',
+  },
+  'link secrets not renewed': {
+    message: 'A reloaded file is invalid or unreadable.',
+    remedy: 'correct the file',
+  },
+  refused: {
+    message: 'A client failed authentication or lacks a permission.',
+    effect: 'the request was not carried out',
+    remedy: 'if this client should be allowed, check its credentials and the policy',
+  },
+  'policy has a doubtful line': {
+    message: 'A policy line may not match its intended clients.',
+    remedy: 'check that line',
+  },
+  'audit log not written': {
+    message: 'Appending to the audit log failed.',
+    effect: 'writes continue, but these audit lines are lost',
+    remedy: CHECK_DISK,
+  },
+  'certificate expires soon': {
+    message: "The server's certificate needs renewal.",
+    effect: 'writes continue until then',
+    remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
+  },
+  'certificate expired': {
+    message: "The server's certificate needs renewal.",
+    effect: 'new TLS connections fail',
+    remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
+  },
+  'forward certificate expires soon': {
+    message: "A forward's client certificate needs renewal.",
+    effect: 'the forward delivers until then',
+    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
+  },
+  'forward certificate expired': {
+    message: "A forward's client certificate needs renewal.",
+    effect: 'writes continue, but the upstream refuses the forward, so records wait here',
+    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
+  },
+  'cluster secret includes formatting': {
+    message: 'The secret has quotes, whitespace, comments or an unusual encoding.',
+    remedy: 'copy this file to every node unchanged',
+  },
+  'peers are taken without proof': {
+    message: 'Other nodes are not authenticated.',
+    remedy: 'replace --insecure-peers with --cluster-secret-file or --tls-dir',
+  },
+};

@@ -1,0 +1,129 @@
+// Log events about logs, disks and damaged data.
+import { CHECK_DISK, type EventTable } from './declaration.ts';
+
+const MORE_LOGS = 'delete logs, raise --max-logs, or keep streams under keys of one log';
+
+export const STORAGE_EVENTS: EventTable = {
+  'log created': { message: 'A log was created.' },
+  'log altered': { message: "A log's settings changed." },
+  'log trimmed': { message: "A log's oldest records were deleted." },
+  'log deleted': { message: 'A log was deleted.' },
+  'log restored': { message: 'A log was undeleted.' },
+  'log expired': { message: 'An expired log is being deleted.' },
+  'trash removed': { message: 'A deleted log is being removed permanently.' },
+  'disk has room again': { message: 'The node accepts records again.' },
+  'budget has room again': { message: 'The log is below its disk budget.' },
+  'key index enabled': { message: 'The log now indexes keys.' },
+  'key index disabled': { message: 'The log no longer indexes keys.' },
+  'records are refused': {
+    message: 'The node has run out of storage.',
+    effect: 'writes are refused on this node; reads, trims and deletions continue',
+    remedy: 'free what ran out, or trim or delete logs; writes resume automatically',
+  },
+  'budget used up': {
+    message: 'The log has reached its disk budget.',
+    effect: 'writes to this log are refused until its consumers catch up',
+    remedy: 'check its consumers with "sidelog position list", or raise it with "sidelog log buffer"',
+  },
+  'log limit almost reached': {
+    message: 'The log count is near --max-logs.',
+    effect: 'writes continue; new logs will be refused at the limit',
+    remedy: MORE_LOGS,
+  },
+  'log limit reached': {
+    message: 'The log count has reached --max-logs.',
+    effect: 'new logs, including dead-letter logs and SQS queues, are refused; existing logs continue',
+    remedy: MORE_LOGS,
+  },
+  'disk full at start': {
+    message: 'The node could not record its startup.',
+    remedy: 'free disk space; writes then begin automatically',
+  },
+  'disk space unknown': {
+    message: 'Measuring the free space failed.',
+    effect: 'writes continue, but a disk that fills up is not noticed in time',
+    remedy: "check the data directory's file system",
+  },
+  'no room for a snapshot': {
+    message: 'The disk was too full for a snapshot.',
+    effect: 'nothing is lost, but trimmed records may keep their space',
+    remedy: 'free some disk space',
+  },
+  'log upkeep failed': {
+    message: 'A snapshot or a segment deletion failed.',
+    effect: 'snapshots and retention of this log are delayed; nothing is lost',
+    remedy: CHECK_DISK,
+  },
+  'log stopped': {
+    message: 'A replica stopped after a failure.',
+    effect: 'this replica accepts no writes; other logs continue',
+    remedy: 'check the disk; restart the node unless "sidelog cluster status" shows a repair',
+  },
+  'log cannot be opened': {
+    message: 'Opening a replica failed.',
+    effect: 'this replica serves no reads or writes; other logs continue',
+    remedy: 'check the disk and restart the node; shortages are retried automatically',
+  },
+  'log left out': {
+    message: "A log's folder is missing, unreadable or inconsistent.",
+    effect: 'this replica is not served; other logs continue',
+    remedy: 'stop the node and run "sidelog verify"',
+  },
+  'log closed badly': {
+    message: 'Closing a replica failed.',
+    effect: 'the log is recovered when it is next opened',
+    remedy: CHECK_DISK,
+  },
+  'read failed': {
+    message: 'Reading records from disk failed.',
+    effect: 'this read was refused; writes continue',
+    remedy: 'check the disk',
+  },
+  'data directory lost': {
+    message: "The server no longer holds its directory's lock.",
+    remedy: 'check the mount, stop other servers that use it, and restart',
+  },
+  'expired log not deleted': {
+    message: 'Deleting an expired log failed.',
+    effect: 'writes continue; the deletion is retried',
+    remedy: 'if this repeats, run "sidelog status"',
+  },
+  'deleted log left in place': {
+    message: 'Moving a log to the trash failed.',
+    effect: 'writes continue; the deleted log keeps its disk space',
+    remedy: CHECK_DISK,
+  },
+  'trash could not be removed': {
+    message: "Removing a deleted log's files failed.",
+    effect: 'writes continue; the deleted log keeps its disk space',
+    remedy: CHECK_DISK,
+  },
+  'trash left alone': {
+    message: "A deleted log's metadata is unreadable.",
+    effect: 'writes continue; this deleted log can neither be undeleted nor expire',
+    remedy: 'repair the folder, or stop the node and remove it',
+  },
+  'damage found': {
+    message: 'Stored data is corrupt or missing.',
+    effect: 'damaged records are never served; "sidelog status" shows whether writes continue',
+    remedy: 'other replicas repair it; without them, stop the node and run "sidelog verify"',
+  },
+  'snapshot damaged': {
+    message: 'A snapshot is corrupt or unreadable.',
+    effect: 'writes continue if an older snapshot or the entries can replace it',
+    remedy: 'check the disk; if the log has stopped, stop the node and run "sidelog verify"',
+  },
+  'scrub failed': {
+    message: 'The background check could not read a log.',
+    effect: 'writes continue; the background check of this log is incomplete',
+    remedy: 'check the disk',
+  },
+  'key index is being rebuilt': {
+    message: 'An index file is corrupt or missing.',
+    remedy: 'check the disk',
+  },
+  'key index maintenance failed': {
+    message: 'A disk error interrupted indexing.',
+    remedy: 'free disk space, or check the disk',
+  },
+};
