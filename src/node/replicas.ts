@@ -3,6 +3,7 @@
 //
 // Invariants: each folder in `logs/` is in one state; changes of one replica run one after another; whatever was
 // answered is on disk.
+import { isDeepStrictEqual } from 'node:util';
 import { DiskError, isShortage } from '../index/disk.ts';
 import { segmentAgeMsMax } from '../replica/settings.ts';
 import type { LogDescriptor, LogSettings } from '../replica/settings.ts';
@@ -375,7 +376,8 @@ export class Replicas {
    */
   alter(slot: LogSlot, change: (settings: LogSettings) => LogSettings): Promise<void> {
     return this.opener.change(slot, async () => {
-      const settings = change(slot.descriptor.settings);
+      const before = slot.descriptor.settings;
+      const settings = change(before);
       const descriptor = { ...slot.descriptor, settings };
       await this.#files.writeDescriptor(slot.directory, descriptor);
       this.#context.ages.limitChanged(slot.uid, slot.descriptor.settings.retainMs, settings.retainMs);
@@ -383,6 +385,7 @@ export class Replicas {
       this.#context.offsite?.changed(slot.uid, descriptor);
       slot.replica?.alter(descriptor);
       slot.replica?.log.setMaxSegmentAge(segmentAgeMsMax(settings));
+      if (isDeepStrictEqual(settings, before)) return;
       const { retainBytes, retainMs, compressions } = settings;
       this.#context.logEvent('info', 'log altered', { log: slot.name, retainBytes, retainMs, compressions });
     });

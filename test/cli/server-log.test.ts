@@ -28,6 +28,9 @@ test('tells what is done to logs, who asks for what at level debug, and keeps re
   const client = await connect({ address: server.address, token: 'secret-token' });
   await client.logs.create('made');
   await client.logs.alter('made', { retainMs: 1000 });
+  // These calls change nothing, so they must not be logged.
+  await client.logs.ensure('made', { retainMs: 1000 });
+  await client.logs.ensure('default');
   await client.produce('made', { value: Buffer.from('secret-record') });
   await client.logs.trim('made', 1);
   await client.logs.delete('made');
