@@ -71,10 +71,17 @@ async function pageOf<Page extends object>(address: string, tls: ServerOptions['
   const refusal = status === 200 ? '' : lineOf(body);
   // One that is not ready says at length what it waits for.
   const line = status === 503 ? /^.{1,4100}\n$/ : /^.{1,200}\n$/;
-  if (line.test(refusal)) throw new PageError(address, status, refusal.trim());
+  if (line.test(refusal)) throw new PageError(address, status, refusal.trim() + credentialsAdvice(status, tls, what));
   const answer = status === 200 ? parsed(body, list) : null;
   if (answer === null) throw new UnreachableError(`${address}: it is no sidelog server`);
   return answer;
+}
+
+/** Returns a suffix for the error of a request that was refused and had no credentials. */
+function credentialsAdvice(status: number, tls: ServerOptions['tls'], { headers = {} }: Asked): string {
+  const hasCredentials = 'authorization' in headers || (typeof tls === 'object' && tls.cert !== undefined);
+  if (hasCredentials || (status !== 401 && status !== 403)) return '';
+  return '; to authenticate, set SIDELOG_TOKEN or pass --tls-dir';
 }
 
 /** Below /v1/ a refusal is JSON, with the line as its message. */

@@ -1,6 +1,7 @@
 // Why a server cannot be reached, as one line with what to do about it. The messages of sockets and OpenSSL
 // are for experts; the usual reason is TLS on one side only, or another program at that port.
 import { ErrorCode, SidelogError } from '../client/client.ts';
+import { isMissingToken } from '../client/missing-token.ts';
 import { printable } from '../text/printable.ts';
 import { CliError, Exit } from './command.ts';
 
@@ -41,6 +42,7 @@ export function noneReachable(errors: readonly UnreachableError[]): CliError {
 }
 
 function reason(error: Error, isTls: boolean): string {
+  if (isMissingToken(error)) return 'the server requires a token: set SIDELOG_TOKEN, or pass --token';
   const code = codeOf(error);
   // OpenSSL's message stands between addresses and file names.
   const said = (/:SSL routines:[^:]*:([^:]+):/.exec(error.message)?.[1] ?? (error.message || code)).replace(/[\s:]+$/, '');

@@ -14,6 +14,7 @@ import { FRAME_SIZE_BEFORE_READY_MAX, FRAME_SIZE_MAX, ID_SIZE, IDLE_NEVER, PREFA
 import { authRequest, authResponse, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../wire/messages.ts';
 import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../wire/ops.ts';
 import { LocalCode, LocalError } from './errors.ts';
+import { missingTokenError } from './missing-token.ts';
 import { featuresOf } from './features.ts';
 import { PendingTable } from './pending.ts';
 import type { AnswerSink } from './pending.ts';
@@ -254,8 +255,9 @@ export class ClientMachine {
 
   #sendAuth(mechs: readonly string[]): void {
     const { token } = this.#config;
-    if (token === undefined || !mechs.includes('token')) {
-      const message = token === undefined ? 'the server wants a token' : 'the server takes no tokens';
+    if (token === undefined) return this.end(missingTokenError());
+    if (!mechs.includes('token')) {
+      const message = 'the server does not accept tokens';
       return this.end(new ProtocolError(ErrorCode.AUTH_REQUIRED, { message }));
     }
     this.phase = 'auth';

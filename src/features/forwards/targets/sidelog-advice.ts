@@ -1,4 +1,5 @@
 // Explains why a connection to another sidelog failed, and names the forward's settings to check.
+import { isMissingToken } from '../../../client/missing-token.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { reasonOf } from '../../../wire/older-sentences.ts';
 import { explain } from '../../../outbound/http-exchange.ts';
@@ -8,6 +9,7 @@ const CHECK_CERTIFICATE = "check the forward's tlsDir, or its tlsCert and tlsKey
 export function whyNotConnected(error: Error): string {
   if (error.cause instanceof Error) return whyNotConnected(error.cause);
   if (!(error instanceof ProtocolError)) return explain(error);
+  if (isMissingToken(error)) return "the server requires a token; check the forward's tokenFile";
   const advice = adviceFor(error);
   return advice === '' ? error.message : `${error.message}; ${advice}`;
 }
