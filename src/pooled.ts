@@ -30,11 +30,7 @@ export async function startPooledSidecar(settings: Settings, logger: Logger): Pr
   const { dataDir, bucketPool } = settings;
   const store = await storeAt(bucketPool!);
   makeDataDirectory(dataDir);
-  if (existsSync(join(dataDir, 'node.json'))) {
-    throw new SettingError(
-      `--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`,
-    );
-  }
+  checkPoolDirectory(dataDir);
   const lock = await lockDirectory(dataDir);
   const sidecar = new PooledSidecar(settings, logger, store, () => lock.release());
   try {
@@ -44,6 +40,15 @@ export async function startPooledSidecar(settings: Settings, logger: Logger): Pr
     store.close();
     await lock.release();
     throw error;
+  }
+}
+
+/** Throws SettingError if the directory belongs to an ordinary node. */
+export function checkPoolDirectory(dataDir: string): void {
+  if (existsSync(join(dataDir, 'node.json'))) {
+    throw new SettingError(
+      `--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`,
+    );
   }
 }
 

@@ -64,7 +64,18 @@ export async function startSidecar(given: Settings, logger: Logger, seat?: PoolS
   return startWithStandby(given, logger, (settings, tenure) => startNode(settings, logger, undefined, tenure), onStandby);
 }
 
-async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenure?: Tenure): Promise<RunningSidecar> {
+interface PreparedNode extends Omit<OptionalParts, 'links'> {
+  readonly settings: Settings;
+  readonly trust: PeerTrust;
+  readonly access: Access;
+  readonly bucket: BucketStart;
+}
+
+/**
+ * Validates the settings and reads the files that they name. `serve --check` calls this too, so it must not write,
+ * listen or connect.
+ */
+export async function prepareNode(given: Settings, logger: Logger, tenure?: Tenure): Promise<PreparedNode> {
   checkPlatform();
   const tls = await openTls(given, logger);
   const settings = withNodeName(given, tls?.value.nodeName ?? '');
@@ -79,6 +90,14 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
   const pushes = settings.push.length === 0 ? null : new (await import('./wiring/push/pushes.ts')).Pushes(settings);
   const bucket = await prepareBucket(settings, logger, tenure);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
+  if (settings.linkListen === null && settings.linkSecretFile !== null) {
+    logger.log('warn', 'check this setting', { reason: '--link-secret-file has no effect without --link-listen' });
+  }
+  return { settings, trust, access, forwards, pushes, bucket };
+}
+
+async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenure?: Tenure): Promise<RunningSidecar> {
+  const { settings, trust, access, forwards, pushes, bucket } = await prepareNode(given, logger, tenure);
   makeDataDirectory(settings.dataDir);
   checkReserve(settings);
   const lock = await lockDirectory(settings.dataDir);
@@ -225,11 +244,7 @@ async function openProbes(probes: ProbePort, { metricsListen }: Settings): Promi
 
 /** Null without `--link-listen`. */
 async function openLinks(settings: Settings, logger: Logger, tenure?: Tenure): Promise<Links | null> {
-  if (settings.linkListen === null) {
-    const reason = '--link-secret-file has no effect without --link-listen';
-    if (settings.linkSecretFile !== null) logger.log('warn', 'check this setting', { reason });
-    return null;
-  }
+  if (settings.linkListen === null) return null;
   const { Links } = await import('./wiring/links.ts');
   if (tenure === undefined) return Links.open(settings, logger, null);
   tenure.state.links ??= await Links.open(settings, logger, tenure.state.stopSignal);
@@ -241,9 +256,7 @@ async function belong(
   settings: Settings, logger: Logger, trust: PeerTrust, disk: OwnedDisk, identity: NodeIdentity, turn: Turn, openLogs: number,
 ): Promise<{ identity: NodeIdentity; listen: Address }> {
   const belongs = await isMember(disk, identity);
-  if (belongs && !takesPeers(settings, trust)) {
-    throw new SettingError(`--data-dir ${settings.dataDir} belongs to a cluster: give what its nodes know each other by, --cluster-secret-file or --tls-dir`);
-  }
+  if (belongs) requirePeerCredentials(settings, trust);
   // The first node of a cluster that grew has no --join. If it has lost its disk, the others are dialing its address.
   const mayBeSought = identity.fresh && takesPeers(settings, trust) && settings.listen.port !== 0;
   if (belongs || (settings.join.length === 0 && !mayBeSought)) return { identity, listen: settings.listen };
@@ -258,6 +271,12 @@ async function belong(
   const { joinCluster } = await import('./wiring/joining.ts');
   const joined = await joinCluster({ settings, logger, trust, disk, identity, turn, http, node: factsOf(config), session, monotonicMs, isMissing });
   return { identity: joined.identity, listen: joined.address };
+}
+
+/** For a data directory that belongs to a cluster. Throws SettingError. */
+export function requirePeerCredentials(settings: Settings, trust: PeerTrust): void {
+  if (takesPeers(settings, trust)) return;
+  throw new SettingError(`--data-dir ${settings.dataDir} belongs to a cluster: give what its nodes know each other by, --cluster-secret-file or --tls-dir`);
 }
 
 function openDisk({ dataDir, indexBackend }: Settings, lock: Lock, filesMax: () => number): NodeDisk {

@@ -11,7 +11,7 @@ import { stopWell, watchForEnd } from './life.ts';
 import { BacklogWatch } from './run/backlog.ts';
 import { appEnvironment } from './run/environment.ts';
 import { startWatched } from './run/watchdog.ts';
-import { addressFromHere, begin, serveCommand } from './serve.ts';
+import { addressFromHere, begin, SERVER_OPTIONS } from './serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;
 /** If the app is still running this long after it was told to stop, pushes resume. */
@@ -32,7 +32,7 @@ export const runCommand: Command = {
   summary: 'run an app with a sidecar that stops when the app exits',
   arity: [1, Infinity],
   options: {
-    ...Object.fromEntries(Object.entries(serveCommand.options).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
+    ...Object.fromEntries(Object.entries(SERVER_OPTIONS).map(([name, spec]) => [name, { ...spec, unlisted: true }])),
     drain: {
       type: 'string',
       hint: 'DURATION',
@@ -40,7 +40,7 @@ export const runCommand: Command = {
     },
   },
   details: `The options of sidelog serve also apply. SIDELOG_TO tells the app where the sidecar is. The app receives signals, and its exit
-code is returned. The last line of the log says how many records came in and which positions are behind.`,
+code is returned. The last line of the log says how many records were appended and which positions are behind.`,
   run,
 };
 

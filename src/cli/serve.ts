@@ -22,7 +22,7 @@ import { tuneEngine } from '../start/v8-flags.ts';
 import { parseAddress } from '../text/units.ts';
 import type { OnStandby } from '../wiring/standby/sidecar.ts';
 import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionSpec, OptionValues } from './command.ts';
+import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from './command.ts';
 import { drain } from './forwards/drain.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
@@ -41,26 +41,33 @@ const HEADINGS: Partial<Record<keyof Settings, string>> = {
   forward: 'forwards', push: 'pushes', bucket: 'a bucket', shutdownGrace: 'shutdown', logFormat: 'server log',
 };
 
+/** The options of every command that runs a server. */
+export const SERVER_OPTIONS: OptionSpecs = {
+  config: { type: 'string', hint: 'FILE', help: 'file of settings, in YAML ("dataDir: /data") or JSON' },
+  ...Object.fromEntries(SETTINGS.map((setting): [string, OptionSpec] => [
+    flagName(setting.key),
+    {
+      type: setting.kind === 'flag' ? 'boolean' : 'string',
+      ...(isList(setting.kind) ? { multiple: true } : {}),
+      heading: HEADINGS[setting.key],
+      hint: setting.hint ?? (setting.kind === 'choice' ? setting.choices!.join('|') : setting.kind.toUpperCase()),
+      help: setting.fallback === null || setting.kind === 'flag' || isList(setting.kind) ? setting.help : `${setting.help} (default ${String(setting.fallback)})`,
+    },
+  ])),
+};
+
 export const serveCommand: Command = {
   name: 'serve',
   summary: 'run a sidecar',
   options: {
-    config: { type: 'string', hint: 'FILE', help: 'file of settings, in YAML ("dataDir: /data") or JSON' },
-    ...Object.fromEntries(SETTINGS.map((setting): [string, OptionSpec] => [
-      flagName(setting.key),
-      {
-        type: setting.kind === 'flag' ? 'boolean' : 'string',
-        ...(isList(setting.kind) ? { multiple: true } : {}),
-        heading: HEADINGS[setting.key],
-        hint: setting.hint ?? (setting.kind === 'choice' ? setting.choices!.join('|') : setting.kind.toUpperCase()),
-        help: setting.fallback === null || setting.kind === 'flag' || isList(setting.kind) ? setting.help : `${setting.help} (default ${String(setting.fallback)})`,
-      },
-    ])),
+    check: { type: 'boolean', help: 'validate the settings and their files, and exit without starting' },
+    ...SERVER_OPTIONS,
   },
   details: `Precedence: flags, then SIDELOG_* (--data-dir is ${environmentName('dataDir')}), then --config, then defaults.
 SIGTERM finishes open requests and exits 0; a second one exits at once.
 SIGHUP reloads certificates, tokens and policy.
-SIGUSR2 turns log level debug on, and off again.`,
+SIGUSR2 turns log level debug on, and off again.
+--check writes nothing and opens no socket, so it cannot detect a port in use or a rejected credential.`,
   run: serve,
 };
 
@@ -69,6 +76,7 @@ function isList(kind: string): boolean {
 }
 
 async function serve({ values }: CommandInput): Promise<ExitCode> {
+  if (values['check'] === true) return check(values);
   const { sidecar, settings, logger } = await begin(values, () => process.exit(Exit.ok));
   explainLoopbackInContainer(settings, logger);
   // Before the ready line, because a signal may follow it at once.
@@ -78,16 +86,17 @@ async function serve({ values }: CommandInput): Promise<ExitCode> {
   return ended;
 }
 
-/** A sidecar that runs, with all that a process of its own needs. */
-export interface Begun {
-  readonly sidecar: Sidecar;
-  readonly settings: Settings;
-  readonly logger: Logger;
+async function check(values: OptionValues): Promise<ExitCode> {
+  const { settings, logger } = configure(values);
+  const { checkStartup } = await import('./serve/check.ts');
+  await checkStartup(settings, logger).catch((error: unknown) => throwStartupError(error, settings));
+  const { printResult } = await import('./output.ts');
+  printResult(values, { valid: true }, 'The settings are valid.');
+  return Exit.ok;
 }
 
-/** Starts a sidecar with these options. Throws CliError. */
-export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): Promise<Begun> {
-  waitForReadersAtMost(LOG_PATIENCE_MS);
+/** Loads the settings, and logs the warnings about them. Throws CliError. */
+function configure(values: OptionValues): Omit<Begun, 'sidecar'> {
   let settings: Settings;
   const doubts: string[] = [];
   try {
@@ -103,6 +112,20 @@ export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): 
     const advice = didYouMean(variable, SETTINGS.map(({ key }) => environmentName(key))) || '; see sidelog serve --help';
     logger.log('warn', 'unknown environment variable', { variable, effect: `none${advice}` });
   }
+  return { settings, logger };
+}
+
+/** A sidecar that runs, with all that a process of its own needs. */
+export interface Begun {
+  readonly sidecar: Sidecar;
+  readonly settings: Settings;
+  readonly logger: Logger;
+}
+
+/** Starts a sidecar with these options. Throws CliError. */
+export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): Promise<Begun> {
+  waitForReadersAtMost(LOG_PATIENCE_MS);
+  const { settings, logger } = configure(values);
   crashLoudly(logger);
   logWarnings(logger);
   tuneEngine();
@@ -122,12 +145,16 @@ async function start(settings: Settings, logger: Logger, onStandby: OnStandby): 
     if (settings.bucketPool === null) return await startSidecar(settings, logger, undefined, onStandby);
     return await (await import('../pooled.ts')).startPooledSidecar(settings, logger);
   } catch (error) {
-    if (error instanceof SettingError) throw new CliError(error.message, Exit.usage);
-    if (error instanceof StartError || error instanceof IdentityError || error instanceof DirectoryInUseError || error instanceof CannotLockError || error instanceof JournalVersionError) throw new CliError(error.message, Exit.failed);
-    // Errors of the file system (EACCES, ENOSPC, EROFS …) are for the operator too.
-    if ((error as NodeJS.ErrnoException).code !== undefined) throw new CliError(`cannot start: ${messageOf(error, resolve(settings.dataDir))}`, Exit.failed, { cause: error });
-    throw error;
+    throwStartupError(error, settings);
   }
+}
+
+function throwStartupError(error: unknown, settings: Settings): never {
+  if (error instanceof SettingError) throw new CliError(error.message, Exit.usage);
+  if (error instanceof StartError || error instanceof IdentityError || error instanceof DirectoryInUseError || error instanceof CannotLockError || error instanceof JournalVersionError) throw new CliError(error.message, Exit.failed);
+  // Errors of the file system (EACCES, ENOSPC, EROFS …) are for the operator too.
+  if ((error as NodeJS.ErrnoException).code !== undefined) throw new CliError(`cannot start: ${messageOf(error, resolve(settings.dataDir))}`, Exit.failed, { cause: error });
+  throw error;
 }
 
 /** Waits for a signal, or another reason to end, then stops; a second, later signal ends the process at once. */

@@ -79,11 +79,8 @@ export async function openIdentity(
   const newId = (): string => randomBytes(16).toString('hex');
   const names = await disk.list('');
   const canNote = names.includes(STARTS_PATH);
-  if (!names.includes(PATH)) {
-    if (names.includes('backup.json')) throw new IdentityError('the data directory is a backup: "sidelog restore" makes a new one of it');
-    if (names.includes('logs')) {
-      throw new IdentityError(`the data directory has logs but no ${PATH}: put the file back from a backup, or use another --data-dir`);
-    }
+  const stored = await startupIdentity(disk, names);
+  if (stored === null) {
     if (!mayBootstrap) {
       throw new IdentityError('the data directory is new and --listen is not loopback: give --bootstrap-expect 1 to begin a new cluster of one node');
     }
@@ -91,8 +88,6 @@ export async function openIdentity(
     await hasRoom(() => makePlaces(disk));
     return made;
   }
-  const stored = await readIdentity(disk);
-  if (stored.isRecovering === true) throw new IdentityError('"sidelog recover" was interrupted here: run it again first');
   const last = canNote ? await lastStart(disk, stored) : stored;
   const identity = { ...last, startCount: last.startCount + 1, starts: [...last.starts, newId()].slice(-STARTS_MAX) };
   if (await hasRoom(() => save(disk, identity))) {
@@ -104,6 +99,23 @@ export async function openIdentity(
     if (!(await hasRoom(() => save(disk, identity)))) noRoom();
   }
   return identity;
+}
+
+/**
+ * Returns the identity with which a node would start, or null for a new directory. `names` lists the directory.
+ * Changes nothing. Rejects with IdentityError or DiskError.
+ */
+export async function startupIdentity(disk: Disk, names: readonly string[]): Promise<NodeIdentity | null> {
+  if (!names.includes(PATH)) {
+    if (names.includes('backup.json')) throw new IdentityError('the data directory is a backup: "sidelog restore" makes a new one of it');
+    if (names.includes('logs')) {
+      throw new IdentityError(`the data directory has logs but no ${PATH}: put the file back from a backup, or use another --data-dir`);
+    }
+    return null;
+  }
+  const stored = await readIdentity(disk);
+  if (stored.isRecovering === true) throw new IdentityError('"sidelog recover" was interrupted here: run it again first');
+  return stored;
 }
 
 /** False when `work` failed because something, like room on the disk, is short. Rejects with any other DiskError. */

@@ -16,12 +16,20 @@ export class UnixSocketError extends Error {
   override name = 'UnixSocketError';
 }
 
-/** Lets `server` listen at `path`. Rejects with UnixSocketError. `server.close()` removes the socket. */
-export async function listenUnix(server: Server, path: string): Promise<void> {
+/** Changes nothing. Throws UnixSocketError, or an error of the file system. */
+export function checkSocketPath(path: string): void {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new UnixSocketError(`the path has ${Buffer.byteLength(path)} bytes; a Unix socket's has at most ${PATH_BYTES_MAX}`);
   }
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === false) {
+    throw new UnixSocketError('there is something at this path that is not a socket; it is left alone');
+  }
+}
+
+/** Lets `server` listen at `path`. Rejects with UnixSocketError. `server.close()` removes the socket. */
+export async function listenUnix(server: Server, path: string): Promise<void> {
   try {
+    checkSocketPath(path);
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     await removeStale(path);
     await listen(server, path);
@@ -51,8 +59,7 @@ function listen(server: Server, path: string): Promise<void> {
 /** Removes a socket that nobody listens on any more. */
 async function removeStale(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return;
-  if (!found.isSocket()) throw new UnixSocketError('there is something at this path that is not a socket; it is left alone');
+  if (found?.isSocket() !== true) return;
   const code = await knock(path);
   if (code === 'ECONNREFUSED') rmSync(path, { force: true });
   else if (code !== 'ENOENT') throw new UnixSocketError('another process listens there');

@@ -19,7 +19,11 @@ export function preflightOf(settings: Settings, forwards: readonly Forward[], di
   };
 }
 
-async function checkForwards(forwards: readonly Forward[], logs: readonly LogDescriptor[]): Promise<void> {
+/** Rejects with SettingError if one of the logs cannot be used by its forward. */
+export async function checkForwards(
+  forwards: readonly Forward[],
+  logs: readonly LogDescriptor[],
+): Promise<void> {
   const { durabilityConflict } = await import('../features/forwards/setup.ts');
   const conflict = durabilityConflict(
     forwards.map(({ settings }) => settings),

@@ -1,12 +1,9 @@
 // Defines `sidelog bucket drain`. The implementation is loaded only when the command runs.
 import type { Command } from '../command.ts';
 import { JSON_OPTION } from '../output.ts';
-import { serveCommand } from '../serve.ts';
+import { SERVER_OPTIONS } from '../serve.ts';
 
-const OF_SERVE = Object.entries(serveCommand.options).map(([name, spec]) => [
-  name,
-  { ...spec, unlisted: true },
-]);
+const OF_SERVE = Object.entries(SERVER_OPTIONS).map(([name, spec]) => [name, { ...spec, unlisted: true }]);
 
 export const drainCommand: Command = {
   name: 'bucket drain',
@@ -32,7 +29,7 @@ export const drainCommand: Command = {
   },
   details: `URL is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
 Give the pool's forwards as to sidelog serve: with --config, --forward or SIDELOG_ variables.
-It takes each instance that has stopped, was silent for five minutes, or is parked, and prints a line for it.
+The command adopts each instance that has stopped, was silent for five minutes, or is parked, and prints a line for it.
 Exits 1 if one is left or parked. To read a parked one: sidelog restore URL/instances/INSTANCE`,
   run: async (input) => (await import('./drain.ts')).drain(input),
 };
