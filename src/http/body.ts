@@ -80,7 +80,7 @@ function collect(receiver: Receiver, sizeMax: number): Promise<Buffer> {
     request.on('data', take);
     request.on('end', () => {
       // A client that was told that it was too slow must find nothing stored.
-      if (response.headersSent) fail(new HttpError(408, 'the request came too late'));
+      if (response.headersSent) fail(new HttpError(408, 'timed out reading the request body; nothing was stored'));
       else resolve(joined?.view() ?? first);
     });
     // Not that of the request, which stays open when its connection ends after an answer.

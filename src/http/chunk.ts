@@ -124,6 +124,6 @@ function sizeOf({
 }
 
 function corruptBatch(offset: number, { message: reason, next: nextOffset }: UnreadableError): ProtocolError {
-  const message = `offset ${offset} cannot be read (${reason}): the log goes on at ${nextOffset}`;
+  const message = `offset ${offset} cannot be read (${reason}): the log continues at ${nextOffset}`;
   return new ProtocolError(ErrorCode.CORRUPT_BATCH, { message, nextOffset });
 }

@@ -23,7 +23,9 @@ export function tooManyLogs(logsMax: number): RuleFault & { readonly field: stri
 
 /** `replication` 0 = the default. */
 export function faultOfReplication(replication: number, durability: number): RuleFault | null {
-  if (replication !== 0 && replication !== 1 && replication !== 3 && replication !== 5) return { message: 'replication is 1, 3 or 5' };
+  if (replication !== 0 && replication !== 1 && replication !== 3 && replication !== 5) {
+    return { message: `replication must be 1, 3 or 5, not ${replication}` };
+  }
   // A replica that lost acked entries must not vote, and without fsync a power cut may lose them.
   if (durability !== Durability.FSYNC && replication > 1) return { message: 'replication above 1 needs durability fsync' };
   return null;
@@ -31,12 +33,12 @@ export function faultOfReplication(replication: number, durability: number): Rul
 
 export function faultOfInterval(intervalMs: number, durability: number): RuleFault | null {
   if (durability !== Durability.INTERVAL || (intervalMs >= 1 && intervalMs <= INTERVAL_MS_MAX)) return null;
-  return { message: `interval_ms is 1 to ${INTERVAL_MS_MAX}`, limit: INTERVAL_MS_MAX };
+  return { message: `interval_ms must be 1 to ${INTERVAL_MS_MAX}, not ${intervalMs}`, limit: INTERVAL_MS_MAX };
 }
 
 /** 0 = the default. */
 export function faultOfSegmentBytes(segmentBytes: number): RuleFault | null {
   if (segmentBytes === 0 || (segmentBytes >= SEGMENT_BYTES_MIN && segmentBytes <= SEGMENT_BYTES_MAX)) return null;
   const limit = segmentBytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : SEGMENT_BYTES_MAX;
-  return { message: `segment_bytes is ${SEGMENT_BYTES_MIN} to ${SEGMENT_BYTES_MAX}`, limit };
+  return { message: `segment_bytes must be ${SEGMENT_BYTES_MIN} to ${SEGMENT_BYTES_MAX}, not ${segmentBytes}`, limit };
 }
