@@ -57,7 +57,7 @@ export const certsCommands: readonly Command[] = [
     name: 'certs init', run: init,
     summary: 'create a certificate authority (CA), a server certificate and a client certificate',
     options: { ...DIR, name: { type: 'string', hint: 'NAME', help: 'name of the server, which becomes its --node-name (default the host name)' }, ...KINDS },
-    details: `Then: sidelog serve --tls-dir certs. The client is called ${FIRST_CLIENT}; more are made by \`sidelog certs issue\`.`,
+    details: `Then: sidelog serve --tls-dir certs. The client is called ${FIRST_CLIENT}; \`sidelog certs issue\` creates others.`,
   },
   {
     name: 'certs issue', operands: 'server|client NAME', arity: [2, 2], run: issue,
@@ -69,7 +69,7 @@ export const certsCommands: readonly Command[] = [
   {
     name: 'certs show', operands: '[DIR|FILE]', arity: [0, 1], run: show,
     summary: 'show the owners and expiry of certificates (default folder: certs)',
-    options: { json: { type: 'boolean', help: 'a JSON object per certificate, as in a pipe' } },
+    options: { json: { type: 'boolean', help: 'a JSON object per certificate (default when piped)' } },
     details: 'Exits 1 if one has expired or is not valid yet. Those in the crl.pem of the folder are marked as revoked.',
   },
   {
@@ -79,7 +79,7 @@ export const certsCommands: readonly Command[] = [
       ...DIR, 'valid-for': KINDS['valid-for']!,
       authority: { type: 'boolean', help: 'renew the CA too; then distribute ca.pem again' },
     },
-    details: 'Keys and names stay. A running server reloads the files; copy them again to other hosts.',
+    details: 'Keys and names are unchanged. A running server reloads the files; copy them again to other hosts.',
   },
   {
     name: 'certs revoke', operands: 'NAME|FILE', arity: [1, 1], run: revoke,

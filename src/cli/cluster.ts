@@ -58,7 +58,7 @@ const keyringCommand: Command = {
   name: 'keyring', operands: 'list|install|use|remove [KEY_ID]', arity: [1, 2],
   summary: 'rotate the gossip key of a running cluster',
   options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
-  details: `Takes three steps: "install" adds a new key, "use KEY_ID" makes all nodes send with it, and
+  details: `Rotation has three steps: "install" adds a new key, "use KEY_ID" makes all nodes send with it, and
 "remove KEY_ID" retires the old one. Each prints the ids of all keys, the active one first.
 A prefix of an id is enough. Exits 1 if a node does not have the change yet.`,
   async run({ values, operands }) {
@@ -79,7 +79,7 @@ const recoverCommand: Command = {
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `Removes the silent nodes of the log from the cluster, and continues from a remaining replica
+  details: `Removes the log's unreachable nodes from the cluster, and continues from a remaining replica
 under a new log_uid. Acknowledged records that only those nodes had are lost. A log without
 an in-sync replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {

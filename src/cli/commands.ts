@@ -56,6 +56,23 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   },
 };
 
+/** The commands on the first help screen. */
+export const COMMON_COMMANDS: readonly string[] = [
+  'serve', 'run', 'status', 'produce', 'consume', 'log create', 'log list',
+  'group create', 'work', 'group show', 'job list', 'cluster status',
+];
+
+const SHOW_VERBS = ['show', 'describe'];
+/** These commands also display one object, but their names use another verb. */
+const OTHER_SHOW_COMMANDS = ['position get', 'cluster status'];
+
+/** Returns a command's name and its aliases. */
+export function spellingsOf({ name }: Command): string[] {
+  const [noun, verb = ''] = name.split(' ');
+  if (!SHOW_VERBS.includes(verb) && !OTHER_SHOW_COMMANDS.includes(name)) return [name];
+  return [...new Set([verb, ...SHOW_VERBS])].map((word) => `${noun} ${word}`);
+}
+
 async function loadAll(loads: readonly Load[]): Promise<Command[]> {
   return (await Promise.all(loads.map((load) => load()))).flat();
 }
@@ -80,7 +97,7 @@ export function helpSections(): Promise<{ heading: string; commands: Command[] }
 
 /** The command that was probably meant: its words are mistyped, in the wrong order, or only the second was given. */
 export function intendedCommand(commands: readonly Command[], [one = '', two = '']: readonly string[]): string | null {
-  const names = commands.map(({ name }) => name.split(' '));
+  const names = commands.flatMap(spellingsOf).map((name) => name.split(' '));
   // `logs` is nearly always a slip for `log`.
   if (nearest(two, ['level']) !== null && one.startsWith('log')) return 'logs level';
   const first = nearest(one, [...new Set(names.map(([word]) => word!))].filter((word) => word !== 'logs'));

@@ -3,6 +3,7 @@
 import { Client } from '../client/client.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, type Command, Exit, listed, type OptionValues } from './command.ts';
+import { spellingsOf } from './commands.ts';
 import { CONNECTION_OPTIONS, connectOptions, type ServerOptions } from './connection.ts';
 import { fetchPage } from './page.ts';
 import { writeStdout } from './stdout.ts';
@@ -71,7 +72,7 @@ export function completionCommand(commands: () => Promise<readonly Command[]>): 
     arity: [1, Number.POSITIVE_INFINITY],
     summary: 'print the completion script for bash, zsh or fish',
     options: { complete: { type: 'boolean', help: 'print what may follow these words', unlisted: true } },
-    details: `Put its line into your shell's startup file:
+    details: `Add one of these lines to your shell's startup file:
   source <(sidelog completion bash)
   source <(sidelog completion zsh)      # after compinit
   sidelog completion fish | source
@@ -96,11 +97,12 @@ async function candidates(
   before: readonly string[],
   typed: string,
 ): Promise<readonly string[]> {
-  const named = (count: number) => commands.find(({ name }) => name === before.slice(0, count).join(' '));
+  const named = (count: number) =>
+    commands.find((one) => spellingsOf(one).includes(before.slice(0, count).join(' ')));
   const command = named(2) ?? named(1);
   if (command === undefined) {
     const start = before.map((word) => `${word} `).join('');
-    const names = commands.map(({ name }) => name).filter((name) => name.startsWith(start));
+    const names = commands.flatMap(spellingsOf).filter((name) => name.startsWith(start));
     return names.map((name) => name.slice(start.length).split(' ')[0]!);
   }
   // Words after `--` belong to another program.

@@ -31,7 +31,7 @@ export const CONNECTION_OPTIONS: OptionSpecs = {
   'tls-cert': { type: 'string', hint: 'FILE', help: 'use TLS with this client certificate (PEM)' },
   'tls-key': { type: 'string', hint: 'FILE', help: 'its private key (PEM)' },
   'tls-servername': { type: 'string', hint: 'NAME', help: 'use TLS; name the certificate must cover, if not the host' },
-  token: { type: 'string', hint: 'TOKEN', help: 'bearer token; better given as SIDELOG_TOKEN' },
+  token: { type: 'string', hint: 'TOKEN', help: 'bearer token; prefer SIDELOG_TOKEN' },
 };
 
 /** A flag, else its SIDELOG_* variable. */
@@ -199,7 +199,7 @@ function refusalAt(options: ServerOptions, address: string): Promise<{ reason: s
 /** An error of the server or the client as one line; any other error is returned as it is. */
 export function explain(error: unknown): unknown {
   if (!(error instanceof SidelogError)) return error;
-  const unknown = error.outcomeUnknown ? ' (it may have taken effect all the same)' : '';
+  const unknown = error.outcomeUnknown ? ' (it may have taken effect anyway)' : '';
   const message = briefMessage(error);
   const line = `${error.name}: ${message}${details(error, message)}${unknown}`;
   return new CliError(line, Exit.failed, { cause: error });
@@ -208,9 +208,9 @@ export function explain(error: unknown): unknown {
 function describeRange(code: string, range: { logStart: number; committedEnd: number }): string {
   const { logStart, committedEnd } = range;
   const offsets = `offsets ${logStart} to ${committedEnd - 1}`;
-  if (code === ErrorCode.DATA_LOSS) return `${offsets}; go on with --from ${committedEnd}`;
+  if (code === ErrorCode.DATA_LOSS) return `${offsets}; continue with --from ${committedEnd}`;
   if (logStart < committedEnd) return `the log has the ${offsets}`;
-  return `the log is empty, and goes on at ${logStart}`;
+  return `the log is empty; its next offset is ${logStart}`;
 }
 
 /** The details that the server sent with its message. */
@@ -232,7 +232,7 @@ function details({ code, detail }: SidelogError, message: string): string {
 export function numberOption(values: OptionValues, name: string, least = 0, most = Number.MAX_SAFE_INTEGER): number | undefined {
   const text = values[name];
   if (text === undefined) return undefined;
-  const value = typeof text === 'string' && /^\d+$/.test(text) ? Number(text) : Number.NaN;
+  const value = typeof text === 'string' && /^(\d+|[1-9]\d{0,2}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : Number.NaN;
   if (!Number.isSafeInteger(value) || value < least || value > most) {
     const range = most === Number.MAX_SAFE_INTEGER ? `from ${least}` : `from ${least} to ${most}`;
     throw new CliError(`--${name}: "${String(text)}" is not accepted; expected a whole number ${range}`, Exit.usage);
@@ -246,10 +246,10 @@ export function parsedOption<T>(values: OptionValues, name: string, parse: (text
   return typeof text === 'string' ? parsed(`--${name}`, text, parse) : undefined;
 }
 
-/** One of a closed set of words. Throws CliError. */
+/** One of a closed set of words, also in its displayed form: `Not reached` for `not-reached`. Throws CliError. */
 export function choiceOption<T extends string>(values: OptionValues, name: string, choices: readonly T[], fallback: T): T {
   const text = values[name] ?? fallback;
-  const choice = choices.find((candidate) => candidate === text);
+  const choice = choices.find((candidate) => candidate === String(text).toLowerCase().replaceAll(' ', '-'));
   if (choice !== undefined) return choice;
   throw new CliError(`--${name}: "${String(text)}" is not accepted; expected ${choices.join(', ').replace(/, ([^,]*)$/, ' or $1')}`, Exit.usage);
 }

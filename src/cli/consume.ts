@@ -36,7 +36,7 @@ export const consumeCommand: Command = {
     from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next, time:ISO or position:NAME' },
     offset: { type: 'string', help: 'the old name of --from', unlisted: true },
     since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
-    last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (1 if N is left out)' },
+    last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (default 1)' },
     key: { type: 'string', hint: 'KEY', help: 'only the records of this key; the log needs a key index' },
     scan: { type: 'boolean', help: 'with --key: read the whole log instead of using a key index' },
     position: { type: 'string', hint: 'NAME', help: 'continue from this named position, and store the progress' },
@@ -60,7 +60,7 @@ export const consumeCommand: Command = {
   },
   details: `Without --follow the command prints the records that were acknowledged before it started, and then
 exits. A record without a value is an empty line; --format json shows the difference. Exits 130 when
-interrupted, and 0 when the reader of stdout leaves. On a terminal, control characters are escaped.
+interrupted, and 0 when stdout is closed. On a terminal, control characters are escaped.
 
 ${TEMPLATE_HELP}
 

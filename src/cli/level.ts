@@ -12,7 +12,8 @@ export const levelCommand: Command = {
   summary: 'show or change the log level of a running server',
   options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
   details: 'Level debug logs every request. A change needs admin, and lasts until this node restarts.',
-  async run({ values, operands: [wished] }) {
+  async run({ values, operands: [word] }) {
+    const wished = word?.toLowerCase();
     if (wished !== undefined && !isLevel(wished)) throw new CliError(`"${wished}" is not a level; expected debug, info, warn or error`, Exit.usage);
     const path = `${LEVEL_PATH}?to=${wished ?? ''}`;
     const isAnswer = ({ level }: { level: string }): boolean => isLevel(level);

@@ -2,28 +2,54 @@
 // these requests use HTTP.
 import type { LogDescription } from '../client/client.ts';
 import { CREATE_FIELDS } from '../http/logs/log-settings.ts';
-import type { FullDescription } from '../http/logs/log-settings.ts';
-import { CliError } from './command.ts';
+import type { FullDescription, Wanted } from '../http/logs/log-settings.ts';
+import { SECONDS_MAX } from '../http/streams/stream-headers.ts';
+import { parseDuration, parseTime } from '../text/units.ts';
+import { CliError, Exit } from './command.ts';
 import type { OptionValues } from './command.ts';
-import { connectOptions } from './connection.ts';
+import { connectOptions, parsedOption } from './connection.ts';
 import { fetchPage } from './page.ts';
 
-export function parseContentType(text: string): string {
+type StreamSettings = Pick<Wanted, 'contentType' | 'ttlSeconds' | 'expiresAtMs'>;
+
+/** Returns null if the options do not ask for a stream. Throws CliError (usage). */
+export function streamSettings(values: OptionValues): StreamSettings | null {
+  const optional = <T>(name: string, parse: (text: string) => T): T | undefined =>
+    values[name] === 'none' ? undefined : parsedOption(values, name, parse);
+  const contentType = optional('content-type', parseContentType);
+  const ttlSeconds = optional('ttl', parseTtl);
+  const expiresAtMs = optional('expires-at', parseExpiry);
+  if (ttlSeconds !== undefined && expiresAtMs !== undefined) {
+    throw new CliError('give --ttl or --expires-at, not both', Exit.usage);
+  }
+  if (contentType !== undefined) return { contentType, ttlSeconds, expiresAtMs };
+  if (ttlSeconds === undefined && expiresAtMs === undefined) return null;
+  throw new CliError('--ttl and --expires-at need --content-type, because only a stream expires', Exit.usage);
+}
+
+function parseContentType(text: string): string {
   const type = CREATE_FIELDS.contentType.read(text);
   if (type === undefined) throw new RangeError(CREATE_FIELDS.contentType.expected);
   return type;
 }
 
-/** Gives a log that was just created its content type. Rejects with CliError. */
-export async function makeStream(values: OptionValues, log: string, contentType: string): Promise<void> {
+/** Refuses 0, which means "keep forever" in the retention options, but would delete the stream immediately. */
+function parseTtl(text: string): number {
+  const seconds = CREATE_FIELDS.ttlSeconds.read(parseDuration(text) / 1000);
+  if (!seconds) throw new RangeError(`none, or whole seconds from 1s to ${SECONDS_MAX}s`);
+  return seconds;
+}
+
+function parseExpiry(text: string): number {
+  const timeMs = CREATE_FIELDS.expiresAtMs.read(parseTime(text));
+  if (timeMs === undefined || timeMs <= Date.now()) throw new RangeError('none, or a time in the future');
+  return timeMs;
+}
+
+/** Gives a log that was just created its content type and expiry. Rejects with CliError. */
+export async function makeStream(values: OptionValues, log: string, stream: StreamSettings): Promise<void> {
   try {
-    await fetchPage(
-      connectOptions(values),
-      `/v1/logs/${log}`,
-      'replicas',
-      'PUT',
-      JSON.stringify({ contentType }),
-    );
+    await fetchPage(connectOptions(values), `/v1/logs/${log}`, 'replicas', 'PUT', JSON.stringify(stream));
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const advice = `while it is empty, a PUT of /v1/stream/${log} with this Content-Type gives it one`;

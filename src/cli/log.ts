@@ -1,50 +1,22 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
-import type { Client, CompressionName, DurabilityName, LogAlteration, LogDescription, LogSettings } from '../client/client.ts';
+import type { Client, LogAlteration, LogDescription } from '../client/client.ts';
 import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { BufferPage } from '../http/streams/stream-buffer.ts';
-import {
-  exactDuration, exactSize, formatSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes,
-} from '../text/units.ts';
-import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
-import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
+import { exactDuration, exactSize, formatSize } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions, parsedOption, withClient } from './connection.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { backlogOf } from './log-backlog.ts';
-import { makeStream, parseContentType, withStreamFacts } from './log-stream.ts';
+import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
+import { makeStream, streamSettings, withStreamFacts } from './log-stream.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
 import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
 import { fetchPage } from './page.ts';
-import { sizeOption, warnAbout } from './amounts.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
-const ALTERABLE_OPTIONS: OptionSpecs = {
-  'retain-bytes': { type: 'string', hint: 'SIZE', help: 'data to keep, for example 10GiB; 0 keeps all' },
-  'retain-time': { type: 'string', hint: 'TIME', help: 'time to keep records, for example 7d; 0 keeps them forever' },
-  compressions: { type: 'string', hint: 'LIST', help: 'compressions producers may use, for example none,gzip' },
-  replication: { type: 'string', hint: '1|3|5', help: 'number of replicas; by default as many as there are nodes, up to 3' },
-  'key-index': { type: 'boolean', help: 'index the keys, for reads by key and conditional appends; excludes compression' },
-};
-
-const ALTER_OPTIONS: OptionSpecs = {
-  ...ALTERABLE_OPTIONS,
-  'idempotency-window': { type: 'string', hint: 'TIME', help: 'how long idempotency keys are remembered (default 10m)' },
-  'no-key-index': { type: 'boolean', help: 'delete the key index' },
-};
-
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
-
-const CREATE_OPTIONS: OptionSpecs = {
-  durability: { type: 'string', hint: 'MODE', help: 'fsync (default), interval:TIME (for example interval:50ms) or memory' },
-  'segment-bytes': { type: 'string', hint: 'SIZE', help: 'size of a segment file, 1MiB to 1GiB' },
-  'content-type': {
-    type: 'string', hint: 'TYPE',
-    help: 'make it a stream of this type for HTTP clients, for example application/json',
-  },
-  ...ALTERABLE_OPTIONS,
-};
 
 /** A command that runs with a connected client. */
 interface LogCommand extends Omit<Command, 'run'> {
@@ -59,10 +31,10 @@ const COMMANDS: readonly LogCommand[] = [
     prepare({ values, operands }) {
       const [log] = operands as [string];
       const settings = createSettings(values);
-      const contentType = parsedOption(values, 'content-type', parseContentType);
+      const stream = streamSettings(values);
       return async (client) => {
         const { logUid } = await client.logs.create(log, settings);
-        if (contentType !== undefined) await makeStream(values, log, contentType);
+        if (stream !== null) await makeStream(values, log, stream);
         printResult(values, { log, logUid }, `Created log "${log}".`);
         await tellMissingNodes(client, log, settings);
       };
@@ -102,8 +74,7 @@ const COMMANDS: readonly LogCommand[] = [
     details: 'Asks for confirmation before it deletes records or replicas; scripts pass --yes.',
     prepare({ values, operands }) {
       const [log] = operands as [string];
-      const idempotencyWindowMs = parsedOption(values, 'idempotency-window', parseKeyWindow);
-      const changes = { ...alteration(values), idempotencyWindowMs };
+      const changes = alteration(values);
       if (Object.values(changes).every((change) => change === undefined)) {
         throw new CliError(`nothing to change: give ${Object.keys(ALTER_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
       }
@@ -112,6 +83,8 @@ const COMMANDS: readonly LogCommand[] = [
           const effect = await effectOf(client, log, changes);
           if (effect !== null) await confirm(values, effect);
         }
+        const dropped = values['yes'] === true ? null : await effectOfDropRead(client, log, changes);
+        if (dropped !== null && !(await client.logs.settings(log)).dropRead) await confirm(values, dropped);
         await client.logs.alter(log, changes);
         const now = await client.logs.describe(log);
         const changed = Object.entries(changes).filter(([, value]) => value !== undefined);
@@ -124,19 +97,14 @@ const COMMANDS: readonly LogCommand[] = [
   {
     name: 'log buffer', operands: 'LOG', arity: [1, 1],
     summary: 'show or set the disk budget of a log, and whether read records are deleted',
-    options: {
-      budget: { type: 'string', hint: 'SIZE', help: 'refuse new records while the log is at least this large; 0 for no limit' },
-      'drop-read': { type: 'boolean', help: 'delete records that all named positions have passed' },
-      'keep-read': { type: 'boolean', help: 'keep them (default)' },
-      yes: YES_OPTION,
-    },
+    options: { ...BUFFER_OPTIONS, yes: YES_OPTION },
     prepare: prepareBuffer,
   },
   {
     name: 'log delete', operands: 'LOG', arity: [1, 1],
     summary: 'move a log to the trash', options: { yes: YES_OPTION },
     details:
-      'Prints the log_uid for `sidelog log undelete`, which works until --trash-after is over. If a ' +
+      'Prints the log_uid for `sidelog log undelete`, which works until --trash-after has passed. If a ' +
       'forward or a group has a backlog, it asks first at a terminal, and warns on stderr in a script.',
     prepare: ({ values, operands }) => async (client) => {
       const [log] = operands as [string];
@@ -175,7 +143,7 @@ const COMMANDS: readonly LogCommand[] = [
   {
     name: 'log trim', operands: 'LOG OFFSET', arity: [2, 2],
     summary: 'delete the records before an offset; "end" deletes all', options: {},
-    details: 'The offset is rounded down to the start of its batch. One beyond the end is refused.',
+    details: 'The offset is rounded down to the start of its batch. An offset beyond the end is refused.',
     prepare({ values, operands }) {
       const [log, text] = operands as [string, string];
       const place = placeOperand(text);
@@ -206,21 +174,18 @@ export const logCommands: readonly Command[] = COMMANDS.map(({ prepare, ...comma
 
 function prepareBuffer({ values, operands }: CommandInput): (client: Client) => Promise<void> {
   const [log] = operands as [string];
-  const budget = parsedOption(values, 'budget', parseBudget);
-  const [drops, keeps] = [values['drop-read'] === true, values['keep-read'] === true];
-  if (drops && keeps) throw new CliError('give --drop-read or --keep-read, not both', Exit.usage);
+  const { budgetBytes, dropRead } = bufferChanges(values);
   const change = new URLSearchParams();
-  if (budget !== undefined) change.set('budgetBytes', String(budget));
-  if (drops || keeps) change.set('dropRead', String(drops));
+  if (budgetBytes !== undefined) change.set('budgetBytes', String(budgetBytes));
+  if (dropRead !== undefined) change.set('dropRead', String(dropRead));
   const ask = (query: unknown, method: string): Promise<BufferPage> =>
     fetchPage(connectOptions(values), `/v1/stream/${encodeURIComponent(log)}?${query}`, (page: BufferPage) => page.dropRead !== undefined, method);
   return async (client) => {
-    // First, because a node answers this only once it has caught up.
-    const positions = drops && values['yes'] !== true ? await client.positions.list(log) : [];
-    const { logStart, committedEnd } = await client.logs.describe(log);
+    const effect = values['yes'] === true ? null : await effectOfDropRead(client, log, { dropRead });
+    // A missing log is reported with its error code, which the HTTP request below would omit.
+    await client.logs.describe(log);
     const now = await ask('buffer', 'GET');
-    const read = Math.min(committedEnd, ...positions.map(({ offset }) => offset)) - logStart;
-    if (positions.length > 0 && read > 0 && !now.dropRead) await confirm(values, `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, permanently`);
+    if (effect !== null && !now.dropRead) await confirm(values, effect);
     const buffer = change.size === 0 ? now : await ask(change, 'PATCH');
     printResult(values, buffer, ...describeBuffer(log, buffer));
   };
@@ -243,17 +208,22 @@ async function tellMissingNodes(client: Client, log: string, { replication }: Lo
   process.stderr.write(`sidelog: log "${log}" gets its ${replication} replicas when nodes join: ${have}\n`);
 }
 
-function parseBudget(text: string): number {
-  const bytes = parseSizeOrBytes(text, warnAbout('budget'));
-  if (bytes === 0 || bytes >= BUDGET_BYTES_MIN) return bytes;
-  throw new RangeError(`0, or at least ${exactSize(BUDGET_BYTES_MIN)}`);
+/** Says how many records drop-read would delete; null when none. */
+async function effectOfDropRead(client: Client, log: string, { dropRead }: LogAlteration): Promise<string | null> {
+  if (dropRead !== true) return null;
+  // First, because a node answers this only once it has caught up.
+  const positions = await client.positions.list(log);
+  const { logStart, committedEnd } = await client.logs.describe(log);
+  const read = Math.min(committedEnd, ...positions.map(({ offset }) => offset)) - logStart;
+  if (positions.length === 0 || read <= 0) return null;
+  return `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, permanently`;
 }
 
 /** Says how many records a shorter retention would delete, by age exactly, by size about; null when none. */
 async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes }: LogAlteration): Promise<string | null> {
   if (!retainMs && !retainBytes) return null;
   const now = await describeNow(client, log);
-  if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, for good`;
+  if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, permanently`;
   const total = now.committedEnd - now.logStart;
   const byAge = isShorter(retainMs, now.retainMs) ? (await client.findOffset(log, Math.max(0, Date.now() - retainMs))).offset - now.logStart : 0;
   const bySize = isShorter(retainBytes, now.retainBytes) ? Math.ceil(total * Math.max(0, 1 - retainBytes / now.bytes)) : 0;
@@ -261,7 +231,7 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
   if (gone <= 0) return null;
   const count = `${bySize > byAge ? 'about ' : ''}${gone.toLocaleString('en')} of the ${total.toLocaleString('en')} records`;
   const limit = bySize > byAge ? `--retain-bytes ${exactSize(retainBytes!)}` : `--retain-time ${exactDuration(retainMs!)}`;
-  return `${limit} deletes ${count} of log "${log}", for good`;
+  return `${limit} deletes ${count} of log "${log}", permanently`;
 }
 
 /** Says how many copies would go; null when none. */
@@ -302,56 +272,12 @@ function answer(): Promise<string> {
   });
 }
 
-function createSettings(values: OptionValues): LogSettings {
-  const settings: LogSettings = { ...alteration(values), segmentBytes: sizeOption(values, 'segment-bytes') };
-  const durability = parsedOption(values, 'durability', parseDurability);
-  return durability === undefined ? settings : { ...settings, ...durability };
-}
-
 /** Adds how far the leader has built the key index, if the log has one and the leader responds. */
 async function withIndexProgress(client: Client, description: LogDescription): Promise<LogDescription> {
   if (!('closed' in description) || !client.server!.features.keyIndex) return description;
   if (!('keyIndex' in description)) return { ...description, ...{ keyIndex: false } };
   const status = await client.logs.keyIndex(description.log).catch(() => null);
   return { ...description, ...(status && { keyIndexEnd: status.indexedEnd, keyIndexBytes: status.diskBytes }) };
-}
-
-function alteration(values: OptionValues): LogAlteration {
-  const [adds, removes] = [values['key-index'] === true, values['no-key-index'] === true];
-  if (adds && removes) throw new CliError('give --key-index or --no-key-index, not both', Exit.usage);
-  return {
-    keyIndex: adds || removes ? adds : undefined,
-    retainBytes: parsedOption(values, 'retain-bytes', parseSize),
-    retainMs: parsedOption(values, 'retain-time', parseDuration),
-    compressions: parsedOption(values, 'compressions', parseCompressions),
-    replication: parsedOption(values, 'replication', parseReplication),
-  };
-}
-
-function parseKeyWindow(text: string): number {
-  const ms = parseDuration(text);
-  if (ms < KEY_WINDOW_MS_MIN || ms > KEY_WINDOW_MS_MAX) throw new RangeError('a time from 1s to 30d');
-  return ms;
-}
-
-function parseDurability(text: string): { durability: DurabilityName; intervalMs?: number } {
-  if (text === 'fsync' || text === 'memory') return { durability: text };
-  if (!text.startsWith('interval:')) throw new RangeError('fsync, interval:TIME or memory');
-  const intervalMs = parseDurationOrMs(text.slice('interval:'.length), warnAbout('durability'));
-  return { durability: 'interval', intervalMs };
-}
-
-function parseReplication(text: string): 1 | 3 | 5 {
-  const copies = Number(text);
-  if (copies === 1 || copies === 3 || copies === 5) return copies;
-  throw new RangeError('1, 3 or 5');
-}
-
-function parseCompressions(text: string): CompressionName[] {
-  return text.split(',').map((name) => {
-    if (name === 'none' || name === 'gzip' || name === 'zstd') return name;
-    throw new RangeError('a list of none, gzip and zstd');
-  });
 }
 
 /** For the fields of a description whose names do not speak for themselves. */

@@ -2,7 +2,7 @@
 // exit code. The commands are in the files beside this one.
 import { CliError, commandHelp, Exit, parseCommand } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
-import { allCommands, commandsOf, helpSections, intendedCommand } from './commands.ts';
+import { allCommands, commandsOf, COMMON_COMMANDS, helpSections, intendedCommand, spellingsOf } from './commands.ts';
 import { endProcess, interrupted } from './interrupt.ts';
 import { checkNames } from './operands.ts';
 import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
@@ -56,8 +56,10 @@ function withoutSecrets(message: string): string {
 
 async function dispatch(args: readonly string[]): Promise<ExitCode> {
   const [first, second] = args;
-  if (first === undefined || first === '--help' || first === '-h' || (first === 'help' && second === undefined)) {
-    void writeStdout(await overview());
+  const wantsAll = second === '--all' || second === '-a' || second === 'all';
+  const wantsOverview = first === '--help' || first === '-h' || (first === 'help' && (second === undefined || wantsAll));
+  if (first === undefined || wantsOverview) {
+    void writeStdout(overview(wantsAll ? await allCommandLines() : await commonCommandLines()));
     return first === undefined ? Exit.usage : Exit.ok;
   }
   if (first === '--version' || first === '-v') {
@@ -99,7 +101,7 @@ async function find(
 ): Promise<{ command: Command; rest: readonly string[] }> {
   for (const count of [2, 1]) {
     const name = words.slice(0, count).join(' ');
-    const command = commands.find((candidate) => candidate.name === name);
+    const command = commands.find((candidate) => spellingsOf(candidate).includes(name));
     if (command !== undefined && words.length >= count) return { command, rest: words.slice(count) };
   }
   const group = groupOf(commands);
@@ -108,7 +110,7 @@ async function find(
   if (group.length > 0) {
     throw new CliError(`${words[0]} needs one of: ${group.map(({ name }) => name.split(' ')[1]).join(', ')}${advice}`, Exit.usage);
   }
-  throw new CliError(`there is no command "${words[0]}"${advice || '; see: sidelog --help'}`, Exit.usage);
+  throw new CliError(`there is no command "${words[0]}"${advice || '; see: sidelog help --all'}`, Exit.usage);
 }
 
 /** Those of two words: `log create`, `log list`, … */
@@ -126,9 +128,21 @@ function table(commands: readonly Command[], among = commands): string[] {
   return commands.map(({ name, summary }) => `  ${name.padEnd(width)}${summary}`);
 }
 
-async function overview(): Promise<string> {
+async function allCommandLines(): Promise<string[]> {
   const sections = await helpSections();
   const all = sections.flatMap(({ commands }) => commands);
+  const lines = sections.flatMap(({ heading, commands }) => ['', `${heading}:`, ...table(commands, all)]);
+  return [...lines, '', 'The verbs show and describe are interchangeable.'];
+}
+
+async function commonCommandLines(): Promise<string[]> {
+  const all = await allCommands();
+  const common = COMMON_COMMANDS.flatMap((name) => all.filter((command) => command.name === name));
+  const more = `sidelog help --all lists all ${all.length} commands, including schedules, forwards, security and backups.`;
+  return ['', 'common commands:', ...table(common), '', more];
+}
+
+function overview(commandLines: readonly string[]): string {
   return [
     'usage: sidelog COMMAND [OPTIONS]',
     '',
@@ -137,8 +151,7 @@ async function overview(): Promise<string> {
     '  $ sidelog serve &                        # the dashboard is at http://localhost:8400',
     '  $ echo hello | sidelog produce default',
     '  $ sidelog consume default',
-    ...sections.flatMap(({ heading, commands }) => ['', `${heading}:`, ...table(commands, all)]),
-    '',
+    ...commandLines,
     'sidelog COMMAND --help shows its options. Every setting can also come from the environment',
     '(--data-dir is SIDELOG_DATA_DIR) or, for serve, from a file (--config).',
     '',

@@ -27,6 +27,7 @@ export function checkName(what: string, text: string): void {
 /** WHERE a read begins: `12`, `earliest`, `next`, `time:2026-01-31T12:00:00Z`, `position:NAME`. Throws RangeError. */
 export function parseWhere(text: string): ReadFrom {
   if (text === 'earliest' || text === 'next') return text;
+  if (text === 'end') return 'next';
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return { offset: Number(text) };
   if (text.startsWith('position:') && text.length > 'position:'.length) return { position: text.slice('position:'.length) };
   if (text.startsWith('time:')) return { time: parseTime(text.slice('time:'.length)) };
@@ -41,6 +42,7 @@ export type Place = number | 'end';
 
 /** Checks an operand before anything is connected. Throws CliError (usage). */
 export function placeOperand(text: string): Place {
+  if (text === 'next') return 'end';
   const offset = Number(text);
   if (text === 'end' || (/^\d+$/.test(text) && Number.isSafeInteger(offset))) return text === 'end' ? text : offset;
   throw new CliError(`"${text}" is not an offset; expected a whole number, or end`, Exit.usage);

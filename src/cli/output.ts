@@ -4,7 +4,9 @@ import type { OptionSpecs, OptionValues } from './command.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 
-export const JSON_OPTION: OptionSpecs = { json: { type: 'boolean', help: 'print JSON, as in a pipe' } };
+export const JSON_OPTION: OptionSpecs = {
+  json: { type: 'boolean', help: 'print JSON (default when piped)' },
+};
 
 export function wantsJson(values: OptionValues): boolean {
   return values.json === true || !process.stdout.isTTY;

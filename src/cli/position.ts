@@ -58,7 +58,7 @@ export const positionCommands: readonly Command[] = [
     operands: 'LOG',
     summary: 'list the named positions of a log, with their lag',
     arity: [1, 1],
-    options: { json: { type: 'boolean', help: 'a JSON object per position, as in a pipe' }, ...CONNECTION_OPTIONS },
+    options: { json: { type: 'boolean', help: 'a JSON object per position (default when piped)' }, ...CONNECTION_OPTIONS },
     run: ({ values, operands }) => withClient(values, async (client) => {
       const [log] = operands as [string];
       const positions = await client.positions.list(log);

@@ -51,10 +51,10 @@ export const produceCommand: Command = {
       type: 'string', multiple: true, hint: 'NAME=VALUE',
       help: 'a header of each record (repeatable)',
     },
-    batch: { type: 'string', hint: 'N', help: `records per batch at most (default ${BATCH_RECORDS_DEFAULT})` },
+    batch: { type: 'string', hint: 'N', help: `maximum records per batch (default ${BATCH_RECORDS_DEFAULT})` },
     producer: { type: 'string', hint: 'NAME', help: 'idempotent producer: retries and reconnects never duplicate a record' },
-    resume: { type: 'string', hint: 'NAME', help: 'skip the lines of the input that are already stored (see below)' },
-    'idempotency-key': { type: 'string', hint: 'KEY', help: 'a repeat with this key stores nothing (see below)' },
+    resume: { type: 'string', hint: 'NAME', help: 'skip the lines of the input that are already stored' },
+    'idempotency-key': { type: 'string', hint: 'KEY', help: 'a repeat with this key stores nothing' },
     ...DUE_OPTIONS,
     ...REPLACE_OPTION,
     expect: { type: 'string', hint: 'OFFSET', help: 'append only if the next offset is this one' },
@@ -76,7 +76,7 @@ in the input wins over --key, and headers in the input follow those of --header.
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
 arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
 
-At the end a pipe gets one line: {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
+When piped, the command prints {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
 The acknowledged records are always a prefix of the input, and the exit code is 0 only if they
 are all of it. Without --producer a lost connection ends the command, and a few more records
 may have been stored; with it they are retried without duplicates. Ctrl-C stops reading,

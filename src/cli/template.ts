@@ -37,7 +37,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', 0
 const TOKEN = /(\\[ntr0\\{}]|\{[A-Za-z][^{}\s"]*\})/;
 const NAMES = `${[...FIELDS.keys()].map((name) => `{${name}}`).join(' ')} {header.NAME}`;
 
-export const TEMPLATE_HELP = `--template takes text with these placeholders, and prints a line for each record:
+export const TEMPLATE_HELP = `--template accepts text with these placeholders, and prints a line for each record:
   ${NAMES}
 {time} is ISO, in UTC. Add :hex, :base64 or :json (a quoted string) to encode one. \\t, \\n and \\{ are escapes.
   sidelog consume orders --since 5m --template '{time}\\t{key}\\t{value}'`;

@@ -22,7 +22,7 @@ export const tokenCommands: readonly Command[] = [
     name: 'token create', operands: 'CLIENT', arity: [1, 1], run: create,
     summary: 'create a token for a client, and print it once',
     options: { ...FILE, 'valid-for': { type: 'string', hint: 'TIME', help: 'how long it is valid, such as 90d (default: until it is revoked)' } },
-    details: 'Only its hash is kept. Give it to the client as SIDELOG_TOKEN. A running server reloads the file.',
+    details: 'Only a hash is stored. Give the token to the client as SIDELOG_TOKEN. A running server reloads the file.',
   },
   {
     name: 'token list', run: list,

@@ -59,8 +59,8 @@ test('a retention that deletes records says how many, and wants --yes where nobo
     sidelog('log', 'alter', 'kept', '--retain-bytes', `${half}B`, '--retain-time', '7d'),
   ]);
   assert.equal(results.map(({ code, stderr }) => [code, stderr]), [
-    [1, 'sidelog: --retain-time 1ms deletes 1,000 of the 1,000 records of log "kept", for good; if that is meant, add --yes\n'],
-    [1, `sidelog: --retain-bytes ${half}B deletes about 500 of the 1,000 records of log "kept", for good; if that is meant, add --yes\n`],
+    [1, 'sidelog: --retain-time 1ms deletes 1,000 of the 1,000 records of log "kept", permanently; if that is meant, add --yes\n'],
+    [1, `sidelog: --retain-bytes ${half}B deletes about 500 of the 1,000 records of log "kept", permanently; if that is meant, add --yes\n`],
   ]);
   const { retainMs, retainBytes, logStart } = await client.logs.describe('kept');
   assert.equal([retainMs, retainBytes, logStart], [0, 0, 0]);
@@ -78,7 +78,7 @@ test('at a terminal it asks, and anything but yes changes nothing', async () => 
   for (const [answer, expected, retainMs] of [['\n', 1, 0], ['\x04', 1, 0], ['y\n', 0, 1]] as const) {
     const { code, screen } = await onTerminal(['log', 'alter', 'asked', '--retain-time', '1ms', '--to', server.address], answer);
     assert.is(code, expected, screen);
-    assert.match(screen, '--retain-time 1ms deletes 1,000 of the 1,000 records of log "asked", for good. Go on? [y/N] ');
+    assert.match(screen, '--retain-time 1ms deletes 1,000 of the 1,000 records of log "asked", permanently. Go on? [y/N] ');
     assert.is((await client.logs.describe('asked')).retainMs, retainMs, screen);
   }
 });

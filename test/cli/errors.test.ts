@@ -28,7 +28,7 @@ const NOWHERE = '127.0.0.1:1';
 
 test('wrong usage exits 2 with one line, before anything is connected', async () => {
   const wrong: [string[], string][] = [
-    [['bogus'], 'there is no command "bogus"; see: sidelog --help'],
+    [['bogus'], 'there is no command "bogus"; see: sidelog help --all'],
     [['consme', 'a'], 'there is no command "consme"; did you mean sidelog consume?'],
     [['log', 'crate', 'a'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, trim; did you mean sidelog log create?'],
     [['log', 'alter', 'a', '--retan-time', '7d'], "Unknown option '--retan-time'; did you mean --retain-time?"],
@@ -218,7 +218,7 @@ test('the server dying in the middle of produce is exit code 1, with what was ac
 });
 
 test('help is there for everything, on stdout, with exit code 0', async () => {
-  const overview = await run(['--help']);
+  const overview = await run(['help', '--all']);
   assert.is(overview.code, 0);
   assert.match(overview.stdout, 'exit codes: 0 done');
   const commands = [...overview.stdout.matchAll(/^ {2}([a-z]+(?: [a-z]+)?) {2,}/gm)].map((match) => match[1]!);
@@ -236,7 +236,7 @@ test('help is there for everything, on stdout, with exit code 0', async () => {
   assert.is((await run(['help', 'log', 'create'])).stdout, helps[commands.indexOf('log create')]!.stdout);
   const nothing = await run([]);
   assert.is(nothing.code, 2);
-  assert.is(nothing.stdout, overview.stdout);
+  assert.is(nothing.stdout, (await run(['--help'])).stdout);
   assert.match((await run(['--version'])).stdout, /^\d+\.\d+\.\d+\n$/);
 });
 

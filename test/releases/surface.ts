@@ -14,8 +14,10 @@ const matches = (text, pattern) => [...text.matchAll(pattern)].map((match) => ma
 
 export async function commandLines({ program }) {
   const help = async (...words) => (await run([...words, '--help'], { program })).stdout;
+  // Releases up to 0.5 ignore --all, and always list every command.
+  const overview = (await run(['--help', '--all'], { program })).stdout;
   const lines = [];
-  for (const command of matches(await help(), /^ {2}([a-z]+(?: [a-z-]+)?) {2}/gm)) {
+  for (const command of matches(overview, /^ {2}([a-z]+(?: [a-z-]+)?) {2}/gm)) {
     const flags = matches(await help(...command.split(' ')), /^ {2}((?:-\w, )?--[\w-]+)/gm);
     lines.push(`command ${command}`);
     lines.push(...flags.flatMap((names) => names.split(', ')).map((flag) => `flag ${command} ${flag}`));

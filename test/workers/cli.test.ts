@@ -202,7 +202,7 @@ test('a terminal gets tables, in which an error stays text', async ({ client, se
   await client.settle(log, 'g', { token, action: 'again', delayMs: 3_600_000, error: 'no\x1b[2Jway' });
   const shown = await onTerminal(['group', 'show', log, 'g', '--to', server.address]);
   assert.match(shown.screen, /backlog +1 record, the oldest/);
-  assert.match(shown.screen, /0 +delayed +1 +59m \d+s +0 +no\\u001b\[2Jway/);
+  assert.match(shown.screen, /0 +retrying +1 +59m \d+s +0 +no\\u001b\[2Jway/);
   const listed = await onTerminal(['group', 'list', '--to', server.address]);
   assert.match(listed.screen, new RegExp(`BACKLOG[^]*${log} +g +1 +0 +1 `));
 });

@@ -40,8 +40,8 @@ export const benchCommand: Command = {
   name: 'bench',
   summary: 'measure the throughput and latency of this disk and server',
   options: {
-    size: { type: 'string', hint: 'SIZE', help: `of each record (default ${RECORD_SIZE_DEFAULT}B)` },
-    duration: { type: 'string', hint: 'DURATION', help: 'of each step, at most 1m (default 1s)' },
+    size: { type: 'string', hint: 'SIZE', help: `size of each record (default ${RECORD_SIZE_DEFAULT}B)` },
+    duration: { type: 'string', hint: 'DURATION', help: 'length of each step, at most 1m (default 1s)' },
     dir: {
       type: 'string',
       hint: 'DIR',
@@ -52,9 +52,8 @@ export const benchCommand: Command = {
     ...CONNECTION_OPTIONS,
   },
   details: [
-    'It appends as fast as it can, so other clients of the server are slower meanwhile. It uses a log of',
-    'its own, sidelog-bench-..., and deletes it at the end, also after Ctrl-C. That takes the admin,',
-    'produce and consume permissions for such names. The disk is that of the host where this command runs.',
+    'The benchmark slows down other clients. It needs admin, produce and consume on a temporary log,',
+    'sidelog-bench-*, which it deletes even after Ctrl-C. It measures the disk of the local host.',
   ].join('\n'),
   run,
 };

@@ -12,7 +12,7 @@ export const bucketCommands: readonly Command[] = [
     ...COMMON,
     name: 'bucket check',
     summary: 'test whether a store supports the conditional writes that sidelog needs',
-    details: `It creates one small object under checks/ and deletes it, and does not disturb a running node.\n${SETTINGS}`,
+    details: `The command creates one small object under checks/ and deletes it, and does not disturb a running node.\n${SETTINGS}`,
     run: async (input) => (await import('./actions.ts')).check(input),
   },
   {

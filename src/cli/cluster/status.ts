@@ -42,11 +42,11 @@ export const clusterStatusCommand: Command = {
       help: 'wait until the cluster is healthy and can lose any one node; optionally with a limit, such as 10m',
     },
     watch: { type: 'boolean', short: 'w', help: 'refresh every second' },
-    json: { type: 'boolean', help: 'the full response as JSON, as in a pipe' },
+    json: { type: 'boolean', help: 'the full response as JSON (default when piped)' },
     ...CONNECTION_OPTIONS,
   },
   details:
-    'Any node can be asked. Exits 1 when a log cannot be written; with --wait, when a problem is left.',
+    'Any node can be asked. Exits 1 when a log cannot be written; with --wait, when a problem remains.',
   async run({ values }): Promise<ExitCode> {
     const server = connectOptions(values);
     const waitMs = parsedOption(values, 'wait', (text) =>

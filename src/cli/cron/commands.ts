@@ -13,6 +13,11 @@ import { CRON_COLUMNS, describeBlocked, formatSchedule, RECORD_COLUMNS } from '.
 
 const OF_ONE_CRON = { operands: 'LOG NAME', arity: [2, 2], options: COMMON_OPTIONS } as const;
 
+const LIST_OPTIONS: Command['options'] = {
+  records: { type: 'boolean', help: "also show each cron's record; needs consume" },
+  ...COMMON_OPTIONS,
+};
+
 const SET_DETAILS = `EXPRESSION has five fields: minute, hour, day of month, month and day of week. Quote it,
 and omit it with --every. VALUE is the value of each record, and is empty by default.
   sidelog cron set jobs report '0 9 * * 1-5' '{"do":"report"}' --zone Europe/Berlin
@@ -44,20 +49,19 @@ export const cronCommands: readonly Command[] = [
     operands: 'LOG',
     arity: [1, 1],
     summary: 'list the crons of a log, with their last and next runs',
-    options: {
-      records: { type: 'boolean', help: "also show each cron's record; needs consume" },
-      ...COMMON_OPTIONS,
-    },
+    options: LIST_OPTIONS,
     run: list,
   },
+  { name: 'cron show', ...OF_ONE_CRON, summary: 'show one cron', options: LIST_OPTIONS, run: list },
   { name: 'cron run', ...OF_ONE_CRON, summary: "append a cron's record now, and keep its schedule", run },
   { name: 'cron delete', ...OF_ONE_CRON, summary: 'delete a cron', run: remove },
 ];
 
 function set({ values, operands }: CommandInput): Promise<ExitCode> {
   const [log, name, ...rest] = operands as [string, string, ...string[]];
-  const everyMs = parsedOption(values, 'every', parseInterval);
-  const expression = everyMs === undefined ? rest.shift() : undefined;
+  const schedule = values['every'] === undefined ? parseSchedule(rest.shift() ?? '') : {};
+  const { expression } = schedule;
+  const everyMs = parsedOption({ every: schedule.every, ...values }, 'every', parseInterval);
   if (everyMs === undefined && !expression) {
     throw new CliError("give an expression such as '0 9 * * *', or --every", Exit.usage);
   }
@@ -66,7 +70,11 @@ function set({ values, operands }: CommandInput): Promise<ExitCode> {
     throw new CliError(`too many arguments: ${advice}`, Exit.usage);
   }
   const text = (option: string): string | undefined => values[option] as string | undefined;
-  const options: CronOptions = { expression, everyMs, zone: text('zone'), skipWhile: text('skip-while') };
+  const zone = text('zone') ?? schedule.zone;
+  if (zone !== (schedule.zone ?? zone)) {
+    throw new CliError(`--zone must match the expression's zone ${schedule.zone}, not ${zone}`, Exit.usage);
+  }
+  const options: CronOptions = { expression, everyMs, zone, skipWhile: text('skip-while') };
   return withClient(values, async (client) => {
     const cron = await client.cron.set(log, name, { value: rest[0] ?? '', key: text('key') }, options);
     const state = cron.result === 'unchanged' ? 'is unchanged' : `was ${cron.result}`;
@@ -76,17 +84,25 @@ function set({ values, operands }: CommandInput): Promise<ExitCode> {
   });
 }
 
+/** Also accepts the forms that `cron list` displays: `every 10m` and `0 9 * * * (Europe/Berlin)`. */
+function parseSchedule(text: string): { expression?: string; zone?: string; every?: string } {
+  const displayed = /^every (?<every>\d.*)$|^(?<expression>.+) \((?<zone>[^()]+)\)$/;
+  return displayed.exec(text)?.groups ?? { expression: text };
+}
+
 function parseInterval(text: string): number {
   const ms = parseDuration(text);
   if (ms >= EVERY_MS_MIN && ms <= EVERY_MS_MAX) return ms;
-  throw new RangeError('expected an interval from 1s to 366d');
+  throw new RangeError('an interval from 1s to 366d');
 }
 
 function list({ values, operands }: CommandInput): Promise<ExitCode> {
-  const log = operands[0]!;
+  const [log, only] = operands as [string, string?];
   const records = values['records'] === true;
   return withClient(values, async (client) => {
-    const crons = await client.cron.list(log, { records });
+    const all = await client.cron.list(log, { records });
+    const crons = all.filter(({ name }) => only === undefined || name === only);
+    if (only !== undefined && crons.length === 0) throw notFound(log, only);
     const columns = { ...CRON_COLUMNS, ...(records && RECORD_COLUMNS) };
     if (wantsJson(values)) for (const cron of crons) printJson(jsonOf(cron));
     else printRows(values, crons, columns, `Log "${log}" has no crons.`);
@@ -95,6 +111,10 @@ function list({ values, operands }: CommandInput): Promise<ExitCode> {
     }
     return Exit.ok;
   });
+}
+
+function notFound(log: string, name: string): CliError {
+  return new CliError(`CRON_NOT_FOUND: log "${log}" has no cron "${name}"; see "sidelog cron list ${log}"`);
 }
 
 function jsonOf({ record, ...status }: Cron): object {
@@ -113,11 +133,7 @@ function run({ values, operands }: CommandInput): Promise<ExitCode> {
 function remove({ values, operands }: CommandInput): Promise<ExitCode> {
   const [log, name] = operands as [string, string];
   return withClient(values, async (client) => {
-    if (!(await client.cron.delete(log, name))) {
-      throw new CliError(
-        `CRON_NOT_FOUND: log "${log}" has no cron "${name}"; see "sidelog cron list ${log}"`,
-      );
-    }
+    if (!(await client.cron.delete(log, name))) throw notFound(log, name);
     printResult(values, { log, name, deleted: true }, `Deleted cron "${name}".`);
     return Exit.ok;
   });

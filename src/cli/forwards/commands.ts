@@ -35,6 +35,14 @@ export const forwardCommands: readonly Command[] = [
     run: list,
   },
   {
+    name: 'forward show',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: 'show one forward',
+    options: COMMON,
+    run: show,
+  },
+  {
     name: 'forward wait',
     operands: 'FORWARD',
     arity: [1, 1],
@@ -44,8 +52,8 @@ export const forwardCommands: readonly Command[] = [
       ...COMMON,
     },
     details:
-      'It also waits for dead letters that are being sent again, and asks a sidelog whether it still has what ' +
-      'was sent. Records that became dead letters or were lost count as passed; the result says how many.',
+      'The command also waits for retried dead letters, and checks that an upstream sidelog still has what ' +
+      'was sent. Dead and lost records count as finished.',
     run: wait,
   },
   ...deadLetterCommands,
@@ -85,7 +93,7 @@ export const forwardCommands: readonly Command[] = [
     run: (input) =>
       withForward(input, async (client, name) => {
         const status = await client.forwards.newOrigin(name);
-        const sentence = `Forward ${name} goes on at offset ${status.position}, under a new origin.`;
+        const sentence = `Forward ${name} continues at offset ${status.position}, under a new origin.`;
         printResult(input.values, status, sentence);
       }),
   },
@@ -100,11 +108,20 @@ export const forwardCommands: readonly Command[] = [
 ];
 
 async function list({ values }: CommandInput): Promise<ExitCode> {
-  const forwards = await withClient(values, (client) => client.forwards.list());
+  printForwards(values, await withClient(values, (client) => client.forwards.list()));
+  return Exit.ok;
+}
+
+function show(input: CommandInput): Promise<ExitCode> {
+  return withForward(input, async (client, name) =>
+    printForwards(input.values, [await client.forwards.status(name)]),
+  );
+}
+
+function printForwards(values: CommandInput['values'], forwards: readonly ForwardStatus[]): void {
   printRows(values, forwards, COLUMNS, NONE_YET);
   const notes = wantsJson(values) ? [] : forwards.flatMap(notesOf);
   if (notes.length > 0) void writeStdout(`\n${notes.map((note) => `${printable(note)}\n`).join('')}`);
-  return Exit.ok;
 }
 
 /** Returns the details that are too long for the table. */
@@ -173,7 +190,7 @@ function move(input: CommandInput): Promise<ExitCode> {
       await confirm(input.values, `forward ${name} will never send ${counted(to - position, 'record')}`);
     }
     const status = await client.forwards.move(name, to);
-    printResult(input.values, status, `Forward ${name} goes on at offset ${status.position}.`);
+    printResult(input.values, status, `Forward ${name} continues at offset ${status.position}.`);
   });
 }
 

@@ -33,7 +33,7 @@ export const deadLetterCommands: readonly Command[] = [
       limit: { type: 'string', hint: 'N', help: `maximum number to list (default ${LETTERS_LISTED_MAX})` },
       ...COMMON,
     },
-    details: 'LETTER is its offset in the dead-letter log, where "sidelog consume" shows all of it.',
+    details: 'LETTER is an offset in the dead-letter log, where "sidelog consume" shows the full record.',
     run: list,
   },
   {
@@ -44,7 +44,7 @@ export const deadLetterCommands: readonly Command[] = [
     summary: 'resend all pending dead letters, or the given ones',
     options: { limit: { type: 'string', hint: 'N', help: 'only the oldest N' }, ...COMMON },
     details:
-      'Each is sent once more, with the idempotency key that it had; "sidelog forward wait" covers them. One ' +
+      'Each record is resent with its original idempotency key; "sidelog forward wait" covers them. One ' +
       'that is refused again becomes a new dead letter. Partly accepted ones are sent only if you name them.',
     run: retry,
   },
@@ -55,7 +55,7 @@ export const deadLetterCommands: readonly Command[] = [
     arity: [1, 1 + LETTERS_NAMED_MAX],
     summary: 'discard pending dead letters',
     options: { all: { type: 'boolean', help: 'all pending and queued dead letters' }, ...YES, ...COMMON },
-    details: 'They stay in the dead-letter log, and can no longer be retried.',
+    details: 'The records stay in the dead-letter log, and can no longer be retried.',
     run: discard,
   },
 ];

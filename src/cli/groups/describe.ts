@@ -20,12 +20,18 @@ const ERROR_WIDTH = 100;
 
 export const number = (count: number): string => count.toLocaleString('en');
 
+/** JSON has the released names `held` and `delayed`. `--state` accepts both those and the displayed words. */
+export function stateWord(state: string): string {
+  if (state === 'held') return 'running';
+  return state === 'delayed' ? 'retrying' : state;
+}
+
 export const GROUP_COLUMNS: Columns<GroupSummary> = {
   LOG: ({ log }) => log,
   GROUP: ({ group }) => group,
   BACKLOG: ({ backlog }) => number(backlog),
-  'IN WORK': ({ held }) => number(held),
-  DELAYED: ({ delayed }) => number(delayed),
+  RUNNING: ({ held }) => number(held),
+  RETRYING: ({ delayed }) => number(delayed),
   OLDEST: ({ backlog, oldestAgeMs }) => formatAge(backlog === 0 ? null : oldestAgeMs),
   DONE: ({ done }) => number(done),
   DEAD: ({ deadWaiting }) => number(deadWaiting),
@@ -40,7 +46,7 @@ export const GROUP_COLUMNS: Columns<GroupSummary> = {
 
 const OPEN_COLUMNS: Columns<OpenRecord | JobDescription> = {
   OFFSET: ({ offset }) => offset,
-  STATE: ({ state }) => (state === 'held' ? 'running' : state),
+  STATE: ({ state }) => stateWord(state),
   ATTEMPTS: ({ attempts }) => attempts,
   'TIME LEFT': ({ state, leftMs }) => formatAge(state === 'held' || state === 'delayed' ? leftMs : null),
   BLOCKS: ({ blocks }) => number(blocks),
@@ -59,7 +65,7 @@ export const JOB_COLUMNS: Columns<JobDescription & Partial<FoundJob>> = {
 const WORKER_COLUMNS: Columns<WorkerDescription> = {
   WORKER: ({ name }) => name || '-',
   CLIENT: ({ identity }) => identity || '-',
-  'IN WORK': ({ held }) => number(held),
+  RUNNING: ({ held }) => number(held),
   'LAST HEARD': ({ waitingClaims, silentMs }) =>
     waitingClaims > 0 ? 'waits for jobs' : `${formatAge(silentMs)} ago`,
 };
@@ -136,7 +142,7 @@ function progressFacts(group: GroupDescription): Fact[] {
   return [
     ['backlog', `${counted(backlog, 'record')}${oldest}`],
     ['running', number(group.held)],
-    ['delayed', number(group.delayed)],
+    ['retrying', number(group.delayed)],
     ['keys', laneCount > 0 && `${number(laneCount)} with unfinished jobs`],
     [
       'read-ahead',
@@ -164,7 +170,7 @@ const STATE_SENTENCES: Readonly<Record<JobDescription['state'], string>> = {
   'not-reached': 'not reached: the group has not looked at it yet',
   waiting: 'waiting for a worker, or for its key',
   held: 'running',
-  delayed: 'delayed',
+  delayed: 'retrying',
   dying: 'its dead letter is being written',
   dead: 'dead',
   finished: 'finished',

@@ -23,7 +23,7 @@ export const groupCommands: readonly Command[] = [
     ...OF_ONE_GROUP,
     summary: 'create a consumer group, in which workers share the records of a log as a job queue',
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
-    details: `Each record is delivered at least once. Creating a group again with its first or its present
+    details: `Each record is delivered at least once. Creating a group again with its original or current
 settings does nothing; to change them, use group alter.
   sidelog group create jobs mail --by-key --attempts 5
   sidelog group create jobs import --fair --max-held-per-key 5`,
@@ -135,7 +135,7 @@ function setPaused(input: CommandInput, paused: boolean): Promise<number> {
   return withGroup(input, async (client, log, group) => {
     await client.groups.alter(log, group, { paused });
     const sentence = paused
-      ? `Paused group ${group} of log ${log}. Jobs in work go on.`
+      ? `Paused group ${group} of log ${log}. Running jobs continue.`
       : `Resumed group ${group} of log ${log}.`;
     printResult(input.values, { log, group, paused }, sentence);
   });

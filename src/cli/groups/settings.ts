@@ -11,9 +11,11 @@ import {
 import * as limits from '../../wire/group-settings.ts';
 import type { OptionSpecs, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
-import { numberOption, parsedOption } from '../connection.ts';
+import { choiceOption, numberOption, parsedOption } from '../connection.ts';
 import { checkName, parseWhere } from '../operands.ts';
 import { durationWithin } from './arguments.ts';
+
+const NO_LIMIT = /^(0|none|unlimited)$/;
 
 const HINTS = { count: 'N', duration: 'TIME', switch: 'on|off', log: 'LOG' } as const;
 
@@ -59,6 +61,7 @@ export const CHANGE_OPTIONS: OptionSpecs = {
 
 export const CREATE_OPTIONS: OptionSpecs = {
   'by-key': { type: 'boolean', help: 'run jobs with the same key one at a time, in order' },
+  order: { type: 'string', hint: 'none|by-key', help: 'by-key is the same as --by-key' },
   ...CHANGE_OPTIONS,
   from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next or time:ISO' },
   paused: { type: 'boolean', help: 'deliver no jobs until sidelog group resume' },
@@ -93,7 +96,7 @@ function readFlag(values: OptionValues, name: string, setting: Setting): unknown
     return given;
   }
   const { min, max, allowsZero } = setting;
-  if ((min === 0 || allowsZero) && (given === 'none' || given === '0')) return 0;
+  if ((min === 0 || allowsZero) && NO_LIMIT.test(given)) return 0;
   if (setting.kind === 'duration') return durationWithin(values, name, min, max);
   return numberOption(values, name, Math.max(1, min), max);
 }
@@ -102,26 +105,36 @@ function readFlag(values: OptionValues, name: string, setting: Setting): unknown
 export function settingsOf(values: OptionValues): GroupOptions {
   return {
     ...changesOf(values),
-    byKey: values['by-key'] === true,
+    byKey: readOrder(values),
     paused: values['paused'] as true | undefined,
     from: parsedOption(values, 'from', parseStart),
   };
 }
 
+function readOrder(values: OptionValues): boolean {
+  const hasFlag = values['by-key'] === true;
+  const order = choiceOption(values, 'order', ['none', 'by-key'], hasFlag ? 'by-key' : 'none');
+  if (hasFlag && order === 'none')
+    throw new CliError('--by-key and --order none cannot be used together', Exit.usage);
+  return order === 'by-key';
+}
+
 function parseStart(text: string): GroupOptions['from'] {
-  if (/^(\d{1,15}|earliest|next|time:.*)$/.test(text)) return parseWhere(text) as GroupOptions['from'];
+  if (/^(\d{1,15}|earliest|next|end|time:.*)$/.test(text)) return parseWhere(text) as GroupOptions['from'];
   throw new RangeError('an offset, earliest, next or time:ISO');
 }
 
 function parseSwitch(text: string): boolean {
-  if (text !== 'on' && text !== 'off') throw new RangeError('on or off');
-  return text === 'on';
+  if (/^(on|yes|true)$/i.test(text)) return true;
+  if (/^(off|no|false)$/i.test(text)) return false;
+  throw new RangeError('on or off');
 }
 
+/** Accepts `10/s`, and the displayed form `10 attempts in 1s`. */
 function parseRate(text: string): Pick<GroupChanges, 'rateLimit' | 'ratePerMs'> {
-  if (text === 'none' || text === '0') return { rateLimit: 0 };
-  const [, count, period] = /^(\d+)\/(.+)$/.exec(text) ?? [];
-  const rateLimit = Number(count);
+  if (NO_LIMIT.test(text)) return { rateLimit: 0 };
+  const [, count, period] = /^(\d+(?:,\d{3})*)(?:\/|(?: attempts?)? (?:in|per) )(.+)$/.exec(text) ?? [];
+  const rateLimit = Number(count?.replaceAll(',', ''));
   const ratePerMs = period === undefined ? 0 : parsePeriod(period);
   const isInRange = ratePerMs >= RATE_PER_MS_MIN && ratePerMs <= RATE_PER_MS_MAX;
   if (isInRange && rateLimit >= 1 && rateLimit <= RATE_LIMIT_MAX) return { rateLimit, ratePerMs };

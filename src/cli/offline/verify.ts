@@ -22,7 +22,7 @@ export const verifyCommand: Command = {
     'data-dir': DATA_DIR_OPTION,
     'repair-index': { type: 'boolean', help: 'rebuild index files that disagree with their segment' },
     'accept-loss': { type: 'boolean', help: 'let logs that were stopped by damage accept records again' },
-    json: { type: 'boolean', help: 'the whole report as one JSON object' },
+    json: { type: 'boolean', help: 'the full report as one JSON object' },
   },
   details: `Stop the server first. Exits 0 if everything is valid, was repaired, or had its loss
 accepted, and 1 otherwise. Each finding names the file, the position in it and the offsets concerned.

@@ -13,7 +13,7 @@ import type { OncePlan } from './once.ts';
 import { batchOfInput, OF_STREAMS } from './once.ts';
 
 export const DUE_OPTIONS: OptionSpecs = {
-  at: { type: 'string', hint: 'TIME', help: 'append at this time, such as 2027-03-01T09:00Z (see below)' },
+  at: { type: 'string', hint: 'TIME', help: 'append at this time, such as 2027-03-01T09:00Z' },
   after: { type: 'string', hint: 'TIME', help: 'append after this delay, such as 10m or 1h30m' },
 };
 

@@ -35,7 +35,11 @@ export const scheduleCommands: readonly Command[] = [
     arity: [1, 1],
     summary: 'list the scheduled records of a log, in order of due time',
     options: {
-      limit: { type: 'string', hint: 'N', help: `records at most (default ${SCHEDULED_LISTED_DEFAULT})` },
+      limit: {
+        type: 'string',
+        hint: 'N',
+        help: `maximum records to list (default ${SCHEDULED_LISTED_DEFAULT})`,
+      },
       ...COMMON_OPTIONS,
     },
     details: `Records are scheduled by produce:

@@ -7,7 +7,7 @@ import { numberOption } from '../../connection.ts';
 import { type Columns, printRows } from '../../output.ts';
 import { writeStderr } from '../../stdout.ts';
 import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup } from '../arguments.ts';
-import { JOB_COLUMNS, number } from '../describe.ts';
+import { JOB_COLUMNS, number, stateWord } from '../describe.ts';
 import { conditionsOf, FILTER_OPTIONS, stateOption } from './filter.ts';
 
 const STATES = ['held', 'delayed', 'waiting', 'dying', 'dead'] as const;
@@ -40,7 +40,7 @@ export const listCommands: readonly Command[] = [
     options: {
       ...FILTER_OPTIONS,
       newest: { type: 'boolean', help: 'list the newest dead jobs first' },
-      limit: { type: 'string', hint: 'N', help: `of each state (default ${JOBS_LISTED_DEFAULT})` },
+      limit: { type: 'string', hint: 'N', help: `maximum jobs per state (default ${JOBS_LISTED_DEFAULT})` },
       ...COMMON_OPTIONS,
     },
     details: `Jobs that the group has not reached yet are listed only with --key, --task or --state not-reached.
@@ -61,7 +61,7 @@ Use --state retrying for the jobs that still have attempts left.`,
 
 function list(input: CommandInput): Promise<ExitCode> {
   const { values } = input;
-  const only = stateOption(values);
+  const only = /^all$/i.test(String(values['state'])) ? null : stateOption(values);
   const conditions = conditionsOf(values);
   const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? JOBS_LISTED_DEFAULT;
   return withGroup(input, async (client, log, group) => {
@@ -77,7 +77,10 @@ function list(input: CommandInput): Promise<ExitCode> {
     const rows = lists.flatMap((jobs) => jobs.slice(0, limit));
     const none = `no ${only ?? 'open or dead'} jobs${conditions === null ? '' : ' that match the filter'}`;
     printRows(values, rows, JOB_COLUMNS, `Group ${group} has ${none}.`);
-    const cut = states.filter((_, i) => lists[i]!.length > limit).join(' and ');
+    const cut = states
+      .filter((_, i) => lists[i]!.length > limit)
+      .map(stateWord)
+      .join(' and ');
     if (cut !== '')
       writeStderr(`sidelog: more than ${number(limit)} jobs are ${cut}; raise --limit to see them\n`);
   });
