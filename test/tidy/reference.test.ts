@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, freePort, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { FILES, referenceText } from './reference.ts';
 
 const test = suite('tidy/reference');
@@ -35,14 +35,13 @@ test.before(async () => {
 test.after(endAll);
 
 test('the reference is current', () => {
-  if (!skipUnless(process.platform === 'linux', 'the reference: some metrics are there only on Linux')) return;
-  const text = referenceText(scrape);
+  const text = referenceText();
   if (process.env['RENEW'] === '1') writeFileSync(PATH, text);
   assert.ok(readFileSync(PATH, 'utf8') === text, `${PATH} is not what the code says; renew it: npm run reference`);
   for (const [, name] of scrape.matchAll(/^# TYPE (\S+)/gm)) assert.match(text, `| \`${name}\` |`);
 });
 
-test('it has every file that a server leaves', () => {
+test('the storage format lists every file that a server leaves', () => {
   // Without what stands for a number or an id.
   const told = FILES.replace(/<.*?>|\d/g, '').split(/[\s/]/);
   assert.ok(files.length > 10);
