@@ -106,6 +106,8 @@ export const SLOW = [
 // Those that only `.ci/long` runs: proofs at size, tests of what seldom changes, such as the judges themselves,
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
+  'test/cli/regular',
+  'test/cli/serve-check',
   'test/site/examples',
   'test/site/site',
   'test/tasks/interfaces/interfaces',
