@@ -21,7 +21,7 @@ export const policyCommand: Command = {
 A file has lines such as:
   p, orders-api, orders*, produce     the client orders-api may produce to every log whose name begins with orders
   p, staff, *, consume
-  g, anna, staff                      anna is a member of staff
+  g, on-call, staff                   on-call is a member of staff
 produce appends records. consume reads them and stores positions. admin creates, changes, trims and
 deletes logs, and includes neither of the other two.`,
 };

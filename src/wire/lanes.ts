@@ -84,7 +84,7 @@ export interface LaneDescription {
   readonly keyBase64?: string;
   /** True if the key is longer than 256 bytes, and only its beginning is shown. */
   readonly keyTruncated: boolean;
-  /** Jobs that wait for a worker, among those that the leader has read. */
+  /** Jobs that wait for a worker or a retry, among those that the leader has read. */
   readonly waiting: number;
   /** Jobs that workers hold. */
   readonly running: number;
