@@ -5,5 +5,7 @@ import { join } from 'node:path';
 export function readSpecification(root = '.') {
   const docs = join(root, 'docs');
   const extensions = readdirSync(docs).filter((name) => /^protocol-.+\.md$/.test(name));
-  return ['protocol.md', ...extensions.sort()].map((name) => readFileSync(join(docs, name), 'utf8')).join('\n');
+  return ['protocol.md', ...extensions.sort()]
+    .map((name) => readFileSync(join(docs, name), 'utf8'))
+    .join('\n');
 }

@@ -211,7 +211,12 @@ const statistics = define(
     t.equal(
       lanes
         .slice(0, 4)
-        .map(({ flags, key, waiting, running }) => [flagNames(LANE_FLAGS, flags), `${key}`, waiting, running]),
+        .map(({ flags, key, waiting, running }) => [
+          flagNames(LANE_FLAGS, flags),
+          `${key}`,
+          waiting,
+          running,
+        ]),
       [
         [flagNames(LANE_FLAGS, 0), '', 5n, 0],
         [HAS_KEY, 'a', 3n, 1],

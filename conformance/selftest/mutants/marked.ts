@@ -19,7 +19,8 @@ export function mutantsIn(file: string, mutants: readonly Mutant[], prefix = '')
     for (const { name, bug, code } of mutants.filter(({ at }) => at === place)) {
       faults[`${prefix}${name}`] = bug;
       const isOn = `MUT('${prefix}${name}')`;
-      changed = original === '' ? `if (${isOn}) { ${code}; } ${changed}` : `(${isOn} ? (${code}) : ${changed})`;
+      changed =
+        original === '' ? `if (${isOn}) { ${code}; } ${changed}` : `(${isOn} ? (${code}) : ${changed})`;
     }
     return { file, faults, find: before + original + after, replace: before + changed + after };
   });

@@ -97,13 +97,11 @@ const WARNINGS: readonly Warning[] = [
       'The group is blocked. Fix the log that the message names, or finish or cancel the oldest jobs.',
     lines: ({ groups = [] }) => groups.filter(isBlocked).map((view) => lineOf(view, view.blockedReason)),
     findings: ({ groups }) =>
-      groups
-        .filter(isBlocked)
-        .map(({ log, group, blockedReason }) => ({
-          subject: { log, group },
-          message: blockedReason,
-          isNote: true,
-        })),
+      groups.filter(isBlocked).map(({ log, group, blockedReason }) => ({
+        subject: { log, group },
+        message: blockedReason,
+        isNote: true,
+      })),
   },
   {
     phrases: ['too many keys or jobs to sort'],

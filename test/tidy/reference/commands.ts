@@ -52,7 +52,8 @@ function notes(command, related) {
   if (same !== undefined) return [`The notes on ${link(same)} apply.`];
   return blocksOf(command).map((block) => {
     if (isExample(block)) return `\`\`\`text\n${block.replace(/^ {2}/gm, '').trimEnd()}\n\`\`\``;
-    const literals = /`([^`]+)`|"(sidelog [^"]+)"|(--[a-z-]*(?: (?:[A-Z]+|json)\b)?|\{\S+\}|\\\S|[\w-]*\*[\w.]*|\b_\w+)/g;
+    const literals =
+      /`([^`]+)`|"(sidelog [^"]+)"|(--[a-z-]*(?: (?:[A-Z]+|json)\b)?|\{\S+\}|\\\S|[\w-]*\*[\w.]*|\b_\w+)/g;
     return block.trimEnd().replace(literals, (_, quoted, command, word) => code(quoted ?? command ?? word));
   });
 }

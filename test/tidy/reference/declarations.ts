@@ -1,12 +1,7 @@
 // The log events, error codes and feature bits of docs/reference.md. Each is a table row that begins with its name.
 import { EVENTS_BY_AREA } from '../../../src/text/events/events.ts';
 import * as wire from '../../../src/wire/errors.ts';
-import {
-  HTTP_ERRORS,
-  LIBRARY_ERRORS,
-  PROTOCOL_ERRORS,
-  SQS_ERRORS,
-} from './errors.ts';
+import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './errors.ts';
 import { FEATURES } from './features.ts';
 import { code, sentence, table } from './markdown.ts';
 
