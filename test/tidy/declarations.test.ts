@@ -47,9 +47,9 @@ test('the error types of SQS are explained', () => {
 });
 
 test('every feature bit is explained once, and offered', () => {
-  const masks = Object.keys(bits)
-    .filter((name) => name.startsWith('FEATURE_'))
-    .map((name) => bits[name]);
+  const masks = Object.entries(bits)
+    .filter(([name]) => name.startsWith('FEATURE_'))
+    .map(([, mask]) => mask);
   assert.equal(
     FEATURES.map(({ mask }) => mask),
     masks.sort((a, b) => a - b),
