@@ -3,7 +3,7 @@
 fetch_django() {
   local folder=$cache/django
   local packages=(django==6.1.4 asgiref==3.14.0 gunicorn==27.0.1 'psycopg[binary]==3.3.11'
-    hatchling==1.33.0 psycopg-pool==3.3.4 pytest==9.2.0)
+    hatchling==1.33.0 psycopg-pool==3.3.4 pytest==9.2.0 mypy==2.5.0 django-stubs==6.1.4)
   install_postgresql || return
   [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
   rm -rf "$folder"

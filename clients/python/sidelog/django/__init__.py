@@ -1,4 +1,5 @@
 # mypy: ignore-errors
+# mypy must also pass without Django. test/django/test_types.py checks these modules with Django's stubs.
 """A backend for `django.tasks`, which needs Django 6. `import sidelog` does not load this package."""
 
 import django

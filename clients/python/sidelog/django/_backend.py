@@ -35,7 +35,7 @@ class Backend(BaseTaskBackend):
     supports_async_task = True
 
     @property
-    def supports_get_result(self) -> bool:
+    def supports_get_result(self) -> bool:  # type: ignore[override]  # Django only reads it
         return bool(self.store.options.results)
 
     @cached_property
@@ -46,7 +46,7 @@ class Backend(BaseTaskBackend):
         """Returns the sidelog queue. Its `wait`, `cancel`, `output` and `link` accept a result's `job_id`."""
         return self.store.queue(name)
 
-    def validate_task(self, task: Task) -> None:
+    def validate_task(self, task: Task[..., Any]) -> None:
         if task.priority != 0:
             raise InvalidTask("sidelog does not support priorities. Use a separate queue for urgent tasks.")
         if isinstance(task.run_after, timedelta):
@@ -62,7 +62,7 @@ class Backend(BaseTaskBackend):
             raise InvalidTask(str(error)) from None
         register(task)
 
-    def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Result:
+    def enqueue(self, task: Task[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> Result:
         self.validate_task(task)
         now = datetime.now(timezone.utc)
         run_after = now + task.run_after if isinstance(task.run_after, timedelta) else task.run_after
@@ -96,7 +96,7 @@ class Backend(BaseTaskBackend):
 
     def _look_up(self, result_id: str) -> Result:
         history = self.store.history.read(result_id)
-        if history is None:
+        if history is None or history.job_id is None:
             raise TaskResultDoesNotExist(result_id)
         task = self._task_of(history.call)
         try:
@@ -107,7 +107,7 @@ class Backend(BaseTaskBackend):
             history = self.store.history.read(result_id) or history
         return result_with_status(task, history, status)
 
-    def _task_of(self, call: Call) -> Task:
+    def _task_of(self, call: Call) -> Task[..., Any]:
         import_tasks(tuple(self.store.options.imports))
         task = find_task(call.task)
         if task is None or (self.queues and call.queue not in self.queues):

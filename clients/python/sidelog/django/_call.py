@@ -24,6 +24,11 @@ class Call:
     enqueued_at: datetime
     run_after: datetime | None = None
 
+    @property
+    def result_id(self) -> str:
+        assert self.id is not None, "a submitted call has an id"
+        return self.id
+
     def to_input(self) -> dict[str, Any]:
         return {"args": self.args, "kwargs": self.kwargs, **({"id": self.id} if self.id else {})}
 
@@ -55,12 +60,12 @@ def is_result_id(value: object) -> bool:
 
 def parse_input(value: Any) -> dict[str, Any]:
     """Validates a job's input, which another program may have written, and fills in the defaults."""
-    defaults = {"args": [], "kwargs": {}, "id": None}
+    defaults: dict[str, Any] = {"args": [], "kwargs": {}, "id": None}
     if value is None:
         return defaults
     if isinstance(value, dict) and value.keys() <= defaults.keys():
-        value = {**defaults, **value}
-        has_valid_id = value["id"] is None or is_result_id(value["id"])
-        if isinstance(value["args"], list) and isinstance(value["kwargs"], dict) and has_valid_id:
-            return value
+        parsed = {**defaults, **value}
+        has_valid_id = parsed["id"] is None or is_result_id(parsed["id"])
+        if isinstance(parsed["args"], list) and isinstance(parsed["kwargs"], dict) and has_valid_id:
+            return parsed
     raise ValueError('the input of a Django task must have the form {"args": [...], "kwargs": {...}}')

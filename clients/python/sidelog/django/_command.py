@@ -3,17 +3,21 @@
 
 from __future__ import annotations
 
+from typing import TypeVar, cast
+
 from django.core.management import CommandError
 from django.tasks import task_backends
 
 from ._backend import Backend
 
+BackendT = TypeVar("BackendT", bound=Backend)
 
-def backend_named(alias: str, kind: type[Backend]) -> Backend:
+
+def backend_named(alias: str, kind: type[BackendT]) -> BackendT:
     suitable = [name for name in task_backends if isinstance(task_backends[name], kind)]
     if alias not in suitable:
         raise CommandError(
             f"--backend must name a sidelog {kind.__name__} in TASKS, not {alias!r} "
             f"(configured: {', '.join(suitable) or 'none'})"
         )
-    return task_backends[alias]
+    return cast(BackendT, task_backends[alias])

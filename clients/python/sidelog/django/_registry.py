@@ -6,14 +6,15 @@ from __future__ import annotations
 import functools
 import sys
 from importlib import import_module
+from typing import Any
 
 from django.tasks import Task
 from django.utils.module_loading import autodiscover_modules
 
-_tasks: dict[str, Task] = {}
+_tasks: dict[str, Task[..., Any]] = {}
 
 
-def register(task: Task) -> None:
+def register(task: Task[..., Any]) -> None:
     _tasks.setdefault(task.module_path, task)
 
 
@@ -25,11 +26,11 @@ def import_tasks(modules: tuple[str, ...]) -> None:
         import_module(module)
 
 
-def find_task(name: str) -> Task | None:
+def find_task(name: str) -> Task[..., Any] | None:
     if name in _tasks:
         return _tasks[name]
     # A task that is declared for another backend is not registered, but `using(backend=...)` can enqueue it.
     module, _, attribute = name.rpartition(".")
-    found = getattr(sys.modules.get(module), "__dict__", {}).get(attribute)
+    found: Any = getattr(sys.modules.get(module), "__dict__", {}).get(attribute)
     # isinstance would evaluate a lazy object.
     return found if issubclass(type(found), Task) and found.module_path == name else None

@@ -23,7 +23,7 @@ _TRACEBACK_LENGTH_MAX = 32_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Result(TaskResult):
+class Result(TaskResult):  # type: ignore[misc, type-arg]  # the stub is generic and not frozen
     """A TaskResult that also identifies its job."""
 
     job_id: str | None = None  # for a queue's calls and the command; None while the task is in the outbox
@@ -33,7 +33,8 @@ class Result(TaskResult):
     def return_value(self) -> Any:
         if self.return_value_error:
             raise ValueError(f"The task succeeded, but its value is not available: {self.return_value_error}")
-        return TaskResult.return_value.fget(self)  # super() does not work in a dataclass with slots
+        # super() does not work in a dataclass with slots.
+        return TaskResult.return_value.fget(self)  # type: ignore[attr-defined]
 
     def refresh(self) -> None:
         current = self.task.get_backend().get_result(self.id)
@@ -60,11 +61,13 @@ def django_time(time: datetime | None) -> datetime | None:
     )
 
 
-def result_of(task: Task, history: History, status: TaskResultStatus = TaskResultStatus.READY) -> Result:
+def result_of(
+    task: Task[..., Any], history: History, status: TaskResultStatus = TaskResultStatus.READY
+) -> Result:
     call, attempts = history.call, history.attempts
     return Result(
         task=task,
-        id=call.id,
+        id=call.result_id,
         job_id=history.job_id,
         status=status,
         enqueued_at=django_time(call.enqueued_at),
@@ -95,7 +98,7 @@ def job_error(text: str) -> TaskError:
     return TaskError(exception_class_path="sidelog.Dead", traceback=text)
 
 
-def result_with_status(task: Task, history: History, status: TaskStatus) -> Result:
+def result_with_status(task: Task[..., Any], history: History, status: TaskStatus) -> Result:
     result = replace(result_of(task, history), job_id=status.id)
     if status.state == "unknown":
         raise TaskResultDoesNotExist(f"the server no longer knows how task {result.id} ended")

@@ -38,7 +38,7 @@ _LOSS_POLL_SECONDS = 0.2
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Context(TaskContext):
+class _Context(TaskContext):  # type: ignore[misc, type-arg]  # the stub is generic and not frozen
     job: TaskJob
 
     @property
@@ -56,9 +56,9 @@ class WorkerQueue(Queue):
         for name, entry in backend.store.options.crons.items():
             cron = parse_cron(backend, entry)
             if cron.queue == queue_name:
-                self.find_task(cron.task).cron(
-                    cron.schedule, cron.input, name=name, zone=cron.zone, key=cron.key
-                )
+                task = self.find_task(cron.task)
+                assert task is not None, "parse_cron has found the task"
+                task.cron(cron.schedule, cron.input, name=name, zone=cron.zone, key=cron.key)
 
     def find_task(self, name: str) -> QueueTask[Any, Any] | None:
         with self._adapting:
@@ -72,6 +72,7 @@ class WorkerQueue(Queue):
 async def _await_unless_lost(call: Callable[[], Awaitable[Any]], job: TaskJob) -> Any:
     """Cancels an async task after a cancellation of its job, a timeout or a shutdown."""
     task = asyncio.current_task()
+    assert task is not None
 
     async def watch() -> None:
         while not job.lost.is_set():
@@ -86,7 +87,7 @@ async def _await_unless_lost(call: Callable[[], Awaitable[Any]], job: TaskJob) -
 
 
 class _Runner:
-    def __init__(self, backend: Backend, task: Task, worker_id: str):
+    def __init__(self, backend: Backend, task: Task[..., Any], worker_id: str):
         self._sender, self._history = type(backend), backend.store.history
         self._task, self._worker_id = task, worker_id
 
@@ -120,11 +121,11 @@ class _Runner:
         history = History(call, job.id)
         if job.attempt > 1 or arguments["id"]:  # otherwise the record has everything that is known
             with suppress(Error):
-                stored = self._history.read(call.id) or history
+                stored = self._history.read(call.result_id) or history
                 history = History(replace(call, enqueued_at=stored.call.enqueued_at), job.id, stored.attempts)
         history.add(Attempt(job.attempt, self._worker_id, datetime.now().astimezone()))
         self._history.write(
-            call.id,
+            call.result_id,
             "started",
             job=job.id,
             call=history.call.to_json(),

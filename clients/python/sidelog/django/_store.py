@@ -53,7 +53,7 @@ class Store:
             timeout=self.options.timeout,
         )
         call = replace(call, id=call.id or job.id)
-        self.history.write(call.id, "enqueued", job=job.id, call=call.to_json())
+        self.history.write(call.result_id, "enqueued", job=job.id, call=call.to_json())
         return History(call, job.id)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import math
 import time
-from concurrent.futures import wait
+from concurrent.futures import Future, wait
+from typing import Any
 
 from .. import Worker
 from .._io.threads import ThreadPool
@@ -28,7 +29,8 @@ class Supervisor:
     def run(self) -> bool:
         """Returns False if a task outlasts the shutdown, since its thread cannot be stopped."""
         threads = ThreadPool("sidelog-queue")
-        ended, running = set(), {threads.submit(worker.start().join) for worker in self._workers}
+        ended: set[Future[Any]] = set()
+        running = {threads.submit(worker.start().join) for worker in self._workers}
         threads.close()
         while running and time.monotonic() < self._deadline:
             ended, running = wait(ended | running, 0.5)

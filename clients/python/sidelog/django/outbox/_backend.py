@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from datetime import timedelta
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from django.apps import apps
 from django.core import checks
@@ -18,6 +18,9 @@ from .._call import Call, new_result_id
 from .._history import History
 from .._results import Result, failed, job_error, result_of
 
+if TYPE_CHECKING:
+    from .models import Entry
+
 
 class OutboxBackend(Backend):
     """Inserts a task in the current transaction. The command `sidelog_relay` enqueues it after the commit."""
@@ -27,9 +30,10 @@ class OutboxBackend(Backend):
         self.options = {"idempotency_window": timedelta(days=1), **self.options}
         self.database: str = self.options.pop("database", DEFAULT_DB_ALIAS)
 
-    def entries(self) -> QuerySet:
+    def entries(self) -> QuerySet[Entry]:
         """Returns this backend's rows in the outbox."""
-        return apps.get_model("sidelog_outbox.Entry").objects.using(self.database).filter(backend=self.alias)
+        model: type[Entry] = apps.get_model("sidelog_outbox.Entry")
+        return model.objects.using(self.database).filter(backend=self.alias)
 
     def check(self, **kwargs: Any) -> list[checks.CheckMessage]:
         messages = super().check(**kwargs)

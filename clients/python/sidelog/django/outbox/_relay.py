@@ -107,7 +107,7 @@ class Relay:
         client._run(client._dialer.router.on_any_cluster(queue._setup.create), timeout)
         wanted_ms = milliseconds("idempotency_window", self._backend.options["idempotency_window"], 30)
         window = client.describe_log(queue.log, timeout=timeout).idempotency_window
-        if window < timedelta(milliseconds=wanted_ms):
+        if window is None or window < timedelta(milliseconds=wanted_ms):
             try:
                 client.alter_log(queue.log, idempotency_window=wanted_ms / 1000, timeout=timeout)
             except Error as error:
