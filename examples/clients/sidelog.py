@@ -1731,14 +1731,14 @@ _NO_RESULT_REASONS = {
 class JobStatus:
     """The state of one job in one group."""
 
-    offset: int
+    offset: int  # the offset of the job's record
     state: str  # not-reached, waiting, held, delayed, dying, dead or finished
     attempts: int  # for a finished job, 0 means unknown
     error: str  # of the last failed attempt
     worker: str | None  # the worker that holds the job
-    held_since: datetime | None
-    due_at: datetime | None
-    died_at: datetime | None
+    held_since: datetime | None  # when a running job was claimed
+    due_at: datetime | None  # when a retrying job can run again
+    died_at: datetime | None  # when a dead job became a dead letter
     reason: str | None  # why the job is dead
     outcome: str | None = None  # done, dead, canceled, discarded, lost or unknown; None until the job ends
     result: Any = None  # what the handler returned
@@ -3198,21 +3198,21 @@ _TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
 class GroupChanges(TypedDict, total=False):
     """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
 
-    lease: Duration
-    max_attempts: int
+    lease: Duration  # how long a claim lasts unless it is extended; default 30 seconds
+    max_attempts: int  # attempts before a job becomes a dead letter; default 10
     delay: Duration  # the backoff after the first failed attempt
-    max_delay: Duration
-    dead_log: str
+    max_delay: Duration  # the longest backoff; default 5 minutes
+    dead_log: str  # the log that receives the dead letters; default LOG.GROUP.dead
     max_held: int  # the concurrency limit across all workers; 0 means no limit
     max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
     fair: bool  # keys share the workers: the key with the fewest running jobs goes next
     rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
-    rate_per: Duration
+    rate_per: Duration  # the period to which `rate_limit` applies; default 1 second
     job_timeout: Duration  # the time limit of one attempt; 0 means no limit
-    isolation: bool
-    shares_dead_log: bool
+    isolation: bool  # a job that may have crashed a worker runs alone; default True
+    shares_dead_log: bool  # `dead_log` may also hold the dead letters of other logs
     results: Duration  # how long the return values of handlers are kept; 0 means not at all
-    paused: bool
+    paused: bool  # a paused group delivers no jobs
     labels: Labels  # a value of None removes its label
 
 
@@ -3395,12 +3395,12 @@ class Cron:
 
     name: str
     schedule: str | timedelta  # an expression or an interval
-    zone: str
-    skip_while: str | None
-    next_due: datetime
-    last_due: datetime | None
+    zone: str  # the time zone in which the expression is evaluated
+    skip_while: str | None  # a run is skipped while this group has not finished the previous one
+    next_due: datetime  # when the next run is due
+    last_due: datetime | None  # the due time of the last record that the cron appended
     last_offset: int | None  # of the last record that the cron appended
-    runs: int
+    runs: int  # scheduled runs that were appended; manual runs are not counted
     missed: int  # due times that a later run stood in for, for example after downtime
     skipped: int  # due times at which the group `skip_while` had not finished the last run
     late: timedelta  # how long the next run is overdue
@@ -3528,7 +3528,7 @@ class GroupInfo:
     delayed: int  # jobs that wait for a retry, or are snoozed
     dead_waiting: int  # dead jobs that were neither retried nor discarded
     oldest_age: timedelta  # of the oldest job in the backlog
-    worker_count: int
+    worker_count: int  # workers that run a job, wait for one, or have recently asked for one
     blocked: str | None  # why the group cannot deliver more jobs
     lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
     lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
@@ -3536,15 +3536,15 @@ class GroupInfo:
 
     # These are totals since the group was created.
     attempts: int
-    redeliveries: int
-    expired_leases: int
-    done: int
-    dead: int
-    lost: int
-    retried: int
-    snoozed: int
-    canceled: int
-    discarded: int
+    redeliveries: int  # attempts after a job's first
+    expired_leases: int  # leases that ended before their worker settled the job
+    done: int  # jobs that succeeded
+    dead: int  # jobs that were written to the dead-letter log
+    lost: int  # jobs whose record was deleted or unreadable before they were done
+    retried: int  # dead jobs that were retried
+    snoozed: int  # times that a handler snoozed a job
+    canceled: int  # jobs that were canceled or purged
+    discarded: int  # dead jobs that were discarded
 
 
 def describe_group(log: str, group: str) -> Operation[GroupInfo]:
@@ -6068,17 +6068,17 @@ class BatchOptions(TypedDict, total=False):
     """The keyword arguments of `enqueue_many`."""
 
     key: str | None  # the tenant; keys share the workers fairly
-    headers: Mapping[str, str] | None
-    timeout: Duration | None
+    headers: Mapping[str, str] | None  # metadata that the function receives in `job.headers`
+    timeout: Duration | None  # the time limit of the call, including its retries
 
 
 class EnqueueOptions(BatchOptions, total=False):
     """The keyword arguments of `enqueue`. They have the same meaning as in `Client.append`."""
 
-    after: Duration | None
-    at: datetime | None
-    idempotency_key: Text | None
-    replace: bool
+    after: Duration | None  # delays the job by this long
+    at: datetime | None  # delays the job until this time, which must have a time zone
+    idempotency_key: Text | None  # a repeated call with this key returns the first job
+    replace: bool  # replaces the delayed job that has the same `idempotency_key`
 
 
 @dataclass(frozen=True)
@@ -6104,7 +6104,7 @@ class Submission(NamedTuple):
 class Enqueued:
     """The result of `enqueue`."""
 
-    id: str
+    id: str  # identifies the job in `status`, `result`, `output` and `cancel`, in any process
     duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
 
 
@@ -6122,13 +6122,13 @@ class TaskStatus:
     state: str
     attempts: int  # for a job that has ended, 0 means unknown
     error: Optional[str]  # of the last failed attempt
-    result: Any
+    result: Any  # what the function returned, if the job is done and the queue keeps results
     result_error: Optional[str]  # why the result is missing
     due_at: Optional[datetime]  # of a scheduled job, or of the next retry
     started_at: Optional[datetime]  # of the attempt that is running or has succeeded
     ended_at: Optional[datetime]
-    worker: Optional[str]
-    offset: Optional[int]
+    worker: Optional[str]  # the worker that is running the job
+    offset: Optional[int]  # the offset of the job's record, once it is in the log
     scheduled_id: Optional[int]  # only while the job has no offset
 
 
@@ -7382,8 +7382,8 @@ class RecordedJob:
     at: datetime | None
     state: str
     attempts: int = 0
-    steps: dict[str, Any] = field(default_factory=dict)
-    output: list[Any] = field(default_factory=list)
+    steps: dict[str, Any] = field(default_factory=dict)  # the stored value of each completed step
+    output: list[Any] = field(default_factory=list)  # the values that the job has emitted
     result: Any = None
     result_error: str | None = None
     error: str | None = None
@@ -7573,11 +7573,11 @@ class QueueWorkerOptions(TypedDict, total=False):
     """The keyword arguments of a queue's worker: `then`, and those of `Worker`."""
 
     then: Sequence[BaseQueue[Any]]  # less urgent queues on the same server, most urgent first
-    parallel: int
-    lease: Duration
-    name: str
-    until_empty: bool
-    shutdown_timeout: Duration | None
+    parallel: int  # the maximum number of concurrent jobs; default 1
+    lease: Duration  # overrides the queue's lease
+    name: str  # shown in the list of workers; default HOST:PID
+    until_empty: bool  # stops the worker when every job is done or dead
+    shutdown_timeout: Duration | None  # how long running jobs may continue after a stop
 
 
 class BaseQueue(abc.ABC, Generic[ClientT]):

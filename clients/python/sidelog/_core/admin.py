@@ -22,21 +22,21 @@ _TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
 class GroupChanges(TypedDict, total=False):
     """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
 
-    lease: Duration
-    max_attempts: int
+    lease: Duration  # how long a claim lasts unless it is extended; default 30 seconds
+    max_attempts: int  # attempts before a job becomes a dead letter; default 10
     delay: Duration  # the backoff after the first failed attempt
-    max_delay: Duration
-    dead_log: str
+    max_delay: Duration  # the longest backoff; default 5 minutes
+    dead_log: str  # the log that receives the dead letters; default LOG.GROUP.dead
     max_held: int  # the concurrency limit across all workers; 0 means no limit
     max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
     fair: bool  # keys share the workers: the key with the fewest running jobs goes next
     rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
-    rate_per: Duration
+    rate_per: Duration  # the period to which `rate_limit` applies; default 1 second
     job_timeout: Duration  # the time limit of one attempt; 0 means no limit
-    isolation: bool
-    shares_dead_log: bool
+    isolation: bool  # a job that may have crashed a worker runs alone; default True
+    shares_dead_log: bool  # `dead_log` may also hold the dead letters of other logs
     results: Duration  # how long the return values of handlers are kept; 0 means not at all
-    paused: bool
+    paused: bool  # a paused group delivers no jobs
     labels: Labels  # a value of None removes its label
 
 

@@ -22,12 +22,12 @@ class Cron:
 
     name: str
     schedule: str | timedelta  # an expression or an interval
-    zone: str
-    skip_while: str | None
-    next_due: datetime
-    last_due: datetime | None
+    zone: str  # the time zone in which the expression is evaluated
+    skip_while: str | None  # a run is skipped while this group has not finished the previous one
+    next_due: datetime  # when the next run is due
+    last_due: datetime | None  # the due time of the last record that the cron appended
     last_offset: int | None  # of the last record that the cron appended
-    runs: int
+    runs: int  # scheduled runs that were appended; manual runs are not counted
     missed: int  # due times that a later run stood in for, for example after downtime
     skipped: int  # due times at which the group `skip_while` had not finished the last run
     late: timedelta  # how long the next run is overdue

@@ -55,7 +55,7 @@ class GroupInfo:
     delayed: int  # jobs that wait for a retry, or are snoozed
     dead_waiting: int  # dead jobs that were neither retried nor discarded
     oldest_age: timedelta  # of the oldest job in the backlog
-    worker_count: int
+    worker_count: int  # workers that run a job, wait for one, or have recently asked for one
     blocked: str | None  # why the group cannot deliver more jobs
     lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
     lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
@@ -63,15 +63,15 @@ class GroupInfo:
 
     # These are totals since the group was created.
     attempts: int
-    redeliveries: int
-    expired_leases: int
-    done: int
-    dead: int
-    lost: int
-    retried: int
-    snoozed: int
-    canceled: int
-    discarded: int
+    redeliveries: int  # attempts after a job's first
+    expired_leases: int  # leases that ended before their worker settled the job
+    done: int  # jobs that succeeded
+    dead: int  # jobs that were written to the dead-letter log
+    lost: int  # jobs whose record was deleted or unreadable before they were done
+    retried: int  # dead jobs that were retried
+    snoozed: int  # times that a handler snoozed a job
+    canceled: int  # jobs that were canceled or purged
+    discarded: int  # dead jobs that were discarded
 
 
 def describe_group(log: str, group: str) -> Operation[GroupInfo]:

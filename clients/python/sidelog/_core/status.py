@@ -47,14 +47,14 @@ _NO_RESULT_REASONS = {
 class JobStatus:
     """The state of one job in one group."""
 
-    offset: int
+    offset: int  # the offset of the job's record
     state: str  # not-reached, waiting, held, delayed, dying, dead or finished
     attempts: int  # for a finished job, 0 means unknown
     error: str  # of the last failed attempt
     worker: str | None  # the worker that holds the job
-    held_since: datetime | None
-    due_at: datetime | None
-    died_at: datetime | None
+    held_since: datetime | None  # when a running job was claimed
+    due_at: datetime | None  # when a retrying job can run again
+    died_at: datetime | None  # when a dead job became a dead letter
     reason: str | None  # why the job is dead
     outcome: str | None = None  # done, dead, canceled, discarded, lost or unknown; None until the job ends
     result: Any = None  # what the handler returned

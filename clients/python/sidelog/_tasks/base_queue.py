@@ -66,11 +66,11 @@ class QueueWorkerOptions(TypedDict, total=False):
     """The keyword arguments of a queue's worker: `then`, and those of `Worker`."""
 
     then: Sequence[BaseQueue[Any]]  # less urgent queues on the same server, most urgent first
-    parallel: int
-    lease: Duration
-    name: str
-    until_empty: bool
-    shutdown_timeout: Duration | None
+    parallel: int  # the maximum number of concurrent jobs; default 1
+    lease: Duration  # overrides the queue's lease
+    name: str  # shown in the list of workers; default HOST:PID
+    until_empty: bool  # stops the worker when every job is done or dead
+    shutdown_timeout: Duration | None  # how long running jobs may continue after a stop
 
 
 class BaseQueue(abc.ABC, Generic[ClientT]):

@@ -45,8 +45,8 @@ class RecordedJob:
     at: datetime | None
     state: str
     attempts: int = 0
-    steps: dict[str, Any] = field(default_factory=dict)
-    output: list[Any] = field(default_factory=list)
+    steps: dict[str, Any] = field(default_factory=dict)  # the stored value of each completed step
+    output: list[Any] = field(default_factory=list)  # the values that the job has emitted
     result: Any = None
     result_error: str | None = None
     error: str | None = None

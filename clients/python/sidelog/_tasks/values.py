@@ -18,17 +18,17 @@ class BatchOptions(TypedDict, total=False):
     """The keyword arguments of `enqueue_many`."""
 
     key: str | None  # the tenant; keys share the workers fairly
-    headers: Mapping[str, str] | None
-    timeout: Duration | None
+    headers: Mapping[str, str] | None  # metadata that the function receives in `job.headers`
+    timeout: Duration | None  # the time limit of the call, including its retries
 
 
 class EnqueueOptions(BatchOptions, total=False):
     """The keyword arguments of `enqueue`. They have the same meaning as in `Client.append`."""
 
-    after: Duration | None
-    at: datetime | None
-    idempotency_key: Text | None
-    replace: bool
+    after: Duration | None  # delays the job by this long
+    at: datetime | None  # delays the job until this time, which must have a time zone
+    idempotency_key: Text | None  # a repeated call with this key returns the first job
+    replace: bool  # replaces the delayed job that has the same `idempotency_key`
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Submission(NamedTuple):
 class Enqueued:
     """The result of `enqueue`."""
 
-    id: str
+    id: str  # identifies the job in `status`, `result`, `output` and `cancel`, in any process
     duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
 
 
@@ -72,13 +72,13 @@ class TaskStatus:
     state: str
     attempts: int  # for a job that has ended, 0 means unknown
     error: Optional[str]  # of the last failed attempt
-    result: Any
+    result: Any  # what the function returned, if the job is done and the queue keeps results
     result_error: Optional[str]  # why the result is missing
     due_at: Optional[datetime]  # of a scheduled job, or of the next retry
     started_at: Optional[datetime]  # of the attempt that is running or has succeeded
     ended_at: Optional[datetime]
-    worker: Optional[str]
-    offset: Optional[int]
+    worker: Optional[str]  # the worker that is running the job
+    offset: Optional[int]  # the offset of the job's record, once it is in the log
     scheduled_id: Optional[int]  # only while the job has no offset
 
 
