@@ -23,7 +23,8 @@ function closeness(entry, query, normalized) {
   const isExact = entry.names.includes(query) || entry.names[0].replace(/ [A-Z].*/, '') === query;
   // Many tables have a row for a plain word, so elsewhere only an identifier counts.
   if (!isGeneratedReference(entry)) return isExact && /[_.-]|.[A-Z]/.test(query) ? 1 : 0;
-  if (isExact) return entry.url.includes('#row-') ? 2000 : 1000;
+  // A row that defines only this name precedes a row that lists several.
+  if (isExact) return entry.url.includes('#row-') ? 2000 - entry.names.length : 1000;
   const line = ` ${normalized} ${normalized.replace(/_(bucket|sum|count)\b/g, '')} `;
   const contained = entry.keys.find((key) => /[_ ]/.test(key) && line.includes(` ${key} `));
   return contained?.length ?? 0;

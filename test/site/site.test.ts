@@ -1,0 +1,218 @@
+// Builds the site, serves it under a base path, and checks its links and its search in Chromium.
+import { once } from 'node:events';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { extname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { METRICS } from '../../src/monitor/metrics/scrape.ts';
+import * as errorTables from '../tidy/reference/errors.ts';
+import { EVENTS } from '../../src/text/events/events.ts';
+import { execute, succeed } from '../clients/foreign.ts';
+import { Browser, hasBrowser } from '../page/browser.ts';
+import { globSync } from '../support/glob.mjs';
+import { hasProgram, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+
+const test = suite('site/site');
+
+const BASE_PATH = '/any/base/';
+const TYPES = { '.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript' };
+const canRun = hasBrowser && hasProgram('go') && hasProgram('python3');
+const folder = temporaryFolder();
+const server = createServer(async ({ url }, response) => {
+  const body =
+    url.startsWith(BASE_PATH) && (await readFile(join(folder, url.slice(BASE_PATH.length))).catch(() => ''));
+  response
+    .writeHead(body ? 200 : 404, { 'content-type': TYPES[extname(url)] ?? 'text/plain' })
+    .end(body || '');
+});
+let browser: Browser;
+let base: string;
+
+test.before(async () => {
+  if (!canRun) return;
+  const env = { NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS };
+  await succeed([process.execPath, 'site/build.mjs', '--out', folder], { env });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  base = `http://127.0.0.1:${server.address().port}${BASE_PATH}`;
+  browser = await Browser.start();
+});
+
+test.after(async () => {
+  await browser?.close();
+  server.close();
+});
+
+function siteTest(title, body) {
+  test(title, async () => {
+    if (!skipUnless(canRun, 'it needs chromium, go and python3')) return;
+    await browser.screen(1400, 900, 'light');
+    await browser.open(`${base}index.html`);
+    await body();
+    assert.equal(browser.faults, []);
+    assert.equal(
+      browser.requests.filter((url) => !url.startsWith(base) && !/^(data|file):/.test(url)),
+      [],
+    );
+  });
+}
+
+/** Calls a function in the browser. */
+const inPage = (action, ...args) => browser.evaluate(`(${action})(...${JSON.stringify(args)})`);
+
+function readPage(url) {
+  return inPage(async (url) => {
+    const page = new DOMParser().parseFromString(await (await fetch(url)).text(), 'text/html');
+    const all = (selector) => [...page.querySelectorAll(selector)];
+    const targetOf = (element) =>
+      new URL(element.getAttribute('href') ?? element.getAttribute('src'), url).href;
+    return {
+      ids: all('[id]').map(({ id }) => id),
+      links: all('a[href]').map(targetOf),
+      resources: all('[src], link[rel=stylesheet]').map(targetOf),
+    };
+  }, url);
+}
+
+/** Enters a query in the search box, and returns the URLs of the results. */
+function search(query) {
+  return inPage(async (query) => {
+    const [field, panel] = ['site-query', 'site-results'].map((id) => document.getElementById(id));
+    field.value = query;
+    field.dispatchEvent(new Event('input'));
+    do await new Promise((resolve) => setTimeout(resolve));
+    while (!panel.firstChild.textContent.includes(`“${query}”`));
+    return [...panel.querySelectorAll('a')].map(({ href }) => href);
+  }, query);
+}
+
+siteTest('every link, anchor, image and search result exists under the base path', async () => {
+  const names = readdirSync(folder, { recursive: true });
+  const pages = new Map();
+  for (const name of names) if (name.endsWith('.html')) pages.set(base + name, await readPage(base + name));
+  const exists = (link) => {
+    const [url, anchor] = decodeURI(link).split('#');
+    return anchor ? pages.get(url)?.ids.includes(anchor) : names.includes(url.replace(base, ''));
+  };
+  const broken = [];
+  for (const [url, { ids, links, resources }] of pages) {
+    assert.equal(
+      ids.filter((id, index) => ids.indexOf(id) !== index),
+      [],
+      `${url} has duplicate anchors`,
+    );
+    const targets = [...resources, ...links.filter((link) => link.startsWith(new URL(base).origin))];
+    broken.push(...targets.filter((link) => !exists(link)).map((link) => `${url}: ${link}`));
+  }
+  await search('log');
+  const indexed = await inPage(() => window.searchEntries.map(({ url }) => url));
+  assert.ok(pages.size > 100 && indexed.length > 1000);
+  assert.equal([...broken, ...indexed.filter((url) => !exists(base + url))], []);
+});
+
+siteTest('the sidebar lists every page of docs/', async () => {
+  const listed = await inPage(() => [...document.querySelectorAll('#site-pages a')].map(({ href }) => href));
+  const urlOf = (path) => base + path.replace('README', 'index').replace(/md$/, 'html');
+  assert.equal(
+    globSync('docs', '.md').filter((path) => !listed.includes(urlOf(path))),
+    [],
+  );
+});
+
+const EXPLANATIONS = {
+  'error code': Object.values(errorTables)
+    .flatMap(Object.entries)
+    .map(([code, { meaning }]) => [code, meaning]),
+  metric: METRICS.map(({ name, help }) => [name, help]),
+  'log event': Object.entries(EVENTS).map(([name, { message }]) => [name, message]),
+};
+const textOfRows = (ids) => ids.map((id) => document.querySelector(`tr[id="${id}"]`)?.textContent ?? '');
+const lettersOf = (text) => text.replace(/\]\(.*?\)|[^a-z]/gi, '');
+
+for (const [kind, explanations] of Object.entries(EXPLANATIONS)) {
+  siteTest(`the row that explains each ${kind} is among the first two results`, async () => {
+    const reference = `${base}docs/reference.html`;
+    await browser.open(reference);
+    assert.ok(explanations.length > 40);
+    const missed = [];
+    for (const [name, explanation] of explanations) {
+      // A few names have two meanings, such as FENCED.
+      const urls = (await search(name)).slice(0, 2);
+      const ids = urls.map((url) => url.replace(`${reference}#`, ''));
+      const rows = await inPage(textOfRows, ids);
+      if (!rows.some((row) => row.includes(name) && lettersOf(row).includes(lettersOf(explanation))))
+        missed.push(`${name}: ${urls}`);
+    }
+    assert.equal(missed, []);
+  });
+}
+
+siteTest('the search finds pasted lines, settings, rules, calls and topics', async () => {
+  const expected = {
+    '{"level":"warn","event":"process stood still","ms":900}': 'reference.html#row-process-stood-still',
+    'sidelog_requests_total{op="PRODUCE"} 7': 'reference.html#row-sidelog_requests_total',
+    'SidelogError: LOG_NOT_FOUND: there is no log orders': 'reference.html#row-log_not_found',
+    SIDELOG_DATA_DIR: 'reference.html#row---data-dir',
+    '--data-dir': 'reference.html#row---data-dir',
+    'SL-BUDGET-3': '#SL-BUDGET-3',
+    unattendedMs: 'types.html#GroupSummary.unattendedMs',
+    append_if: 'python/Client.html#Client.append_if',
+    backups: 'operating/backup.html',
+    kuberntes: 'operating/deploying.html',
+  };
+  for (const [query, target] of Object.entries(expected))
+    assert.match((await search(query)).slice(0, 3).join(' '), target, query);
+});
+
+siteTest('markup in a query is shown as text', async () => {
+  await search('<img src=x> (');
+  assert.is(await inPage(() => document.querySelectorAll('#site-results img').length), 0);
+});
+
+siteTest('Enter scrolls to the first result, also if the site is opened from disk', async () => {
+  const isTargetVisible = () => {
+    const { top } = document.querySelector(':target').getBoundingClientRect();
+    return top >= document.querySelector('header').offsetHeight && top < innerHeight;
+  };
+  for (const root of [base, `${pathToFileURL(folder)}/`]) {
+    await browser.open(`${root}docs/guides/tasks.html`);
+    await browser.enter('site-query', 'STORAGE_FULL');
+    await until(async () => (await inPage(isTargetVisible).catch(() => false)) === true, 60_000);
+    await browser.sees('tr:target', /STORAGE_FULL/);
+  }
+});
+
+siteTest('an API page shows the signature, comment and example of a call', async () => {
+  for (const [language, call] of Object.entries({ typescript: 'produce', python: 'append', go: 'Append' })) {
+    await browser.open(`${base}api/${language}/Client.html`);
+    const heading = `[id="Client.${call}"]`;
+    await browser.sees(`${heading} + pre`, /log.*Receipt/);
+    await browser.sees(`${heading} + pre + p`, /record/);
+    await browser.sees(`${heading} ~ figure`, /order-7.*Output:/);
+  }
+});
+
+siteTest('pages fit on a phone, where a button opens the sidebar', async () => {
+  await browser.screen(375, 700, 'dark');
+  for (const page of ['docs/reference', 'docs/guides/tasks', 'api/typescript/Client', 'index']) {
+    await browser.open(`${base}${page}.html`);
+    assert.is(await inPage(() => document.documentElement.scrollWidth), 375, page);
+  }
+  const isSidebarVisible = () => document.getElementById('site-pages').checkVisibility();
+  assert.is(await inPage(isSidebarVisible), false);
+  await browser.click('Menu');
+  assert.is(await inPage(isSidebarVisible), true);
+});
+
+siteTest('the build refuses a directory that has other files', async () => {
+  const other = temporaryFolder();
+  writeFileSync(join(other, 'notes.txt'), '');
+  const { code, stderr } = await execute([process.execPath, 'site/build.mjs', '--out', other]);
+  assert.is(code, 1);
+  assert.match(stderr, '--out must be empty');
+  assert.equal(readdirSync(other), ['notes.txt']);
+});
+
+test.run();
