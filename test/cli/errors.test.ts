@@ -51,7 +51,7 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'create', 'a', '--retain-time', '30'], '--retain-time: "30" is not accepted; expected a duration with its unit, such as 500ms, 30s, 5m, 1h or 7d'],
     [['produce', 'a', '--timeout', '30x'], '--timeout: "30x" is not accepted; expected a duration with its unit'],
     [['log', 'create', 'a', '--durability', 'none'], '--durability: "none" is not accepted; expected fsync, interval:TIME or memory'],
-    [['log', 'alter', 'a'], 'nothing to change: give --retain-bytes, --retain-time, --compressions'],
+    [['log', 'alter', 'a'], 'nothing to change: give --retain-bytes, --retain-time, --budget'],
     [['log', 'undelete', 'a'], '"a" is not a log_uid: it has 32 hex digits; see: sidelog log list --deleted'],
     [['log', 'trim', 'a', 'b'], '"b" is not an offset; expected a whole number, or end'],
     [['position', 'put', 'a', 'p', 'x'], '"x" is not an offset; expected a whole number, or end'],
