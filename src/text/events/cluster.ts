@@ -74,7 +74,7 @@ export const CLUSTER_EVENTS: EventTable = {
   },
   'a setting differs between nodes': {
     message: 'Two nodes disagree on a shared setting.',
-    remedy: 'none during a rolling change; otherwise correct the setting and restart',
+    remedy: 'ignore this during a rolling change; otherwise correct the setting and restart',
   },
   'called by a node with another history': {
     message: 'A caller expected a different node at this address.',

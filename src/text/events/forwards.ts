@@ -47,7 +47,7 @@ export const FORWARD_EVENTS: EventTable = {
   'forward changed by an administrator': {
     message: 'An administrator ran a forward command.',
     effect: 'the position, the origin or the dead letters of the forward have changed',
-    remedy: 'none, if this was intended',
+    remedy: 'check that the change was intended',
   },
   'forward goes back: the upstream lacks records that were sent': {
     message: "The forward rewound to the upstream's cursor.",
