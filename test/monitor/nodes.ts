@@ -18,8 +18,8 @@ function untilScraped(address, ...texts) {
 }
 
 /** Returns the nodes' addresses. `program` selects another build. */
-export function startNodes(program) {
-  return Promise.all([busyNode(program), poolNode(program), clusterNode(program)]);
+export async function startNodes(program) {
+  return [await busyNode(program), await poolNode(program), await clusterNode(program)];
 }
 
 async function busyNode(program) {
