@@ -38,20 +38,20 @@ func (c *Client) changeJob(ctx context.Context, log, group string, offset uint64
 	return c.callPinned(ctx, log, r)
 }
 
-// ListJobs calls each for the jobs in a state, up to the first error. The state must be JobWaiting, JobHeld,
-// JobDelayed, JobDying or JobDead. Dead jobs are listed in the order of their deaths, and others by offset.
+// ListJobs calls each for the jobs in a state, up to the first error. The state must be JobWaiting, JobRunning,
+// JobRetrying, JobDying or JobDead. Dead jobs are listed in the order of their deaths, and others by offset.
 func (c *Client) ListJobs(
 	ctx context.Context, log, group string, state JobState, each func(offset uint64, status JobStatus) error,
 ) error {
 	const defaultPageSize = 0
 	var code uint8
 	for number, name := range jobStates {
-		if name == state && state != JobNotReached && state != JobFinished {
+		if name == state.canonical() && state != JobNotReached && state != JobFinished {
 			code = number
 		}
 	}
 	if code == 0 {
-		return permanent(InvalidArgument, "the state must be waiting, held, delayed, dying or dead, not %q", state)
+		return permanent(InvalidArgument, "the state must be waiting, running, retrying, dying or dead, not %q", state)
 	}
 	pin, err := c.resolveIdentity(ctx, log)
 	if err != nil {

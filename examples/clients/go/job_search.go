@@ -57,7 +57,7 @@ func (c *Client) FindJobs(
 func (f JobFilter) appendTo(m message) (message, error) {
 	var states uint8
 	for code, state := range jobStates {
-		isSelected := f.State == "" || f.State == state || f.State == JobWaiting && state == JobNotReached
+		isSelected := f.State == "" || f.State.canonical() == state || f.State == JobWaiting && state == JobNotReached
 		if isSelected && state != JobFinished {
 			states |= 1 << (code - 1)
 		}

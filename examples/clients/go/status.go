@@ -20,6 +20,24 @@ const (
 	JobFinished   JobState = "finished"    // done, canceled, discarded or lost
 )
 
+// The names that the dashboard and the command use for two of the states. [Client.ListJobs] and [JobFilter] also
+// accept the strings "running" and "retrying".
+const (
+	JobRunning  = JobHeld
+	JobRetrying = JobDelayed
+)
+
+// canonical converts a displayed name to the state that a JobStatus reports.
+func (s JobState) canonical() JobState {
+	switch s {
+	case "running":
+		return JobRunning
+	case "retrying":
+		return JobRetrying
+	}
+	return s
+}
+
 var jobStates = map[uint8]JobState{
 	1: JobWaiting, 2: JobHeld, 3: JobDelayed, 4: JobDying, 5: JobDead, 6: JobNotReached, 7: JobFinished,
 }
