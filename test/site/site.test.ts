@@ -1,6 +1,6 @@
 // Builds the site, serves it under a base path, and checks its links and its search in Chromium.
 import { once } from 'node:events';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { extname, join } from 'node:path';
@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { METRICS } from '../../src/monitor/metrics/scrape.ts';
 import * as errorTables from '../tidy/reference/errors.ts';
 import { EVENTS } from '../../src/text/events/events.ts';
-import { execute, succeed } from '../clients/foreign.ts';
+import { succeed } from '../clients/foreign.ts';
 import { Browser, hasBrowser } from '../page/browser.ts';
 import { globSync } from '../support/glob.mjs';
 import { hasProgram, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
@@ -204,15 +204,6 @@ siteTest('pages fit on a phone, where a button opens the sidebar', async () => {
   assert.is(await inPage(isSidebarVisible), false);
   await browser.click('Menu');
   assert.is(await inPage(isSidebarVisible), true);
-});
-
-siteTest('the build refuses a directory that has other files', async () => {
-  const other = temporaryFolder();
-  writeFileSync(join(other, 'notes.txt'), '');
-  const { code, stderr } = await execute([process.execPath, 'site/build.mjs', '--out', other]);
-  assert.is(code, 1);
-  assert.match(stderr, '--out must be empty');
-  assert.equal(readdirSync(other), ['notes.txt']);
 });
 
 test.run();

@@ -8,7 +8,7 @@ import { GROUP_SETTING_TABLE } from '../../src/wire/group-setting-table.ts';
 import { GROUP_STATISTICS } from '../../src/wire/statistics.ts';
 import { temporaryFolder } from '../support/sidecar.ts';
 
-const test = suite('site/doc-comments');
+const test = suite('tidy/doc-comments');
 
 /** Returns the fields of all exported types and constants, by names such as `GroupSummary.backlog`. */
 function readFields() {
