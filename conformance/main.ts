@@ -51,6 +51,9 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   const command = COMMANDS[name];
   if (command === undefined) throw new UsageError(`unknown command ${name}`);
+  // `mock` has its own help, and the arguments after `--` belong to another program.
+  const options = rest.includes('--') ? rest.slice(0, rest.indexOf('--')) : rest;
+  if (name !== 'mock' && (options.includes('--help') || options.includes('-h'))) return main(['help']);
   return command(rest);
 }
 

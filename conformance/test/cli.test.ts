@@ -35,6 +35,8 @@ function suiteOf(...argv: string[]): Promise<{ code: number; out: string; err: s
 
 test('help, version, list, explain and coverage need no server', async () => {
   assert.equal([(await suiteOf('help')).code, (await suiteOf('--version')).out], [0, '1.0.0\n']);
+  const runHelp = await suiteOf('run', '--help');
+  assert.equal([runHelp.code, runHelp.out.includes('--rerun')], [0, true]);
   const list = JSON.parse((await suiteOf('list', '--json')).out) as { id: string }[];
   assert.ok(list.length >= 120 && list.some(({ id }) => id === 'batch/body-crc'), String(list.length));
   assert.match((await suiteOf('list', '--md')).out, /^\| case \| profile \|/);
