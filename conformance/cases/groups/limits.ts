@@ -45,13 +45,15 @@ const limits = define(
     ],
   },
   async (t) => {
-    const worker = await Worker.define(t, range(9).map(String), { max_held: 2, delay_ms: HOUR_MS });
+    const worker = await Worker.define(t, range(6).map(String), { max_held: 2, delay_ms: HOUR_MS });
     const other = await worker.colleague();
     const jobs = await worker.gets([0, 1]);
     for (const action of [ACTION.done, ACTION.again, ACTION.dead, ACTION.snooze]) {
       jobs.push(await other.getsAfter(jobs.length, () => worker.settles(jobs.at(-1)!, action)));
     }
     await other.getsAfter(5, () => worker.settles(jobs[5]!, ACTION.release));
+    // These jobs are appended only now, because a server may deliver them before the released one.
+    await worker.produce('6', '7', '8');
     await worker.getsAfter(6, () => worker.extends(jobs[0]!, OUTCOME.ok, 100));
     await worker.alter({ max_held: 1 });
     await worker.getsAfter(7, () => worker.alter({ max_held: 3 }));

@@ -5,7 +5,7 @@ import { str, tlv } from '../../wire/codec.ts';
 import type { InputOf } from '../../wire/layouts.ts';
 import { JOB_ACTION, JOB_STATE } from '../../wire/names.ts';
 import { describe } from '../help.ts';
-import { ACTION, BY_KEY, HOUR_MS, Worker } from '../worker.ts';
+import { ACTION, BY_KEY, HOUR_MS, OUTCOME, Worker } from '../worker.ts';
 import { CLOCK_TOLERANCE_MS, expectBetween, expectTimer, giveUp, range } from './checks.ts';
 
 const define = area('group', 'groups');
@@ -160,7 +160,6 @@ const workers = defineInspected(
     await (await worker.colleague()).client.ok('EXTEND', { ...withName('extends'), tokens: [job!.token] });
     await (await worker.colleague()).startWaiting(withName(longest));
     await worker.reaches('waiting_claims', 1);
-    await t.pause(AGE_STEP_MS);
     const { worker_count, workers } = await worker.details();
     t.equal(worker_count, 3, 'worker_count');
     workers.sort((a, b) => b.held - a.held);
@@ -174,7 +173,7 @@ const workers = defineInspected(
       ],
       'name, held and waiting_claims of each worker',
     );
-    expectBetween(t, workers[1]!.silent_ms, AGE_STEP_MS - CLOCK_TOLERANCE_MS, HOUR_MS, 'silent_ms');
+
     await worker.sibling('a');
     const { groups } = await client.ok('INSPECT_GROUPS', { log: named.log });
     const listed = groups.map((group) => [group.group, group.worker_count, group.workers, group.labels]);
@@ -186,6 +185,23 @@ const workers = defineInspected(
       ],
       'name, worker_count, workers and labels of all groups',
     );
+  },
+);
+
+const silentWorkers = defineInspected(
+  'silent-workers',
+  'Each connection is a worker, and silent_ms counts from its last CLAIM or EXTEND.',
+  'JOB-117',
+  { kills: ['srv:group-worker-never-silent'] },
+  async (t) => {
+    const worker = await Worker.define(t, ['a', 'b']);
+    const read = async (): Promise<number> => (await worker.details()).workers[0]?.silent_ms ?? 0;
+    const job = await worker.getsOne(0, 1, { max_records: 1 });
+    await t.pause(AGE_STEP_MS);
+    const expectAge = await timed(t, () => worker.extends(job, OUTCOME.ok));
+    await expectAge('silent_ms', read);
+    await (await worker.colleague()).getsOne(1, 1);
+    await worker.inspects({ worker_count: 2 });
   },
 );
 
@@ -215,4 +231,4 @@ const totals = defineInspected(
   },
 );
 
-export const statisticsCases = [figures, openJobs, oldestAge, waitTimes, workers, totals];
+export const statisticsCases = [figures, openJobs, oldestAge, waitTimes, workers, silentWorkers, totals];

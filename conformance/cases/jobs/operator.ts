@@ -7,7 +7,8 @@ import { JOB_ACTION, JOB_OUTCOME, JOB_STATE, RESULT_KIND } from '../../wire/name
 import { poll } from '../observe.ts';
 import { ACTION, HOUR_MS, OUTCOME, Worker } from '../worker.ts';
 
-export const PAGES_MAX = 1000;
+/** Allows several empty pages for each job of the largest case. */
+export const PAGES_MAX = 5000;
 
 type Token = { readonly token: Buffer };
 type StateName = keyof typeof JOB_STATE;

@@ -50,8 +50,15 @@ const setting = define(
     }
     await client.refused('FETCH_KEY', byKey(log, 'a'), 'NO_KEY_INDEX');
     await client.refused('APPEND_IF', appendIf(log, { a: 0 }), 'NO_KEY_INDEX');
-    await playFeatureRows(t, client, 'keys');
   },
+);
+
+const badPayloads = define(
+  'bad-payloads',
+  'An invalid payload, such as two conditions with the same key, is refused before the log is looked up.',
+  'INDEX-13 INDEX-31 TYPE-6',
+  { kills: ['accept:INVALID_ARGUMENT', 'tlv:field'] },
+  async (t) => playFeatureRows(t, await featured(t), 'keys'),
 );
 
 const statistics = define(
@@ -179,4 +186,4 @@ const alter = define(
   },
 );
 
-export const settingCases = [setting, statistics, everyOp, compressed, alter];
+export const settingCases = [setting, badPayloads, statistics, everyOp, compressed, alter];

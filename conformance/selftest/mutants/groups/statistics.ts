@@ -52,6 +52,12 @@ export const statisticsMutants = [
       code: 'this.#oldest.ms',
     },
     {
+      name: 'group-worker-never-silent',
+      bug: 'silent_ms is always 0',
+      at: 'isSilent = «seen !== undefined»',
+      code: 'false',
+    },
+    {
       name: 'group-never-unattended',
       bug: 'unattended_ms is always 0',
       at: '«workerCount === 0»',
