@@ -198,9 +198,7 @@ async function bringUp(
   );
   bucket?.owner.attach(node);
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
-  const features = attachFeatures(node, service);
-  features.schedules.alarm = (ms, task) => void setTimeout(task, ms).unref();
-  features.cron.alarm = features.schedules.alarm;
+  const features = attachFeatures(node, service, (ms, task) => void setTimeout(task, ms).unref());
   if (seat !== undefined) service.addHandlers(seat.handlers);
   const forwards = await attachForwards(node, service, configuredForwards);
   running = new RunningSidecar({

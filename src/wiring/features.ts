@@ -2,6 +2,7 @@
 // the service and its leader tasks to the node. The sidecar, the simulator and the tests all use this entry
 // point.
 import { CronService } from '../features/cron/service.ts';
+import type { Alarm } from '../features/cron/stats.ts';
 import { GroupService } from '../features/groups/service.ts';
 import { KeyIndexService } from '../features/key-index/service.ts';
 import { KeyStreamService } from '../features/key-streams/service.ts';
@@ -20,18 +21,16 @@ export interface Features {
   readonly senders: SenderWatch;
 }
 
-/** Must be called before the node's first tick. */
-export function attachFeatures(node: Node, service: NodeService): Features {
+/** Must be called before the node's first tick. Without `alarm`, due records wait for the next tick. */
+export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | null = null): Features {
   service.addHandlers(SENDER_HANDLERS);
   const senders = new SenderWatch(node);
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);
-  return {
-    senders,
-    groups,
-    keyIndex,
-    keyStreams: new KeyStreamService(service, keyIndex),
-    schedules: new ScheduleService(service, node),
-    cron: new CronService(service, node),
-  };
+  const keyStreams = new KeyStreamService(service, keyIndex);
+  const schedules = new ScheduleService(service, node);
+  const cron = new CronService(service, node);
+  schedules.alarm = alarm;
+  cron.alarm = alarm;
+  return { senders, groups, keyIndex, keyStreams, schedules, cron };
 }
