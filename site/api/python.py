@@ -25,7 +25,8 @@ comments: dict[ast.AST, str] = {}
 
 def read_module(path: Path) -> None:
     source = path.read_text(encoding="utf-8")
-    trailing, standalone = {}, {}
+    trailing: dict[int, str] = {}
+    standalone: dict[int, str] = {}
     for token in tokenize.generate_tokens(io.StringIO(source).readline):
         if token.type == tokenize.COMMENT and not re.match(r"# (type:|noqa)", token.string):
             table = standalone if token.line.lstrip().startswith("#") else trailing
@@ -44,9 +45,10 @@ def read_module(path: Path) -> None:
             definitions[ast.unparse(node.targets[0])] = node
 
 
-def exported_names() -> list[str]:
-    module = ast.parse((PACKAGE / "__init__.py").read_text(encoding="utf-8"))
-    return [node.name for node in ast.walk(module) if isinstance(node, ast.alias) and node.name != "*"]
+def exported_names(package: Path) -> list[str]:
+    module = ast.parse((package / "__init__.py").read_text(encoding="utf-8"))
+    imports = [node for node in ast.walk(module) if isinstance(node, ast.ImportFrom)]
+    return [alias.name for node in imports for alias in node.names if alias.name != "*"]
 
 
 def lineage(node: ast.ClassDef) -> Iterator[ast.ClassDef]:
@@ -89,7 +91,8 @@ def is_internal_class(name: str) -> bool:
 
 
 def describe_class(node: ast.ClassDef) -> Item:
-    fields, methods = {}, {}
+    fields: dict[str, Item] = {}
+    methods: dict[str, Item] = {}
     for member in (member for owner in lineage(node) for member in owner.body):
         fields.update((field["name"], field) for field in describe_fields(member))
         if not isinstance(member, FUNCTIONS):
@@ -131,6 +134,23 @@ def referenced_types(item: Item) -> Iterator[str]:
         yield from referenced_types(member)
 
 
+def add_subpackage(api: dict[str, list[Item]], subpackage: str) -> None:
+    """Adds a subpackage's exports under their full names. Its definitions may shadow the package's."""
+    folder = PACKAGE.joinpath(*subpackage.split("."))
+    for path in sorted(folder.glob("*.py")):
+        read_module(path)
+    names = exported_names(folder)
+    EXPORTED.extend(names)
+    for name in names:
+        node, full_name = definitions[name], f"sidelog.{subpackage}.{name}"
+        if isinstance(node, FUNCTIONS):
+            api["functions"].append({**describe_function(node), "name": full_name})
+        elif isinstance(node, ast.ClassDef):
+            item = describe_class(node)
+            fields = [field for field in item["fields"] if not is_internal_class(field["type"])]
+            api["types"].append({**item, "name": full_name, "fields": fields})
+
+
 def main() -> None:
     for path in sorted(PACKAGE.rglob("*.py")):
         if "django" not in path.parts:
@@ -147,8 +167,10 @@ def main() -> None:
             item = {"name": name, "doc": comments[node], "signatures": [ast.unparse(node)]}
         api["functions" if isinstance(node, FUNCTIONS) else "types"].append(item)
         names.extend(sorted(set(referenced_types(item)) - set(names)))
+    add_subpackage(api, "django")
+    add_subpackage(api, "django.outbox")
     print(json.dumps(api))
 
 
-EXPORTED = exported_names()
+EXPORTED = exported_names(PACKAGE)
 main()
