@@ -10,6 +10,8 @@ const DESCRIBED_ROW =
 /**
  * Gives each table row its description as a doc comment. A type that maps over the table's keys inherits these
  * comments, so editors show the same text as the OpenAPI document.
+ * @param {string} declarations
+ * @returns {string}
  */
 function documentRows(declarations) {
   return declarations.replace(DESCRIBED_ROW, (row, indent, literal) => {
@@ -18,12 +20,16 @@ function documentRows(declarations) {
   });
 }
 
-/** Writes one set of declarations, and an entry for each kind of module. */
+/**
+ * Writes one set of declarations, and an entry for each kind of module.
+ * @param {string} folder
+ * @returns {void}
+ */
 export function buildDeclarations(folder) {
   rmSync(folder, { recursive: true, force: true });
   const compile = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.types.json', '--outDir', folder];
   execFileSync(process.execPath, compile, { stdio: 'inherit' });
-  for (const name of readdirSync(folder, { recursive: true })) {
+  for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
     const path = join(folder, name);
     if (name.endsWith('.d.ts')) writeFileSync(path, documentRows(readFileSync(path, 'utf8')));
   }

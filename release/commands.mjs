@@ -31,7 +31,8 @@ export function run(cwd, command, variables = {}) {
     timeout: COMMAND_TIMEOUT_MS,
     maxBuffer: 64 * 1024 * 1024,
   });
-  if (error?.code === 'ENOENT') throw new Error(`${program} was not found; install it and add it to PATH`);
+  if (error && 'code' in error && error.code === 'ENOENT')
+    throw new Error(`${program} was not found; install it and add it to PATH`);
   if (status !== 0) throw new Error(`${command.join(' ')} failed:\n${error?.message ?? stdout + stderr}`);
   return stdout.trim();
 }

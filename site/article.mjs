@@ -3,15 +3,27 @@ import { parseHtml } from './markdown.mjs';
 import { relativeUrl, repositoryLinks, urlOf } from './paths.mjs';
 import { requireTool } from './tools/index.mjs';
 
+/** @import { Article, ParsedElement, Slugs } from './types.d.ts' */
+
 const { default: Slugger } = requireTool('github-slugger');
 
-/** Returns what a table row defines, such as an error code, or a flag and its environment variable. */
+/**
+ * Returns what a table row defines, such as an error code, or a flag and its environment variable.
+ * @param {ParsedElement} row
+ * @returns {string[]}
+ */
 export function namesOfRow(row) {
   const cell = row.children.find(({ text }) => /[a-z]{2}/i.test(text)) ?? row.children[0];
-  const parts = cell.firstChild?.tagName === 'CODE' ? cell.querySelectorAll('code') : [cell];
+  const first = /** @type {ParsedElement | undefined} */ (cell.firstChild);
+  const parts = first?.tagName === 'CODE' ? cell.querySelectorAll('code') : [cell];
   return parts.map(({ text }) => text.trim());
 }
 
+/**
+ * @param {ParsedElement} table
+ * @param {Slugs} slugger
+ * @returns {void}
+ */
 function prepareTable(table, slugger) {
   const labels = table.querySelectorAll('th').map(({ text }) => text);
   if (labels.length > 2) table.classList.add('wide');
@@ -26,7 +38,12 @@ function prepareTable(table, slugger) {
   }
 }
 
-/** `source` is the path of the page's Markdown file, if it has one. */
+/**
+ * `source` is the path of the page's Markdown file, if it has one.
+ * @param {string} html
+ * @param {string} [source]
+ * @returns {Article}
+ */
 export function prepareArticle(html, source) {
   const root = parseHtml(html);
   for (const { element, attribute, path, hash } of source ? repositoryLinks(root, source) : [])

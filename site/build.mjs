@@ -10,6 +10,7 @@ const ROOT = resolve(import.meta.dirname, '..');
 /** Identifies a directory that an earlier build wrote, and that this build may therefore replace. */
 const MARKER = '.sidelog-site';
 
+/** @returns {void} */
 function checkPrerequisites() {
   for (const [program, argument] of Object.entries({
     git: '--version',
@@ -22,6 +23,10 @@ function checkPrerequisites() {
   if (!existsSync('node_modules/typescript')) throw new Error('the dependencies are missing; run npm ci');
 }
 
+/**
+ * @param {string} folder
+ * @returns {void}
+ */
 function prepareOutput(folder) {
   mkdirSync(folder, { recursive: true });
   const names = readdirSync(folder);
@@ -34,6 +39,7 @@ function prepareOutput(folder) {
   writeFileSync(join(folder, MARKER), '');
 }
 
+/** @returns {Promise<void>} */
 async function main() {
   const { values } = parseArgs({ options: { out: { type: 'string' }, help: { type: 'boolean' } } });
   if (values.help) return console.log(USAGE);

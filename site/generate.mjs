@@ -10,17 +10,31 @@ import { collectRepository } from './repository.mjs';
 import { searchEntries } from './search-entries.mjs';
 import { requireTool, TOOL_MODULES } from './tools/index.mjs';
 
+/** @import { Article, CopiedFile, Page } from './types.d.ts' */
+
 const { Eleventy } = requireTool(join(TOOL_MODULES, '@11ty/eleventy/src/Eleventy.js'));
 
+/**
+ * @param {string} output
+ * @param {CopiedFile[]} files
+ * @returns {void}
+ */
 function copyAssets(output, files) {
   for (const { path, url } of files) cpSync(path, join(output, url));
   cpSync('site/theme/assets', join(output, 'assets'), { recursive: true });
+  /** @type {(path: string) => string} */
   const read = (path) => readFileSync(join(TOOL_MODULES, 'minisearch', path), 'utf8');
   const code = read('dist/umd/index.js').replace(/^\/\/# sourceMappingURL.*/m, '');
   writeFileSync(join(output, 'assets/minisearch.js'), `/*\n${read('LICENSE.txt')}*/\n${code}`);
 }
 
-/** The index is a script, because a page that was opened from disk cannot fetch JSON. */
+/**
+ * The index is a script, because a page that was opened from disk cannot fetch JSON.
+ * @param {string} output
+ * @param {Page[]} pages
+ * @param {Map<string, Article>} articles
+ * @returns {void}
+ */
 function writeSearchIndex(output, pages, articles) {
   const entries = pages.flatMap((page) =>
     page.isSource ? [] : searchEntries(page.url, articles.get(page.url)),
@@ -31,11 +45,19 @@ function writeSearchIndex(output, pages, articles) {
   );
 }
 
+/**
+ * @param {string} output
+ * @returns {Promise<void>}
+ */
 export async function generate(output) {
   const repository = collectRepository();
   const pages = [...repository.pages, ...(await apiPages())];
   const articles = new Map();
 
+  /**
+   * @param {import('@11ty/eleventy/UserConfig').default} eleventy
+   * @returns {void}
+   */
   function config(eleventy) {
     eleventy.setLibrary('md', markdown);
     eleventy.setIncludesDirectory('.');

@@ -1,10 +1,17 @@
 // Renders Markdown and highlights code.
 import { requireTool } from './tools/index.mjs';
 
+/** @import { ParsedElement } from './types.d.ts' */
+
 const highlighter = requireTool('highlight.js');
 const MarkdownIt = requireTool('markdown-it');
 
-/** Returns HTML. Code in an unknown language is only escaped. */
+/**
+ * Returns HTML. Code in an unknown language is only escaped.
+ * @param {string} code
+ * @param {string} language
+ * @returns {string}
+ */
 export function highlight(code, language) {
   return highlighter.getLanguage(language)
     ? highlighter.highlight(code, { language }).value
@@ -16,7 +23,11 @@ export const markdown = new MarkdownIt({ html: true, highlight });
 export const commentMarkdown = new MarkdownIt({ highlight });
 export const { escapeHtml } = markdown.utils;
 
-/** By default, the parser would not decode the contents of `pre`. */
+/**
+ * By default, the parser would not decode the contents of `pre`.
+ * @param {string} html
+ * @returns {ParsedElement}
+ */
 export function parseHtml(html) {
   return requireTool('node-html-parser').parse(html, { blockTextElements: {} });
 }

@@ -3,8 +3,16 @@ import { readFileSync } from 'node:fs';
 import { markdown, parseHtml } from './markdown.mjs';
 import { repositoryLinks, urlOf } from './paths.mjs';
 
+/** @import { Link, SidebarSection } from './types.d.ts' */
+
+/** @type {(text: string) => string} */
 const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
 
+/**
+ * @param {string} title
+ * @param {string} source
+ * @returns {SidebarSection}
+ */
 function readIndex(title, source) {
   const groups = [];
   for (const block of parseHtml(markdown.render(readFileSync(source, 'utf8'))).children) {
@@ -20,6 +28,10 @@ function readIndex(title, source) {
   return { title, url: urlOf(source), groups };
 }
 
+/**
+ * @param {Link[]} libraries
+ * @returns {SidebarSection[]}
+ */
 export function readNavigation(libraries) {
   return [
     readIndex('Manual', 'docs/README.md'),

@@ -5,7 +5,12 @@ import { basename, join } from 'node:path/posix';
 import { escapeHtml, highlight, markdown, parseHtml } from './markdown.mjs';
 import { isDirectory, isImage, relativeUrl, repositoryLinks, urlOf } from './paths.mjs';
 
-/** Omits the files that git ignores, such as the keys and data that the examples create. */
+/** @import { CopiedFile, Page, PathContents } from './types.d.ts' */
+
+/**
+ * Omits the files that git ignores, such as the keys and data that the examples create.
+ * @returns {string[]}
+ */
 function listFiles() {
   const command = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
   return execFileSync('git', command, { encoding: 'utf8', maxBuffer: 1 << 28 })
@@ -13,12 +18,21 @@ function listFiles() {
     .filter(existsSync);
 }
 
+/**
+ * @param {string} path
+ * @returns {PathContents}
+ */
 function readMarkdown(path) {
   const content = readFileSync(path, 'utf8');
   const links = repositoryLinks(parseHtml(markdown.render(content)), path);
   return { page: { url: urlOf(path), source: path, content }, targets: links.map((link) => link.path) };
 }
 
+/**
+ * @param {string} path
+ * @param {string[]} allFiles
+ * @returns {PathContents}
+ */
 function readDirectory(path, allFiles) {
   const readme = join(path, 'README.md');
   if (existsSync(readme)) return { targets: [readme] };
@@ -32,6 +46,10 @@ function readDirectory(path, allFiles) {
   return { page: { url, content, isSource: true }, targets };
 }
 
+/**
+ * @param {string} path
+ * @returns {PathContents}
+ */
 function readSource(path) {
   const url = urlOf(path);
   const file = { path, url: url.replace(/\.html$/, '.txt') };
@@ -42,15 +60,24 @@ function readSource(path) {
   return { page: { url, content, isSource: true }, file };
 }
 
+/**
+ * @param {string} path
+ * @param {string[]} allFiles
+ * @returns {PathContents}
+ */
 function read(path, allFiles) {
   if (isDirectory(path)) return readDirectory(path, allFiles);
   if (isImage(path)) return { file: { path, url: urlOf(path) } };
   return path.endsWith('.md') ? readMarkdown(path) : readSource(path);
 }
 
-/** Returns the pages to render, and the files to copy unchanged. */
+/**
+ * Returns the pages to render, and the files to copy unchanged.
+ * @returns {{ pages: Page[], files: CopiedFile[] }}
+ */
 export function collectRepository() {
   const allFiles = listFiles();
+  /** @type {(path: string) => boolean} */
   const exists = (path) =>
     path === '.' || allFiles.some((file) => file === path || file.startsWith(`${path}/`));
   const paths = new Set(['README.md', ...allFiles.filter((path) => /^docs\/.*\.md$/.test(path))]);

@@ -2,7 +2,12 @@
 import { namesOfRow } from './article.mjs';
 import { parseHtml } from './markdown.mjs';
 
-/** The first pattern that matches a page's URL gives the page's label and its weight in the ranking. */
+/** @import { Article, ParsedElement, SearchEntry } from './types.d.ts' */
+
+/**
+ * The first pattern that matches a page's URL gives the page's label and its weight in the ranking.
+ * @type {[RegExp, string, number][]}
+ */
 const AREAS = [
   [/^docs\/reference\.html/, 'Reference', 1.3],
   [/^docs\/(guides|operating)\//, 'Manual', 1.6],
@@ -17,8 +22,13 @@ const AREAS = [
 /** A row is short, so it would otherwise outrank the section that explains its subject. */
 const ROW_WEIGHT = 0.5;
 
+/** @type {(element: ParsedElement) => string} */
 const textOf = (element) => element.text.replace(/\s+/g, ' ').trim();
 
+/**
+ * @param {ParsedElement} item
+ * @returns {{ names: string[], text: string }}
+ */
 function describeItem(item) {
   if (item.tagName === 'LI') return { names: [item.id], text: textOf(item) };
   const names = item.hasAttribute('data-name') ? [item.getAttribute('data-name')] : namesOfRow(item);
@@ -26,6 +36,11 @@ function describeItem(item) {
   return { names, text: cells.join(' · ') };
 }
 
+/**
+ * @param {string} url
+ * @param {Article} article
+ * @returns {SearchEntry[]}
+ */
 export function searchEntries(url, article) {
   const [, area, weight] = AREAS.find(([pattern]) => pattern.test(url));
   const place = area === article.title ? area : `${area} › ${article.title}`;

@@ -33,7 +33,7 @@ export const site = {
   tryOut({ file, folder }) {
     run(folder, ['tar', '-xzf', file]);
     const root = join(folder, basename(file, '.tar.gz'));
-    const names = readdirSync(root, { recursive: true });
+    const names = readdirSync(root, { recursive: true, encoding: 'utf8' });
     for (const name of REQUIRED_FILES) assert.ok(names.includes(name), `the site lacks ${name}`);
     for (const page of names.filter((name) => name.endsWith('.html'))) {
       for (const target of linkedFiles(join(root, page))) {

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { LibraryRenderer } from './render.mjs';
 
+/** @import { Api, Library, Page } from '../types.d.ts' */
+
 export const LIBRARIES = [
   {
     title: 'TypeScript',
@@ -28,7 +30,12 @@ export const LIBRARIES = [
   },
 ].map((library) => ({ ...library, url: `api/${library.language}/index.html` }));
 
-/** The first line of an example names the calls beside which it appears. */
+/**
+ * The first line of an example names the calls beside which it appears.
+ * @param {Api} api
+ * @param {string} folder
+ * @returns {void}
+ */
 function attachExamples(api, folder) {
   const items = new Map([...api.functions, ...api.types].map((item) => [item.name, item]));
   for (const { name, methods = [] } of api.types)
@@ -46,6 +53,10 @@ function attachExamples(api, folder) {
   }
 }
 
+/**
+ * @param {Library} library
+ * @returns {Promise<Page[]>}
+ */
 async function pagesOf(library) {
   const [program, ...args] = library.reader;
   const { stdout } = await promisify(execFile)(program, args, { maxBuffer: 1 << 26 });
@@ -54,6 +65,7 @@ async function pagesOf(library) {
   return new LibraryRenderer(library, api).pages();
 }
 
+/** @returns {Promise<Page[]>} */
 export async function apiPages() {
   return (await Promise.all(LIBRARIES.map(pagesOf))).flat();
 }

@@ -1,18 +1,33 @@
 // Renders one library's API: an overview, a page for each type with several methods, and one for the other types.
 import { commentMarkdown, escapeHtml, highlight } from '../markdown.mjs';
 
+/** @import { Api, ApiField, ApiItem, Library, Page } from '../types.d.ts' */
+
 const SIGNATURE_COLUMNS = 90;
 
+/** @type {(a: ApiItem, b: ApiItem) => number} */
 const byName = (a, b) => a.name.localeCompare(b.name, 'en');
+/** @type {(type: ApiItem) => boolean} */
 const hasOwnPage = ({ name, methods = [] }) => methods.length > 1 && !name.endsWith('Error');
+/** @type {(doc: string) => string} */
 const firstSentence = (doc) => doc.split(/(?<=\.)\s/)[0];
 
+/**
+ * @param {string[]} labels
+ * @param {string[]} rows
+ * @param {string} [attributes]
+ * @returns {string}
+ */
 function table(labels, rows, attributes = '') {
   const head = labels.map((label) => `<th>${label}</th>`).join('');
   return `<table ${attributes}><thead><tr>${head}</tr></thead><tbody>${rows.join('\n')}</tbody></table>`;
 }
 
-/** Puts each parameter of a long signature on its own line. */
+/**
+ * Puts each parameter of a long signature on its own line.
+ * @param {string} signature
+ * @returns {string}
+ */
 function wrapSignature(signature) {
   const start = signature.search(/(?<=[\w>\]]\()[^)]/);
   if (signature.length <= SIGNATURE_COLUMNS || signature.includes('\n') || start < 0) return signature;
@@ -33,6 +48,10 @@ export class LibraryRenderer {
   #types;
   #links = new Map();
 
+  /**
+   * @param {Library} library
+   * @param {Api} api
+   */
   constructor(library, { functions, types }) {
     this.#library = library;
     this.#functions = functions.toSorted(byName);
@@ -41,8 +60,10 @@ export class LibraryRenderer {
       this.#links.set(type.name, hasOwnPage(type) ? `${type.name}.html` : `types.html#${type.name}`);
   }
 
+  /** @returns {Page[]} */
   pages() {
     const { title, language, url } = this.#library;
+    /** @type {(name: string, ...blocks: string[]) => Page} */
     const page = (name, ...blocks) => ({
       url: `api/${language}/${name}.html`,
       parent: url,
@@ -57,6 +78,10 @@ export class LibraryRenderer {
     ];
   }
 
+  /**
+   * @param {ApiItem[]} others
+   * @returns {string}
+   */
   #overview(others) {
     const { title, language, note } = this.#library;
     const rows = this.#types
@@ -81,6 +106,12 @@ export class LibraryRenderer {
       <p data-unsearched>${others.map(({ name }) => this.#link(name)).join(', ')}</p>`;
   }
 
+  /**
+   * @param {ApiItem} item
+   * @param {number} level
+   * @param {string} [id]
+   * @returns {string}
+   */
   #item({ name, doc, signatures, fields = [], methods = [], examples = [] }, level, id = name) {
     const rows = fields.map((field) => this.#field(field, `${id}.${field.name}`));
     return [
@@ -93,6 +124,11 @@ export class LibraryRenderer {
     ].join('\n');
   }
 
+  /**
+   * @param {ApiField} field
+   * @param {string} id
+   * @returns {string}
+   */
   #field({ name, isOptional, type, doc }, id) {
     return `<tr id="${id}" data-name="${id}">
       <td><code>${escapeHtml(name)}${isOptional ? '?' : ''}</code></td>
@@ -100,12 +136,21 @@ export class LibraryRenderer {
       <td>${commentMarkdown.renderInline(doc)}</td></tr>`;
   }
 
+  /**
+   * @param {string} code
+   * @returns {string}
+   */
   #example(code) {
     const html = highlight(code, this.#library.language);
     return `<figure data-unsearched><figcaption>Example</figcaption><pre><code>${html}</code></pre></figure>`;
   }
 
-  /** Highlights a signature, and links the library's types in it. */
+  /**
+   * Highlights a signature, and links the library's types in it.
+   * @param {string} text
+   * @param {string} [ownName]
+   * @returns {string}
+   */
   #code(text, ownName) {
     const html = highlight(text, this.#library.language).replace(/(?<![\w.])[A-Z]\w+/g, (name) =>
       name !== ownName && this.#links.has(name) ? this.#link(name) : name,
@@ -113,6 +158,10 @@ export class LibraryRenderer {
     return `<code>${html}</code>`;
   }
 
+  /**
+   * @param {string} name
+   * @returns {string}
+   */
   #link(name) {
     return `<a href="${this.#links.get(name)}">${name}</a>`;
   }

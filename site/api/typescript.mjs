@@ -6,6 +6,10 @@ import { join } from 'node:path';
 import { buildDeclarations } from '../../build-declarations.mjs';
 import { requireTool } from '../tools/index.mjs';
 
+/** @import { ApiField, ApiItem } from '../types.d.ts' */
+/** @import TS from 'typescript' */
+
+/** @type {typeof TS} */
 const ts = requireTool('typescript');
 const { SymbolFlags, ModifierFlags } = ts;
 
@@ -22,13 +26,19 @@ const program = ts.createProgram([entry], {
 });
 const checker = program.getTypeChecker();
 
+/** @type {(symbol: TS.Symbol) => TS.Symbol} */
 const resolveAlias = (symbol) =>
   symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+/** @type {(node: TS.Node) => boolean} */
 const isOurs = (node) => node.getSourceFile().fileName.startsWith(folder);
 const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(entry)));
 /** The public name of each symbol. `sourceOf` adds the types that signatures use but the package does not export. */
 const names = new Map(exported.map((symbol) => [resolveAlias(symbol), symbol.name]));
 
+/**
+ * @param {TS.Node} node
+ * @returns {TS.Symbol[]}
+ */
 function referencedTypes(node) {
   const nested = node.getChildren().flatMap(referencedTypes);
   if (!ts.isTypeReferenceNode(node)) return nested;
@@ -37,6 +47,10 @@ function referencedTypes(node) {
   return isRelevant ? [symbol, ...nested] : nested;
 }
 
+/**
+ * @param {TS.Node} node
+ * @returns {string}
+ */
 function sourceOf(node) {
   for (const symbol of referencedTypes(node)) {
     const isTaken = names.has(symbol) || [...names.values()].includes(symbol.name);
@@ -49,12 +63,17 @@ function sourceOf(node) {
   );
 }
 
+/** @type {(text: string) => string} */
 const oneLine = (text) =>
   text
     .replace(/\/\*\*.*?\*\//gs, '')
     .replace(/\s+/g, ' ')
     .replaceAll('; }', ' }');
 
+/**
+ * @param {TS.Symbol} symbol
+ * @returns {string}
+ */
 function docOf(symbol) {
   const tags = symbol
     .getJsDocTags(checker)
@@ -62,10 +81,19 @@ function docOf(symbol) {
   return [ts.displayPartsToString(symbol.getDocumentationComment(checker)), ...tags].join('\n\n').trim();
 }
 
+/**
+ * @param {TS.Symbol} symbol
+ * @param {string} name
+ * @returns {ApiItem}
+ */
 function describeFunction(symbol, name) {
   return { name, doc: docOf(symbol), signatures: symbol.declarations.map((node) => oneLine(sourceOf(node))) };
 }
 
+/**
+ * @param {TS.Type} type
+ * @returns {string}
+ */
 function evaluated(type) {
   const { NoTruncation, InTypeAlias, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags;
   return checker.typeToString(
@@ -75,8 +103,12 @@ function evaluated(type) {
   );
 }
 
+/**
+ * @param {TS.Symbol} symbol
+ * @returns {ApiField}
+ */
 function describeField(symbol) {
-  const node = symbol.valueDeclaration?.type;
+  const node = /** @type {TS.PropertySignature | undefined} */ (symbol.valueDeclaration)?.type;
   const isDerived = node === undefined || /\btypeof\b/.test(node.getText());
   const type = isDerived ? evaluated(checker.getTypeOfSymbol(symbol)) : oneLine(sourceOf(node));
   const isOptional = (symbol.flags & SymbolFlags.Optional) !== 0;
@@ -88,14 +120,25 @@ function describeField(symbol) {
   };
 }
 
+/**
+ * @param {TS.Symbol} member
+ * @returns {boolean}
+ */
 function isPublic({ name, declarations = [] }) {
+  /** @type {(node: TS.Declaration) => number} */
   const isHidden = (node) => ts.getCombinedModifierFlags(node) & ModifierFlags.NonPublicAccessibilityModifier;
   return !name.startsWith('#') && declarations.every((node) => isOurs(node) && !isHidden(node));
 }
 
+/**
+ * @param {TS.Type} type
+ * @returns {{ fields: ApiField[], methods: ApiItem[] }}
+ */
 function membersOf(type) {
   const members = checker.getPropertiesOfType(type).filter(isPublic);
+  /** @type {(member: TS.Symbol) => number} */
   const isMethod = (member) => member.flags & SymbolFlags.Method;
+  /** @type {(member: TS.Symbol) => string} */
   const nameOf = (member) => member.name.replace(/^__@(\w+)@\d+$/, 'Symbol.$1');
   return {
     fields: members.filter((member) => !isMethod(member)).map(describeField),
@@ -103,20 +146,31 @@ function membersOf(type) {
   };
 }
 
+/**
+ * @param {TS.Symbol} symbol
+ * @param {string} name
+ * @param {TS.Type} type
+ * @returns {Omit<ApiItem, 'name' | 'doc'>}
+ */
 function describeObject(symbol, name, type) {
-  const [node] = symbol.declarations;
+  const [node] = /** @type {TS.DeclarationWithTypeParameterChildren[]} */ (symbol.declarations);
   const parameters = node.typeParameters ? `<${node.typeParameters.map(sourceOf).join(', ')}>` : '';
   const base =
     checker.getPropertyOfType(type, 'stack') && ts.isClassDeclaration(node) ? ' extends Error' : '';
   const signatures = [`${ts.isClassDeclaration(node) ? 'class' : 'interface'} ${name}${parameters}${base}`];
   const { fields, methods } = membersOf(type);
   // An application cannot call a constructor that takes internal types.
-  const creator = symbol.members?.get('__constructor');
+  const creator = symbol.members?.get(ts.InternalSymbolName.Constructor);
   if (creator?.declarations.flatMap(referencedTypes).every((used) => names.has(used)))
     methods.unshift(describeFunction(creator, 'constructor'));
   return { signatures, fields, methods };
 }
 
+/**
+ * @param {TS.Symbol} symbol
+ * @param {string} name
+ * @returns {Omit<ApiItem, 'name' | 'doc'>}
+ */
 function describeType(symbol, name) {
   if (symbol.flags & SymbolFlags.Variable) {
     const type = checker.getTypeOfSymbol(symbol);

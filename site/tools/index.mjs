@@ -9,7 +9,10 @@ import { CACHE } from '../../.ci/cache.mjs';
 const lock = readFileSync(join(import.meta.dirname, 'package-lock.json'));
 const folder = resolve(CACHE, `site-${createHash('sha256').update(lock).digest('hex').slice(0, 12)}`);
 
-/** The final rename ensures that an interrupted installation is never used. */
+/**
+ * The final rename ensures that an interrupted installation is never used.
+ * @returns {void}
+ */
 function install() {
   mkdirSync(CACHE, { recursive: true });
   const staging = mkdtempSync(`${folder}-`);

@@ -1,24 +1,44 @@
 // Ranks search entries. The definition of a name comes first, followed by MiniSearch's full-text matches.
+
+/** @import { Search, SearchEntry } from '../../types.d.ts' */
+
 const DEFINITIONS_MAX = 4;
 const STOP_WORDS = new Set('a an and can do does how i in is my of the to what'.split(' '));
 
+/** @type {(text: string) => string[]} */
 const wordsOf = (text) => text.match(/[\p{L}\d_]+/gu) ?? [];
+/** @type {(text: string) => string} */
 const normalize = (text) => wordsOf(text).join(' ').toLowerCase();
+/** @type {(entry: SearchEntry) => boolean} */
 const isGeneratedReference = (entry) => entry.url.startsWith('docs/reference.html#');
 
-/** Ignores case and plural endings. Returns null for a word that is not indexed. */
+/**
+ * Ignores case and plural endings. Returns null for a word that is not indexed.
+ * @param {string} word
+ * @returns {string | null}
+ */
 function termOf(word) {
   const term = word.toLowerCase();
   return STOP_WORDS.has(term) ? null : term.replace(/(?<=..)ies$/, 'y').replace(/(?<=..[^s])s$/, '');
 }
 
-/** Indexes `maxAttempts` and `max_attempts` both whole and by their parts. */
+/**
+ * Indexes `maxAttempts` and `max_attempts` both whole and by their parts.
+ * @param {string} word
+ * @returns {string[]}
+ */
 function indexedTermsOf(word) {
   const parts = word.split(/_|(?<=[a-z])(?=[A-Z])/);
   return [...new Set([word, ...parts])].map(termOf).filter(Boolean);
 }
 
-/** Returns how closely the query names the entry, or 0. A pasted log line or metric sample contains the name. */
+/**
+ * Returns how closely the query names the entry, or 0. A pasted log line or metric sample contains the name.
+ * @param {SearchEntry & { keys: string[] }} entry
+ * @param {string} query
+ * @param {string} normalized
+ * @returns {number}
+ */
 function closeness(entry, query, normalized) {
   const isExact = entry.names.includes(query) || entry.names[0].replace(/ [A-Z].*/, '') === query;
   // Many tables have a row for a plain word, so elsewhere only an identifier counts.
@@ -30,7 +50,11 @@ function closeness(entry, query, normalized) {
   return contained?.length ?? 0;
 }
 
-/** Resolves with a function that returns the entries for a query, best first. */
+/**
+ * Resolves with a function that returns the entries for a query, best first.
+ * @param {SearchEntry[]} source
+ * @returns {Promise<Search>}
+ */
 window.createSearch = async (source) => {
   const entries = source.map((entry, id) => ({ ...entry, id, keys: entry.names.map(normalize) }));
   const index = new MiniSearch({

@@ -3,27 +3,40 @@ const RESULTS_MAX = 20;
 const QUERY_LENGTH_MAX = 400;
 const EXCERPT_LENGTH = 220;
 
-const siteRoot = new URL('..', document.currentScript.src);
+const siteRoot = new URL('..', /** @type {HTMLScriptElement} */ (document.currentScript).src);
 const form = document.getElementById('site-search');
-const field = document.getElementById('site-query');
+const field = /** @type {HTMLInputElement} */ (document.getElementById('site-query'));
 const panel = document.getElementById('site-results');
 const menu = document.getElementById('site-menu');
 const [message, list] = panel.children;
 let loading = null;
 
+/**
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {...(Node | string)} children
+ * @returns {HTMLElementTagNameMap[Tag]}
+ */
 function element(tag, ...children) {
   const created = document.createElement(tag);
   created.append(...children);
   return created;
 }
 
+/**
+ * @param {string} path
+ * @returns {Promise<Event>}
+ */
 function loadScript(path) {
   return new Promise((onload, onerror) => {
     document.head.append(Object.assign(element('script'), { src: new URL(path, siteRoot), onload, onerror }));
   });
 }
 
-/** Resolves with null if the download fails. The next call then tries again. */
+/**
+ * Resolves with null if the download fails. The next call then tries again.
+ * @returns {Promise<Search | null>}
+ */
 function loadSearch() {
   loading ??= Promise.all(['assets/minisearch.js', 'assets/search-index.js'].map(loadScript)).then(
     () => window.createSearch(window.searchEntries),
@@ -35,7 +48,12 @@ function loadSearch() {
   return loading;
 }
 
-/** Returns the text around the first match, with the query's words marked. */
+/**
+ * Returns the text around the first match, with the query's words marked.
+ * @param {string} text
+ * @param {string} query
+ * @returns {(HTMLElement | string)[]}
+ */
 function excerpt(text, query) {
   const words = query.match(/[\p{L}\d_]{3,}/gu) ?? ['$^'];
   const pattern = new RegExp(`(${words.join('|')})`, 'i');
@@ -46,6 +64,11 @@ function excerpt(text, query) {
   return shown.split(pattern).map((part, index) => (index % 2 === 1 ? element('mark', part) : part));
 }
 
+/**
+ * @param {SearchEntry} entry
+ * @param {string} query
+ * @returns {HTMLLIElement}
+ */
 function renderResult({ url, names, place, text }, query) {
   const link = element(
     'a',
@@ -53,10 +76,11 @@ function renderResult({ url, names, place, text }, query) {
     element('small', place),
     ...excerpt(text, query),
   );
-  link.href = new URL(url, siteRoot);
+  link.href = new URL(url, siteRoot).href;
   return element('li', link);
 }
 
+/** @returns {Promise<void>} */
 async function showResults() {
   const typed = field.value;
   const query = typed.trim().slice(0, QUERY_LENGTH_MAX);
@@ -74,8 +98,12 @@ async function showResults() {
   panel.scrollTop = 0;
 }
 
+/**
+ * @param {boolean} isOpen
+ * @returns {void}
+ */
 function showMenu(isOpen) {
-  menu.setAttribute('aria-expanded', isOpen);
+  menu.setAttribute('aria-expanded', String(isOpen));
   document.body.classList.toggle('menu-open', isOpen);
 }
 
@@ -96,8 +124,9 @@ form.addEventListener('keydown', (event) => {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (step === undefined) return;
   event.preventDefault();
+  /** @type {HTMLElement[]} */
   const stops = [field, ...list.querySelectorAll('a')];
-  stops[stops.indexOf(document.activeElement) + step]?.focus();
+  stops[stops.indexOf(/** @type {HTMLElement} */ (document.activeElement)) + step]?.focus();
 });
 
 document.addEventListener('keydown', (event) => {
@@ -110,8 +139,10 @@ document.addEventListener('keydown', (event) => {
 document.addEventListener('click', ({ target }) => {
   panel.hidden = target !== field || field.value.trim() === '';
   if (target === menu) showMenu(!document.body.classList.contains('menu-open'));
-  else if (target.closest('a')) showMenu(false);
+  else if (/** @type {Element} */ (target).closest('a')) showMenu(false);
 });
 
 const sidebar = document.getElementById('site-pages');
-sidebar.scrollTop = (sidebar.querySelector('[aria-current]')?.offsetTop ?? 0) - sidebar.clientHeight * 0.75;
+/** @type {HTMLElement | null} */
+const currentLink = sidebar.querySelector('[aria-current]');
+sidebar.scrollTop = (currentLink?.offsetTop ?? 0) - sidebar.clientHeight * 0.75;
