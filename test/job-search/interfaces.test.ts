@@ -114,7 +114,8 @@ test('dead jobs need consume on both logs, and the command then lists them witho
     await withClient({ address: strict.address }, async (user) => {
       const queue = new Queue(user, allowed);
       const state = allowed === log ? 'dead' : 'waiting';
-      assert.is((await errorOf(queue.find({ state }))).code, 'FORBIDDEN');
+      const { code, detail } = await errorOf(queue.find({ state }));
+      assert.equal([code, detail.field], ['FORBIDDEN', 'log']);
       if (allowed !== log) return;
       assert.equal(await queue.offsets({ state: 'waiting' }), [3]);
       assert.is((await errorOf(queue.call('retryJobs', found))).code, 'FORBIDDEN');

@@ -144,7 +144,8 @@ test('working takes the permission consume, and managing takes admin', async () 
   const waiting = reader.sendClaim({ waitMs: 60_000 });
   grants.reader = [];
   await world.advance(2_000);
-  assert.is(reader.claimed(waiting).code, 'FORBIDDEN');
+  const { code, error } = reader.claimed(waiting);
+  assert.equal([code, error.detail.field], ['FORBIDDEN', 'log']);
   assert.is((await worker.claim())[0].attempt, 2);
 });
 

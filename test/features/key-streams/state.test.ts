@@ -126,12 +126,17 @@ test('the waiting readers of a stream share one copy of an append, unless they h
   );
   const readers = ['a', 'b', 'c'].map((name) => streams.reader(streams.open(name)));
   await streams.node.use(() => Promise.all(readers.map((reader) => reader.open(STREAM_START))));
-  const waiting = readers.map((reader) => reader.next(0, 10_000).then(({ batches }) => batches[0], codeOf));
+  const waiting = readers.map((reader) =>
+    reader.next(0, 10_000).then(
+      ({ batches }) => batches[0],
+      ({ code, detail }) => [code, detail.field],
+    ),
+  );
   await streams.world.settle();
   revoked.add('c');
   await streams.append('shared');
   const [a, b, c] = await streams.node.use(() => Promise.all(waiting));
-  assert.equal([String(a).endsWith('shared'), a === b, c], [true, true, 'FORBIDDEN']);
+  assert.equal([String(a).endsWith('shared'), a === b, c], [true, true, ['FORBIDDEN', 'log']]);
 });
 
 test('no append op lets a client store the state of a stream', async () => {
