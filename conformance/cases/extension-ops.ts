@@ -1,5 +1,6 @@
 // The rules of the base protocol that apply to the ops of every extension: feature bits, logs, TLVs and permissions.
 import { area, type Case } from '../engine/case.ts';
+import type { Context } from '../engine/context.ts';
 import { encodeRecord } from '../wire/batch.ts';
 import { encodeRequest, tlv } from '../wire/codec.ts';
 import {
@@ -16,7 +17,9 @@ import {
 import { JOB_ACTION, JOB_STATE, RESULT_KIND, SETTLE_ACTION } from '../wire/names.ts';
 import { asRole, featured, type Role } from './featured.ts';
 import { describe, logUid } from './help.ts';
+import { expectFound } from './jobs/searcher.ts';
 import { keyedBatch } from './keys/indexed-log.ts';
+import { Worker } from './worker.ts';
 
 const KEY = Buffer.from('k');
 
@@ -59,9 +62,15 @@ function validRequest(fields: object): never {
   return { ...VALID_FIELDS, ...fields } as never;
 }
 
-/** CHANGE_JOBS is left out, because only a server can create a valid selection. */
+/** Only a server can create a valid selection for CHANGE_JOBS. */
+async function selectionIn(t: Context, worker: Worker): Promise<Buffer | undefined> {
+  await worker.produce('a');
+  await worker.create();
+  return (await expectFound(t, worker, {}, [0])).selections.find(({ length }) => length > 0);
+}
+
 function opsOf(feature: Feature): OpName[] {
-  return OP_NAMES.filter((op) => layoutOf(op).profile === feature && op !== 'CHANGE_JOBS');
+  return OP_NAMES.filter((op) => layoutOf(op).profile === feature);
 }
 
 function baseRules(feature: Feature): Case {
@@ -77,27 +86,32 @@ function baseRules(feature: Feature): Case {
       });
       const log = await t.log(client);
       const { log_uid } = await describe(client, log);
+      const selection =
+        feature === 'job-search'
+          ? await selectionIn(t, new Worker(t, client, log, VALID_FIELDS.group))
+          : undefined;
+      const request = (fields: object): never => validRequest({ selection, ...fields });
       const wrongUid = logUid(Buffer.alloc(16, 1));
       for (const op of opsOf(feature)) {
-        await without.refused(op, validRequest({ log }), 'UNKNOWN_OP');
-        await client.refused(op, validRequest({ log: 'not a name' }), 'INVALID_ARGUMENT', { field: 'log' });
+        await without.refused(op, request({ log }), 'UNKNOWN_OP');
+        await client.refused(op, request({ log: 'not a name' }), 'INVALID_ARGUMENT', { field: 'log' });
         await client.refused(
           op,
-          validRequest({ log: t.name(), ext: [tlv(GREASE_TLVS[0], KEY)] }),
+          request({ log: t.name(), ext: [tlv(GREASE_TLVS[0], KEY)] }),
           'LOG_NOT_FOUND',
         );
         await client.refused(
           op,
-          validRequest({ log, ext: [tlv(CRITICAL | GREASE_TLVS[0], KEY)] }),
+          request({ log, ext: [tlv(CRITICAL | GREASE_TLVS[0], KEY)] }),
           'UNSUPPORTED_FEATURE',
         );
         for (const type of [wrongUid.type, wrongUid.type & ~CRITICAL]) {
-          await client.refused(op, validRequest({ log, ext: [{ ...wrongUid, type }] }), 'LOG_CHANGED', {
+          await client.refused(op, request({ log, ext: [{ ...wrongUid, type }] }), 'LOG_CHANGED', {
             log_uid,
           });
         }
         if (layoutOf(op).request.some(([, type]) => type === 'batch')) continue;
-        const payload = Buffer.concat([encodeRequest(op, validRequest({ log })), Buffer.of(0)]);
+        const payload = Buffer.concat([encodeRequest(op, request({ log })), Buffer.of(0)]);
         await client.refused(op, {}, 'INVALID_ARGUMENT', { field: 'end' }, { payload });
       }
     },

@@ -189,6 +189,7 @@ const order = define(
   async (t) => {
     const { client, log } = await begin(t);
     const first = { ...keyed(log, 'first', 'a'), expected_offset: 0n };
+    await client.refused(OP, { ...first, fence: 5n }, 'FENCED', { fence: 0n });
     await lands(t, client, first, 0, 0);
     await client.ok('FENCE', { log, token: 5n });
     await lands(t, client, first, 0, 1);

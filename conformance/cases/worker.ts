@@ -158,6 +158,14 @@ export class Worker {
     return record!;
   }
 
+  /** Expects this job from a CLAIM that may have to wait for `dueInMs`. */
+  async getsDue(offset: number, dueInMs: number, input: InputOf<'CLAIM'> = {}): Promise<ClaimedEntry> {
+    const id = this.client.request('CLAIM', { ...this.named, wait_ms: 600_000, ...input });
+    const { records } = (await this.client.okAnswer('CLAIM', id, dueInMs + this.#t.ms(PATIENCE_MS))).fields;
+    this.#t.equal(offsetsOf(records), [offset], 'the offsets of the claimed jobs');
+    return records[0]!;
+  }
+
   /** Starts a CLAIM that must wait, and returns its request id. */
   async startWaiting(input: InputOf<'CLAIM'> = {}): Promise<number> {
     const id = this.client.request('CLAIM', { ...this.named, wait_ms: 600_000, ...input });

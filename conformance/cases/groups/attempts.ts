@@ -2,7 +2,7 @@
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { tlv, u32 } from '../../wire/codec.ts';
-import { type ClaimedEntry, CRITICAL, FEATURE_BITS } from '../../wire/layouts.ts';
+import { type ClaimedEntry, CRITICAL, FEATURE_BITS, NONE } from '../../wire/layouts.ts';
 import { JOB_ACTION } from '../../wire/names.ts';
 import { ACTION, BY_KEY, HOUR_MS, OUTCOME, Worker } from '../worker.ts';
 import {
@@ -10,6 +10,7 @@ import {
   expectBetween,
   expectTimer,
   range,
+  retriesAll,
   SHORT_LEASE,
   takesAtLeast,
   tlvValue,
@@ -65,6 +66,28 @@ const leaseLength = define(
   },
 );
 
+const severalLengths = define(
+  'lease-length-of-each',
+  'The length in EXTEND applies to each valid token of the request, and to no other lease.',
+  'JOB-7',
+  { kills: ['srv:group-length-for-first-token'] },
+  async (t) => {
+    const worker = await Worker.begin(t, ['a', 'b', 'c']);
+    const jobs = await worker.gets([0, 1, 2]);
+    const tokens = [jobs[0]!.token, Buffer.alloc(40), jobs[1]!.token];
+    await worker.client.ok('EXTEND', {
+      ...worker.named,
+      tokens,
+      ext: [tlv(CRITICAL | 17, u32(3 * HOUR_MS))],
+    });
+    await worker.extends(jobs[2]!, OUTCOME.ok);
+    for (const [offset, hours] of [3, 3, 1].entries()) {
+      await expectTimer(t, worker, hours * HOUR_MS, `the lease of job ${offset}`);
+      await worker.settles(jobs[offset]!, ACTION.done);
+    }
+  },
+);
+
 const leaseEnded = define(
   'lease-ended',
   'EXTEND with the length 0 fails the attempt, so the job backs off or dies.',
@@ -79,6 +102,10 @@ const leaseEnded = define(
     });
     await worker.extends(last, OUTCOME.ok, 0);
     await worker.reaches('dead', 1n);
+    await worker.alter({ delay_ms: HOUR_MS });
+    await worker.produce('b');
+    await worker.extends(await worker.getsOne(1, 1), OUTCOME.ok, 0);
+    await worker.gets([]);
   },
 );
 
@@ -110,12 +137,14 @@ const snoozeNeedsFeature = define(
   'snooze-needs-feature',
   'SNOOZE is refused on a connection without the feature jobs.',
   'JOB-110',
-  { kills: ['always-active:jobs'] },
+  { kills: ['always-active:jobs', 'srv:group-only-first-snooze-checked'] },
   async (t) => {
     const worker = await (await Worker.begin(t, ['a'])).colleague(FEATURE_BITS.groups);
     const { token } = await worker.getsOne(0, 1);
-    const settlements = [{ token, action: ACTION.snooze, delay_ms: 0n, error: '' }];
-    await worker.client.refused('SETTLE', { ...worker.named, settlements }, 'INVALID_ARGUMENT');
+    for (const actions of [[ACTION.snooze], [ACTION.done, ACTION.snooze, ACTION.done]]) {
+      const settlements = actions.map((action) => ({ token, action, delay_ms: 0n, error: '' }));
+      await worker.client.refused('SETTLE', { ...worker.named, settlements }, 'INVALID_ARGUMENT');
+    }
     await worker.shows({ held: 1 });
   },
 );
@@ -156,6 +185,7 @@ const timeout = define(
   'After the timeout, a lease is neither extended nor shortened, and the next attempt has a new timeout.',
   'JOB-9',
   {
+    slow: true,
     kills: [
       'srv:group-extend-restarts-timeout',
       'srv:group-timeout-shortens-lease',
@@ -163,11 +193,11 @@ const timeout = define(
     ],
   },
   async (t) => {
-    const timeout_ms = Math.max(1_600, t.ms(1_600));
+    const timeout_ms = Math.max(3_000, t.ms(3_000));
     const worker = await Worker.define(t, ['a'], { timeout_ms });
     const job = await worker.getsOne(0, 1);
     const timedOut = t.pause(timeout_ms + CLOCK_TOLERANCE_MS);
-    await t.pause(700);
+    await t.pause(1_500);
     await worker.extends(job, OUTCOME.ok, HOUR_MS);
     await timedOut;
     for (const leaseMs of [undefined, 2 * HOUR_MS]) await worker.extends(job, OUTCOME.expired, leaseMs);
@@ -234,14 +264,32 @@ const interrupted = defineInterrupted(
     await settleTogether(t, worker, jobs);
     await worker.reaches('dead', 3n);
     await worker.shows({ done: 1n, backlog: 0n });
+    await worker.alter({ delay_ms: HOUR_MS });
+    for (const [offset, given, ms] of [
+      [4, BigInt(3 * HOUR_MS), 3 * HOUR_MS],
+      [5, NONE, HOUR_MS],
+    ] as const) {
+      await worker.produce('delayed');
+      const job = await worker.getsOne(offset, 1);
+      await settleTogether(t, worker, [job], ACTION.again, given);
+      await worker.gets([]);
+      await expectTimer(t, worker, ms, 'the delay after an interruption', ms / 5);
+      await worker.settles(job, ACTION.done);
+    }
   },
 );
 
 const interruptedFlag = defineInterrupted(
   'interrupted-flag',
-  'INTERRUPTED marks every delivery after an interruption, but only for clients with the feature.',
+  'INTERRUPTED marks every delivery from an interruption to the death, but only for clients with the feature.',
   'JOB-113',
-  { kills: ['always-active:attempts', 'srv:group-interrupted-flag-missing'] },
+  {
+    kills: [
+      'always-active:attempts',
+      'srv:group-interrupted-flag-missing',
+      'srv:group-interrupted-after-death',
+    ],
+  },
   async (t) => {
     const worker = await Worker.begin(t, ['a']);
     const older = await worker.colleague(FEATURE_BITS.groups | FEATURE_BITS.jobs);
@@ -254,11 +302,20 @@ const interruptedFlag = defineInterrupted(
       expectInterrupted(t, job, claimant === worker);
       await claimant.fails(job, 0);
     }
+    for (const action of [ACTION.release, ACTION.snooze, ACTION.dead]) {
+      const job = await worker.getsOne(0, 5);
+      expectInterrupted(t, job, true);
+      await worker.settles(job, action, OUTCOME.ok, 0n);
+    }
+    await worker.reaches('dead', 1n);
+    await retriesAll(t, worker, 1);
+    expectInterrupted(t, await worker.getsOne(0, 1), false);
   },
 );
 
 export const attemptCases = [
   leaseLength,
+  severalLengths,
   leaseEnded,
   snooze,
   snoozeNeedsFeature,

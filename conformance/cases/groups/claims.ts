@@ -92,14 +92,22 @@ const bounds = define(
   'bounds',
   'A claim respects max_records and max_bytes, but has at least one job.',
   'GROUP-10',
-  { kills: ['request-zero:CLAIM.max_bytes', 'srv:group-one-job-too-many', 'srv:group-large-job-withheld'] },
+  {
+    kills: [
+      'request-zero:CLAIM.max_bytes',
+      'srv:group-one-job-too-many',
+      'srv:group-large-job-withheld',
+      'srv:group-size-omits-length',
+    ],
+  },
   async (t) => {
     const worker = await Worker.begin(t, Array(9).fill(`${'k'.repeat(500)}:`));
+    const size = encodeRecord({ key: 'k'.repeat(500), value: `${'k'.repeat(500)}:` }).length;
     const limits = [
       [{ max_records: 0 }, 1],
       [{ max_records: 2 }, 2],
       [{ max_bytes: 1 }, 1],
-      [{ max_bytes: 3_000 }, 2],
+      [{ max_bytes: 3 * size - 1 }, 2],
     ] as const;
     for (const kind of ['new', 'released']) {
       const jobs = [];

@@ -1,5 +1,6 @@
 // How lanes interact with redeliveries, the order by key, trims and the group's other limits.
 import { area } from '../../engine/case.ts';
+import { encodeRecord } from '../../wire/batch.ts';
 import { FEATURE_BITS } from '../../wire/layouts.ts';
 import { flagNames, JOB_ACTION } from '../../wire/names.ts';
 import { ACTION, BY_KEY, HOUR_MS, OUTCOME, Worker } from '../worker.ts';
@@ -126,7 +127,8 @@ const groupLimits = define(
     });
     await worker.gets([], { wait_ms: 100 });
     await worker.alter({ paused: 0 });
-    const jobs = [...(await worker.gets([0], { max_bytes: 1 })), ...(await worker.gets([1, 2]))];
+    const max_bytes = 2 * encodeRecord({ key: 'k', value: 'k:' }).length - 1;
+    const jobs = [...(await worker.gets([0], { max_bytes })), ...(await worker.gets([1, 2]))];
     await worker.getsAfter(3, () => worker.settlesAll(jobs, ACTION.done));
     await worker.gets([]);
   },

@@ -62,14 +62,15 @@ const takenOver = define(
   'taken-over',
   'A lease lasts for the length that the group sets, and the old token then cannot affect the next attempt.',
   'GROUP-11 GROUP-18 GROUP-23',
-  { kills: ['srv:group-lease-halved', 'srv:group-old-token-accepted'] },
+  { slow: true, kills: ['srv:group-lease-halved', 'srv:group-old-token-accepted'] },
   async (t) => {
-    const worker = await Worker.begin(t, ['a'], { lease_ms: 600, delay_ms: 1 });
+    const worker = await Worker.begin(t, ['a'], { lease_ms: 3_000, delay_ms: 1 });
     const other = await worker.colleague();
-    const [old, current] = await takesAtLeast(t, 600, 'the lease', async () => [
+    const [old, current] = await takesAtLeast(t, 3_000, 'the lease', async () => [
       await worker.getsOne(0, 1),
-      await other.getsOne(0, 2, { lease_ms: HOUR_MS }),
+      await other.getsDue(0, 3_000, { lease_ms: HOUR_MS }),
     ]);
+    t.equal(current!.attempt, 2, 'the attempt after the lease');
     await worker.extends(old!, OUTCOME.takenOver);
     for (const action of ACTIONS) await worker.settles(old!, action, OUTCOME.takenOver);
     await worker.shows({ held: 1, done: 0n, attempts: 2n, redeliveries: 1n, expired_leases: 1n });
@@ -103,7 +104,7 @@ const extended = define(
   'GROUP-20 GROUP-11',
   { slow: true, kills: ['extend-ignored'] },
   async (t) => {
-    const lease_ms = Math.max(1_000, t.ms(2_000));
+    const lease_ms = 1_500 + Math.max(1_000, t.ms(2_500));
     const worker = await Worker.begin(t, ['a', 'b'], { delay_ms: 1 });
     const tokens = (await worker.gets([0, 1], { lease_ms })).map(({ token }) => token);
     const extend = async (): Promise<void> => {
@@ -111,7 +112,7 @@ const extended = define(
       t.equalNamed(OUTCOME, outcomes, [OUTCOME.ok, OUTCOME.ok], 'the outcomes of EXTEND');
     };
     await extend();
-    await t.pause(400);
+    await t.pause(1_500);
     await takesAtLeast(t, lease_ms, 'the lease after the second EXTEND', async () => {
       await extend();
       const id = worker.client.request('CLAIM', { ...worker.named, wait_ms: 600_000 });
@@ -262,7 +263,7 @@ const again = define(
   'again',
   'After AGAIN, a job is redelivered with the next attempt once the backoff or the given delay has passed.',
   'GROUP-24 GROUP-44',
-  { kills: ['settle-as:3', 'srv:group-backoff-constant', 'srv:group-given-delay-capped'] },
+  { kills: ['settle-as:3', 'srv:group-given-delay-capped'] },
   async (t) => {
     const worker = await Worker.begin(t, ['a'], { delay_ms: 200, max_delay_ms: 400 });
     let job = await worker.getsOne(0, 1);
@@ -277,6 +278,8 @@ const again = define(
       });
       t.equalFlags(CLAIM_FLAGS, job.flags, 0, 'the flags after AGAIN');
     }
+    await worker.fails(job, HOUR_MS);
+    await expectTimer(t, worker, HOUR_MS, 'a delay above max_delay_ms', HOUR_MS / 5);
   },
 );
 
@@ -286,6 +289,7 @@ const backoff = define(
   'GROUP-44',
   {
     kills: [
+      'srv:group-backoff-constant',
       'srv:group-backoff-linear',
       'srv:group-backoff-starts-doubled',
       'srv:group-backoff-uncapped',

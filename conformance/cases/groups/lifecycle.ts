@@ -23,9 +23,12 @@ const badPayloads = define(
       [{ dead_log: log }, 'dead_log'],
       [{ delay_ms: 10, max_delay_ms: 9 }, 'max_delay_ms'],
       [{ log: unsynced }, 'log'],
+      [{ log: await t.log(client, { durability: 3 }) }, 'log'],
     ] as const;
     for (const [settings, field] of invalid) {
       await client.refused('CREATE_GROUP', { log, group: 'g', ...settings }, 'INVALID_ARGUMENT', { field });
+      if (t.has('jobs'))
+        await client.refused('DEFINE_GROUP', { log, group: 'g', ...settings }, 'INVALID_ARGUMENT', { field });
     }
     t.equal((await client.ok('DESCRIBE_GROUPS', { log })).groups, [], 'the groups');
     await playFeatureRows(t, client, 'groups');
@@ -137,6 +140,30 @@ const create = define(
     await worker.sibling('c');
     const names = (await client.ok('DESCRIBE_GROUPS', { log: named.log })).groups.map(({ group }) => group);
     t.equal(names, ['a', 'c', 'g'], 'the groups of the log');
+  },
+);
+
+const nameOrder = define(
+  'names',
+  'Group names are case-sensitive, and are listed in byte order.',
+  'GROUP-29 LOG-3',
+  { kills: ['srv:group-list-ignores-case'] },
+  async (t) => {
+    const worker = await Worker.withLog(t);
+    const sorted = ['A', 'Z', '_', 'a', 'a10', 'a9'];
+    const dead_log = t.name();
+    for (const name of sorted.toReversed())
+      t.equal(await worker.forGroup(name).create({ dead_log }), 1, 'created');
+    for (const op of ['DESCRIBE_GROUPS', 'INSPECT_GROUPS'] as const) {
+      if (op === 'INSPECT_GROUPS' && !t.has('jobs')) continue;
+      const { groups } = await worker.client.ok(op, { log: worker.named.log });
+      t.equal(
+        groups.map(({ group }) => group),
+        sorted,
+        `the groups of ${op}`,
+      );
+    }
+    await worker.forGroup('a').describe();
   },
 );
 
@@ -290,6 +317,7 @@ export const lifecycleCases = [
   requestLimits,
   notFound,
   create,
+  nameOrder,
   oneDelay,
   starts,
   startTime,

@@ -93,9 +93,12 @@ const rateWindow = define(
   'rate-window',
   'The rate limit holds in every span of rate_per_ms, and its whole allowance returns afterward.',
   'JOB-6 JOB-108',
-  { kills: ['srv:group-rate-never-refills', 'srv:group-rate-fixed-window', 'srv:group-rate-refills-slowly'] },
+  {
+    slow: true,
+    kills: ['srv:group-rate-never-refills', 'srv:group-rate-fixed-window', 'srv:group-rate-refills-slowly'],
+  },
   async (t) => {
-    const [rate_limit, rate_per_ms] = [2, 600];
+    const [rate_limit, rate_per_ms] = [2, 2_000];
     const worker = await Worker.define(t, range(7).map(String), { rate_limit, rate_per_ms });
     // The earliest time at which a correct server can have begun each attempt.
     const earliestMs: number[] = [];
@@ -105,7 +108,7 @@ const rateWindow = define(
       const waitMs = Math.max(0, Math.floor((earliestMs.at(-rate_limit) ?? -Infinity) + rate_per_ms - nowMs));
       earliestMs.push(nowMs + waitMs);
       await takesAtLeast(t, waitMs, `the wait for job ${offset}`, () =>
-        worker.gets([offset], { max_records: 1, ...input }),
+        worker.getsDue(offset, rate_per_ms, input),
       );
     };
     await claimNext();

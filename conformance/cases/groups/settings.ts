@@ -176,7 +176,13 @@ const labels = define(
     });
     const many = range(101, 100).map((number) => ({ key: String(number), value: '' }));
     const value = 'é'.repeat(2_047);
-    for (const labels of [[{ key: '', value: 'v' }], many, [{ key: 'key', value }]]) {
+    for (const labels of [
+      [{ key: '', value: 'v' }],
+      [kept, { key: '', value: 'v' }],
+      many,
+      [{ key: 'key', value }],
+      [kept, { key: 'k', value }],
+    ]) {
       await worker.client.refused('ALTER_GROUP', { ...worker.named, paused: 1, labels }, 'INVALID_ARGUMENT');
       await worker.client.refused(
         'DEFINE_GROUP',
@@ -211,7 +217,9 @@ const deadLogChange = define(
     await giveUp(worker, b!);
     await expectLetters(t, worker, [0]);
     await expectLetters(t, worker, [1], dead_log);
-    await worker.getsAfter(1, () => retriesAll(t, worker, 1));
+    await worker.settles(await worker.getsAfter(1, () => retriesAll(t, worker, 1)), ACTION.done);
+    await worker.alter({ dead_log: '' });
+    await worker.shows({ dead_log: worker.deadLog });
   },
 );
 

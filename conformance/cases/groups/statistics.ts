@@ -155,7 +155,13 @@ const workers = defineInspected(
       ext: [tlv(WORKER_NAME_TLV, str(name))],
     });
     const longest = 'w'.repeat(200);
-    await client.refused('CLAIM', withName(`${longest}w`), 'INVALID_ARGUMENT', { field: 'worker_name' });
+    for (const name of [`${longest}w`, 'é'.repeat(101)]) {
+      for (const op of ['CLAIM', 'EXTEND'] as const) {
+        await client.refused(op, { ...withName(name), tokens: [Buffer.alloc(40)] }, 'INVALID_ARGUMENT', {
+          field: 'worker_name',
+        });
+      }
+    }
     const [job] = await worker.gets([0, 1, 2], withName('claims'));
     await (await worker.colleague()).client.ok('EXTEND', { ...withName('extends'), tokens: [job!.token] });
     await (await worker.colleague()).startWaiting(withName(longest));

@@ -139,6 +139,28 @@ const fields = define(
   },
 );
 
+const lastError = define(
+  'last-error',
+  'An empty error replaces the error of an earlier attempt, in a delayed and in a dead job.',
+  'JOB-11 GROUP-51',
+  { kills: ['srv:group-empty-error-ignored'] },
+  async (t) => {
+    const operator = await Operator.begin(t, ['a', 'b']);
+    for (const job of await operator.gets([0, 1])) await operator.fails(job, 0);
+    const [delayed, dead] = await operator.getsInAnyOrder([0, 1]);
+    await operator.trySettle(delayed!, ACTION.again, '', BigInt(HOUR_MS));
+    await operator.deadLetter(dead!, '');
+    for (const [offset, state] of (['delayed', 'dead'] as const).entries()) {
+      const jobs = [
+        await operator.expectJob(offset, state),
+        ...(await operator.expectListed(state, [offset])),
+      ];
+      for (const { error } of jobs) t.equal(error, '', `the error of the ${state} job`);
+    }
+    t.equal((await operator.describe()).open[0]?.error, '', 'the error of the open job');
+  },
+);
+
 const hints = define(
   'hints',
   "A letter_offset of another job, or beyond the log's end, does not change the result.",
@@ -180,4 +202,4 @@ const pages = define(
   },
 );
 
-export const listingCases = [refusals, looks, fields, hints, pages];
+export const listingCases = [refusals, looks, fields, lastError, hints, pages];

@@ -97,6 +97,11 @@ const kinds = define(
       result_kind: RESULT_KIND[kind],
       result: Buffer.from(result),
     }));
+    for (const result_kind of [RESULT_KIND.none, RESULT_KIND.forbidden]) {
+      const invalid = [completions[0]!, { ...completions[1]!, result_kind }, completions[2]!];
+      await client.refused('COMPLETE', { ...named, completions: invalid }, 'INVALID_ARGUMENT');
+    }
+    await operator.shows({ done: 0n });
     await client.ok('COMPLETE', { ...named, completions: completions.reverse() });
     const stored = await poll(
       t,
@@ -162,7 +167,8 @@ const setting = define(
     };
     await client.ok('DEFINE_GROUP', { ...named, ext: [resultsTlv(1000)] });
     for (const ms of [999, RESULTS_MS_MAX + 1])
-      await client.refused('ALTER_GROUP', { ...named, ext: [resultsTlv(ms)] }, 'INVALID_ARGUMENT');
+      for (const op of ['ALTER_GROUP', 'DEFINE_GROUP'] as const)
+        await client.refused(op, { ...named, ext: [resultsTlv(ms)] }, 'INVALID_ARGUMENT');
     await operator.alter({ max_attempts: 3 });
     await expectSetting(1000);
     if (t.has('keys'))

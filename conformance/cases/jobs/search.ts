@@ -26,7 +26,7 @@ const refusals = define(
     const operator = await withJobs(t);
     const { client, named } = operator;
     const search = { ...named, states: STATES.all };
-    const texts = ['', 'x'.repeat(1025)].flatMap((text) => [
+    const texts = ['', 'x'.repeat(1025), 'é'.repeat(513)].flatMap((text) => [
       { task: text },
       { error: text },
       { cause: text },
@@ -52,6 +52,7 @@ const refusals = define(
       await client.refused('CHANGE_JOBS', { ...other.named, action, selection }, 'WRONG_STATE');
       await client.refused('FIND_JOBS', { ...search, ...other.named, cursor, limit: 1 }, 'WRONG_STATE');
     };
+    await client.refused('CHANGE_JOBS', { ...named, group: 'none', action, selection }, 'GROUP_NOT_FOUND');
     await expectStale(await operator.sibling('other'));
     await expectStale(await Worker.begin(t, [...'abcd']));
     await client.ok('DELETE_GROUP', named);

@@ -8,7 +8,15 @@ import { expectFields } from '../observe.ts';
 import type { Worker } from '../worker.ts';
 import { type Operator, PAGES_MAX } from './operator.ts';
 
-export const STATES = { waiting: 1, held: 2, delayed: 4, dead: 16, notReached: 32, all: 63 } as const;
+export const STATES = {
+  waiting: 1,
+  held: 2,
+  delayed: 4,
+  dying: 8,
+  dead: 16,
+  notReached: 32,
+  all: 63,
+} as const;
 export const ACME = Buffer.from('acme');
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 

@@ -169,7 +169,7 @@ const coverage = define(
   { kills: ['srv:uncovered-key-accepted', 'srv:keyless-batch-accepted'] },
   async (t) => {
     const { client, log } = await indexedLog(t);
-    for (const keys of [[null], ['b'], ['a', 'b'], ['a', '']]) {
+    for (const keys of [[null], ['b'], ['a', 'b'], ['a', ''], ['a', 'A', 'a']]) {
       await client.refused(
         OP,
         { ...appendIf(log, { a: 0 }), batch: keyedBatch(...keys) },
@@ -180,7 +180,7 @@ const coverage = define(
     const request = { ...appendIf(log, hundred), batch: keyedBatch('k99', null, 'k99') };
     expectStored(t, await client.ok(OP, request), 0, 'an append with 100 conditions');
     await client.refused(OP, request, 'KEY_CHANGED', { conflict: { condition: 99, offset: 0n } });
-    const repeated = [0n, 1n].map((since) => ({ key: Buffer.from('a'), since }));
+    const repeated = ['a', 'b', 'c', 'b'].map((key, i) => ({ key: Buffer.from(key), since: BigInt(i) }));
     await client.refused(OP, { log, conditions: repeated, batch: keyedBatch('a') }, 'INVALID_ARGUMENT');
   },
 );

@@ -145,13 +145,17 @@ const expires = define(
   'expires',
   'A wait without a record ends after max_wait_ms, at the end of the log.',
   'FOLLOW-2 FOLLOW-3',
-  { kills: ['drop-tlv:FETCH_KEY.3', 'set-tlv:FETCH_KEY.3.000927c0', 'answer:FETCH_KEY.next_offset'] },
+  {
+    slow: true,
+    kills: ['drop-tlv:FETCH_KEY.3', 'set-tlv:FETCH_KEY.3.000927c0', 'answer:FETCH_KEY.next_offset'],
+  },
   async (t) => {
     const { client, log } = await indexedLog(t, 'b');
     const startedMs = performance.now();
-    const page = await client.ok('FETCH_KEY', following(log, 'a', 0n, 300));
+    const id = client.request('FETCH_KEY', following(log, 'a', 0n, 2_000));
+    const page = (await client.okAnswer('FETCH_KEY', id, 2_000 + t.ms(5_000))).fields;
     const waitedMs = performance.now() - startedMs;
-    t.ok(waitedMs >= 240, 'the server waits for 300 ms', `${Math.round(waitedMs)} ms`);
+    t.ok(waitedMs >= 1_940, 'the server waits for 2 s', `${Math.round(waitedMs)} ms`);
     t.equal([page.records, page.next_offset], [[], 1n], 'the records and next_offset');
   },
 );
@@ -228,16 +232,20 @@ const trims = define(
   'trims',
   'A trim of other keys does not fail a wait, and a trim of an unread record of the key is reported.',
   'FOLLOW-10 FOLLOW-11',
-  { kills: ['key-wait-fails-at-trim', 'accept:OFFSET_OUT_OF_RANGE'] },
+  { kills: ['key-wait-fails-at-trim', 'srv:key-wait-from-none-fails-at-trim', 'accept:OFFSET_OUT_OF_RANGE'] },
   async (t) => {
     const { client, log } = await localLog(t);
-    const id = await startWaiting(t, client, following(log, 'a', 0n));
+    const ids = [];
+    for (const from of [0n, NONE]) ids.push(await startWaiting(t, client, following(log, 'a', from)));
     await client.ok('PRODUCE', put(log, keyedBatch('b')));
     await client.ok('TRIM', { log, offset: 1n });
     await client.ok('PRODUCE', put(log, keyedBatch('a')));
-    let page = (await client.okAnswer('FETCH_KEY', id)).fields;
-    if (page.records.length === 0) page = await client.ok('FETCH_KEY', following(log, 'a', page.next_offset));
-    t.equal(page.records[0]?.offset, 1n, 'the offset of the record after the trim');
+    for (const id of ids) {
+      let page = (await client.okAnswer('FETCH_KEY', id)).fields;
+      if (page.records.length === 0)
+        page = await client.ok('FETCH_KEY', following(log, 'a', page.next_offset));
+      t.equal(page.records[0]?.offset, 1n, 'the offset of the record after the trim');
+    }
     await client.ok('PRODUCE', put(log, keyedBatch('a')));
     await client.ok('TRIM', { log, offset: 2n });
     for (const from of [NONE, 1n, 4n])

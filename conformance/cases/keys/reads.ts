@@ -20,7 +20,7 @@ import {
 
 const define = area('keys', 'keys');
 const { last: LAST, linearizable: LINEARIZABLE } = READ_FLAGS;
-const RECORD_FLAGS = { key: 1, headers: 2 };
+const RECORD_FLAGS = { key: 1, headers: 2, nullValue: 4 };
 const AFTER_TLV = 1;
 
 const readAfter = (log: string, offset: bigint): InputOf<'FETCH_KEY'> =>
@@ -91,17 +91,25 @@ const limits = define(
   'page-limits',
   "A page respects max_bytes, the default limits and the client's max_frame.",
   'INDEX-5 INDEX-22 FRAME-19',
-  { kills: ['request-zero:FETCH_KEY.max_bytes', 'key-page-without-default', 'srv:key-page-empty'] },
+  {
+    kills: [
+      'request-zero:FETCH_KEY.max_bytes',
+      'key-page-without-default',
+      'srv:key-page-empty',
+      'srv:key-page-omits-length',
+    ],
+  },
   async (t) => {
     const { client, log } = await indexedLog(t);
-    const large = buildBatch({ records: [{ key: 'large', value: Buffer.alloc(60_000) }] });
+    const record = { key: 'large', value: Buffer.alloc(60_000) };
+    const large = buildBatch({ records: [record] });
     await Promise.all(Array.from({ length: 20 }, () => client.ok('PRODUCE', put(log, large))));
     await client.ok('PRODUCE', put(log, keyedBatch(...Array<string>(1_001).fill('small'))));
     t.equal((await readKey(t, client, byKey(log, 'small'))).length, 1_001, 'the number of small records');
     const reader = await t.ready({
       hello: { minor: 1, features: ALL_FEATURE_BITS, max_frame: client.hello.max_batch + 8_192 },
     });
-    for (const max_bytes of [0, 1, 150_000]) {
+    for (const max_bytes of [0, 1, 3 * encodeRecord(record).length - 1]) {
       const records = await readKey(t, client, byKey(log, 'large', { max_bytes }));
       t.equal(records.length, 20, `the number of large records, with max_bytes ${max_bytes}`);
     }
@@ -172,7 +180,7 @@ const bytes = define(
   'key-bytes',
   'Similar keys are distinct, and a keyless or malformed record matches no key.',
   'INDEX-15',
-  { kills: ['key-lowercased', 'key-truncated'] },
+  { kills: ['key-lowercased', 'key-truncated', 'srv:index-keeps-malformed-key'] },
   async (t) => {
     const { client, log } = await indexedLog(t);
     const keyTooLong = { flags: RECORD_FLAGS.key, value: Buffer.of(0, 9, 0x61) };
@@ -181,10 +189,14 @@ const bytes = define(
       key: 'a',
       value: Buffer.of(0, 9),
     };
-    await client.ok(
-      'PRODUCE',
-      put(log, buildBatch({ records: [{ value: 'a' }, keyTooLong, headersTooLong] })),
-    );
+    const keyless = [
+      { value: 'a' },
+      keyTooLong,
+      headersTooLong,
+      { flags: RECORD_FLAGS.key | RECORD_FLAGS.nullValue, key: 'a', value: 'bytes after a null value' },
+      { key: 'a', time: 2n ** 53n },
+    ];
+    await client.ok('PRODUCE', put(log, buildBatch({ records: keyless })));
     const long = 'k'.repeat(4_000);
     // "plumless" and "buckeroo" have the same CRC-32.
     const texts = ['', 'a', 'A', 'a ', 'a\0', '\xfe', '\xff', 'plumless', 'buckeroo', `${long}1`, `${long}2`];
@@ -197,7 +209,7 @@ const bytes = define(
     for (const [i, key] of keys.entries()) {
       t.equal(
         await offsetsOfKey(t, client, byKey(log, key)),
-        [3 + i],
+        [keyless.length + i],
         `the offsets of the key 0x${key.toString('hex', 0, 16)}`,
       );
     }

@@ -5,6 +5,7 @@ import { READ_FLAGS } from '../../wire/names.ts';
 import { eventually } from '../appends/checks.ts';
 import { featured } from '../featured.ts';
 import { describe, initProducer, put } from '../help.ts';
+import { expectFields } from '../observe.ts';
 import { playFeatureRows } from '../vectors.ts';
 import {
   appendIf,
@@ -15,9 +16,11 @@ import {
   offsetsOfKey,
   readKey,
   UNCOMPRESSED_ONLY,
+  waitForIndex,
 } from './indexed-log.ts';
 
 const define = area('keys', 'keys');
+const COMPRESSING_MASKS = [2, 3, 4, 5, 6, 7];
 
 const setting = define(
   'setting',
@@ -28,14 +31,14 @@ const setting = define(
       'accept:NO_KEY_INDEX',
       'srv:index-without-fsync',
       'srv:index-with-compression',
+      'srv:index-with-zstd',
       'srv:index-setting-toggles',
     ],
   },
   async (t) => {
     const { client, log } = await indexedLog(t);
     for (const settings of [
-      { compressions: 2 },
-      { compressions: 3 },
+      ...COMPRESSING_MASKS.map((compressions) => ({ compressions })),
       { durability: 2, interval_ms: 1_000 },
       { durability: 3 },
     ]) {
@@ -176,9 +179,10 @@ const alter = define(
     const { replicas } = await describe(client, log);
     if (!replicas.some(({ node }) => node === client.hello.node))
       t.skip('replica', 'the node has no replica');
-    await client.refused('ALTER_LOG', { log, compressions: 3 }, 'INVALID_ARGUMENT', {
-      field: 'compressions',
-    });
+    for (const compressions of COMPRESSING_MASKS)
+      await client.refused('ALTER_LOG', { log, compressions }, 'INVALID_ARGUMENT', {
+        field: 'compressions',
+      });
     for (const compressions of [0, UNCOMPRESSED_ONLY]) await client.ok('ALTER_LOG', { log, compressions });
     await client.ok('SET_KEY_INDEX', { log, enabled: 0 });
     await client.refused('FETCH_KEY', byKey(log, 'a', { flags: READ_FLAGS.linearizable }), 'NO_KEY_INDEX');
@@ -186,4 +190,29 @@ const alter = define(
   },
 );
 
-export const settingCases = [setting, badPayloads, statistics, everyOp, compressed, alter];
+const otherSettings = define(
+  'separate-settings',
+  'The index, the budget and the window of idempotency keys each survive changes of the other settings.',
+  'INDEX-3 BUDGET-6 BUDGET-13',
+  {
+    needs: ['feature:budget', 'feature:idempotency'],
+    kills: ['swallow:SET_KEY_WINDOW', 'swallow:SET_BUDGET'],
+  },
+  async (t) => {
+    const { client, log } = await indexedLog(t, 'a');
+    const budget = { budget_bytes: 1n << 30n, drop_read: 1 };
+    const request = { log, ...budget, window_ms: 77_000n, enabled: 1, retain_ms: 86_400_000n };
+    const ops = ['SET_BUDGET', 'SET_KEY_WINDOW', 'SET_KEY_INDEX', 'ALTER_LOG'] as const;
+    for (const op of ops) await client.ok(op, request);
+    for (const op of ops) {
+      await client.ok(op, request);
+      const expected = { ...budget, idempotency_window_ms: request.window_ms, key_index: 1 };
+      expectFields(t, await client.ok('DESCRIBE_BUDGET', { log }), expected, `the log after ${op}`);
+      t.equal((await describe(client, log)).retain_ms, request.retain_ms, `retain_ms after ${op}`);
+    }
+    await waitForIndex(t, client, log);
+    t.equal(await offsetsOfKey(t, client, byKey(log, 'a')), [0], "the key's offsets");
+  },
+);
+
+export const settingCases = [setting, badPayloads, statistics, everyOp, compressed, alter, otherSettings];

@@ -102,6 +102,8 @@ const setAgain = define(
     }
     await change({ expression: '17 4 29 2 *' }, next_due + HOUR);
     await change({ zone: 'Africa/Lagos' }, next_due);
+    const utc = await cron.set({ ...definition, zone: '' }, CRON_FLAGS.changed);
+    expectFields(t, utc, { zone: 'UTC', next_due: next_due + HOUR }, 'a cron whose zone was emptied');
   },
 );
 
@@ -117,6 +119,7 @@ const INVALID_EXPRESSIONS = [
   '5-1 * * * *',
   '5-1,7 * * * *',
   '0-60 * * * *',
+  '1,60,2 * * * *',
   '*/0 * * * *',
   '*/61 * * * *',
   '* */25 * * *',
@@ -154,7 +157,8 @@ const refusals = define(
     await invalid({ ...EVERY_SECOND, zone: 'Europe/Berlin' }, 'zone');
     for (const zone of ['Europe/Nowhere', 'EST'])
       await invalid({ ...LEAP_DAY, zone, skip_while: 'none' }, 'zone');
-    await invalid({ ...LEAP_DAY, log: await t.log(client, UNSYNCED_LOG) }, 'log');
+    for (const settings of [UNSYNCED_LOG, { durability: 3 }])
+      await invalid({ ...LEAP_DAY, log: await t.log(client, settings) }, 'log');
     const reserved = ['sidelog-cron', 'sidelog-cronx'].map((name) =>
       encodeRecord({
         headers: [

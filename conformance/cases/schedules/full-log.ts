@@ -7,11 +7,11 @@ import { expectFields, expectTime, poll, serverClock } from '../observe.ts';
 import { Cron, CRON_FLAGS, EVERY_SECOND, LEAP_DAY, SECOND } from './cron.ts';
 import { after, dueAt, Scheduler } from './scheduler.ts';
 
-const BUDGET_BYTES = 1n << 20n;
+export const BUDGET_BYTES = 1n << 20n;
 const FILLER_COUNT = 18;
 
 /** Appends more than BUDGET_BYTES. The bytes are random, so that the server cannot compress them. */
-async function fill(client: Client, log: string): Promise<void> {
+export async function fill(client: Client, log: string): Promise<void> {
   for (let i = 0; i < FILLER_COUNT; i++) {
     await client.ok('PRODUCE', { log, batch: buildBatch({ records: [{ value: randomBytes(60_000) }] }) });
   }

@@ -138,12 +138,34 @@ const refusedReplace = define(
     const request = replacing(keyed(after(0, 'new')));
     await scheduler.expectRefusal({ ...request, time: 100_000n * HOUR }, 'INVALID_ARGUMENT', 'time');
     await scheduler.expectRefusal(fenced(request, 9n), 'FENCED');
+    await scheduler.expectRefusal({ ...request, batch: request.batch!.subarray(0, -1) }, 'CORRUPT_BATCH');
+    await scheduler.expectRefusal({ ...original, time: 0n }, REUSED);
     for (const count of [1, 2]) {
       await scheduler.run([first.first_id + BigInt(count - 1)]);
       await scheduler.expectLog(['a', 'b'].slice(0, count));
       await scheduler.expectRefusal(request, 'WRONG_STATE');
       await scheduler.expectDuplicate(original, first);
     }
+  },
+);
+
+const fencedLog = define(
+  'fenced-log',
+  'On a fenced log, REPLACE cancels nothing without the token, and the ops that cancel need no token.',
+  'SCHEDID-4 SCHEDID-5 SCHED-11',
+  { needs: ['feature:conditional'], kills: ['srv:fenced-replace-cancels'] },
+  async (t) => {
+    const scheduler = await Scheduler.begin(t);
+    const original = keyed(after(HOUR_MS, 'a'));
+    const first = await scheduler.add(original);
+    await scheduler.client.ok('FENCE', { log: scheduler.log, token: 5n });
+    const request = replacing(keyed(after(HOUR_MS, 'b', 'c')));
+    for (const stale of [request, fenced(request, 4n), fenced(request, 6n)])
+      await scheduler.expectRefusal(stale, 'FENCED');
+    await scheduler.expectState(first.first_id, 'pending');
+    await scheduler.expectDuplicate(original, first);
+    await scheduler.cancel([(await scheduler.add(fenced(request, 5n), REPLACED)).first_id]);
+    await scheduler.cancelKey('k', 1n);
   },
 );
 
@@ -195,4 +217,4 @@ const afterWindow = define(
   },
 );
 
-export const scheduleIdCases = [states, cancel, replace, refusedReplace, afterWindow];
+export const scheduleIdCases = [states, cancel, replace, refusedReplace, fencedLog, afterWindow];

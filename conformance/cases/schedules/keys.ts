@@ -105,7 +105,7 @@ const scope = define(
   async (t) => {
     const [scheduler, other] = [await Scheduler.begin(t), await Scheduler.begin(t)];
     const { client, log } = scheduler;
-    for (const lastByte of [0xfe, 0xff]) {
+    for (const lastByte of [0xfe, 0xff, 0x41, 0x61]) {
       const request = keyed(after(HOUR_MS, 'a'), Buffer.alloc(256).fill(lastByte, 255));
       await scheduler.add(request);
       await other.add(request);

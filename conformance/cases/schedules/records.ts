@@ -49,13 +49,15 @@ const inTime = define(
     // This delay overflows a 32-bit timer, and the next request must move the timer forward.
     await scheduler.add(after(2 ** 32 + 1, 'far'));
     const startMs = performance.now();
-    t.equal((await scheduler.add({ ...after(1500), batch: buildBatch({ records }) })).count, 3, 'count');
+    const { count, due } = await scheduler.add({ ...after(3000), batch: buildBatch({ records }) });
+    t.equal(count, 3, 'count');
     const waiting = client.request('FETCH', { log, min_bytes: 1, max_bytes: 1 << 20, max_wait_ms: 600_000 });
-    await client.okAnswer('FETCH', waiting, 1500 + t.ms(3000));
+    await client.okAnswer('FETCH', waiting, 3000 + t.ms(3000));
     const tookMs = performance.now() - startMs;
     // The server's clock counts whole milliseconds.
-    t.ok(tookMs > 1490, 'no record for 1.5 s', tookMs);
+    t.ok(tookMs > 2990, 'no record for 3 s', tookMs);
     const stored = await scheduler.waitForRecords(3);
+    expectTime(t, stored[0]!.appendTime, due, due + HOUR, 'the append time');
     t.equal(
       stored.map(({ encoded }) => encoded),
       records.map(encodeRecord),
@@ -151,6 +153,7 @@ const fences = define(
     const request = keyed(after(HOUR_MS, 'run'));
     const first = await scheduler.add(request);
     await scheduler.add(after(500, 'due'));
+    await scheduler.expectRefusal(fenced(after(0, 'x'), 5n), 'FENCED');
     await client.ok('FENCE', { log, token: 5n });
     const next = keyed(after(0, 'new'), 'next');
     for (const stale of [next, fenced(next, 4n), fenced(next, 6n), after(AHEAD_MS_MAX + HOUR_MS, 'x')]) {
@@ -201,8 +204,10 @@ const refusals = define(
       { batch: buildBatch({ records: [{}], compression: 1 }) },
       'UNSUPPORTED_COMPRESSION',
     );
-    const unsynced = await Scheduler.begin(t, UNSYNCED_LOG);
-    await unsynced.expectRefusal(after(0, 'x'), 'INVALID_ARGUMENT', 'log');
+    for (const settings of [UNSYNCED_LOG, { durability: 3 }]) {
+      const unsynced = await Scheduler.begin(t, settings);
+      await unsynced.expectRefusal(after(0, 'x'), 'INVALID_ARGUMENT', 'log');
+    }
     await scheduler.add(keyed(after(0, 'valid')));
     await scheduler.expectRefusal(keyed({ batch: corrupt }), 'CORRUPT_BATCH');
     await scheduler.expectLog(['valid']);

@@ -39,6 +39,12 @@ export const deadLetterMutants = [
       at: '«headers.slice(end)»',
       code: "headers.filter(([name]) => !name.startsWith('dead-'))",
     },
+    {
+      name: 'group-lost-record-called-whole',
+      bug: 'dead-record is whole although the record is omitted',
+      at: "«record === null» ? 'lost'",
+      code: 'false',
+    },
   ]),
   ...mutantsIn('src/features/groups/dead-letters/letters.ts', [
     {
@@ -82,6 +88,42 @@ export const deadLetterMutants = [
       bug: 'shares_dead_log 0 is ignored',
       at: 'SHARING_CHECK : «NO_BYTES»',
       code: 'SHARING_CHECK',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/slots.ts', [
+    {
+      name: 'group-dying-job-frees-key',
+      bug: 'a job overtakes a dying job of its key',
+      at: '«»if (slot.key !== null) this.#offer(',
+      code: 'if (slot.row.state === 4 && slot.key?.slots[1]) this.#move(slot.key.slots[1], this.ready, 0)',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/jobs.ts', [
+    {
+      name: 'group-dying-job-purged',
+      bug: 'PURGE_GROUP counts dying jobs',
+      at: '«state === RowState.DYING» ||',
+      code: 'false',
+    },
+  ]),
+  ...mutantsIn('src/replica/modules/group-rows.ts', [
+    {
+      name: 'group-dead-log-changes-while-dying',
+      bug: 'dead_log can change while a job is dying',
+      at: '«this.deaths».filter(',
+      code: '[]',
+    },
+    {
+      name: 'group-trim-loses-retried-job',
+      bug: 'a trim removes retried jobs',
+      at: 'const sizeBefore = this.size;«»',
+      code: 'for (const row of this.#retried.values()) this.#remove(row, JobOutcome.LOST)',
+    },
+    {
+      name: 'group-interrupted-after-death',
+      bug: 'a retried job has the flag INTERRUPTED',
+      at: '«»this.totals.retried++;',
+      code: 'this.get(offset).wasInterrupted = true',
     },
   ]),
 ];

@@ -63,6 +63,12 @@ export const deliveryMutants = [
       at: '«row.wasInterrupted»',
       code: 'false',
     },
+    {
+      name: 'group-size-omits-length',
+      bug: 'max_bytes does not count the length field of a record',
+      at: "'never') continue; bytes += «claimedSizeOf(record)»",
+      code: 'bytesOf(record).length - 4',
+    },
   ]),
   ...mutantsIn('src/features/groups/claim.ts', [
     {
@@ -82,6 +88,12 @@ export const deliveryMutants = [
       bug: 'a canceled claim through a follower keeps its jobs',
       at: '«this.#giveBack(errand, answer)»',
       code: 'null',
+    },
+    {
+      name: 'group-waits-unlimited',
+      bug: 'waiting claims have no limit',
+      at: '«»if (!this.waiting) this.fail(',
+      code: 'return true',
     },
   ]),
   ...mutantsIn('src/features/groups/throttle.ts', [

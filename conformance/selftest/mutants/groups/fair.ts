@@ -106,4 +106,18 @@ export const fairMutants = [
       code: 'this.size + this.unopenedCount(nextOffset) - this.skipped.size',
     },
   ]),
+  ...mutantsIn('src/features/groups/alter.ts', [
+    {
+      name: 'group-fair-resets-key-limit',
+      bug: 'the TLV fair resets max_held_per_key',
+      at: 'maxHeldPerKey = «group.fairness.maxHeldPerKey» }',
+      code: 'fields.changes.fair === undefined ? group.fairness.maxHeldPerKey : 0',
+    },
+    {
+      name: 'group-key-limit-resets-fair',
+      bug: 'removing max_held_per_key turns fair off',
+      at: '{ fair = «group.fairness.fair»,',
+      code: 'group.fairness.fair && fields.changes.maxHeldPerKey !== 0',
+    },
+  ]),
 ];

@@ -113,6 +113,12 @@ export const leaseMutants = [
       at: ': expiry, «NONE»,',
       code: '0',
     },
+    {
+      name: 'group-old-token-renews-lease',
+      bug: 'an older token renews the current lease',
+      at: 'leaseMs?: number): Outcome {«»',
+      code: 'this.startLeases([this.group.get(token?.offset) ?? {}], nowMs)',
+    },
   ]),
   ...mutantsIn('src/features/groups/unfinished-attempts.ts', [
     {
@@ -169,6 +175,12 @@ export const leaseMutants = [
       at: '«»const isRefunded =',
       code: 'if (isInterrupted && slot.row.wasInterrupted) return this.giveBack(slot, { action: Settle.RELEASE }, nowMs)',
     },
+    {
+      name: 'group-settled-token-restarts-delay',
+      bug: 'a repeated AGAIN restarts the delay',
+      at: '«»return Outcome.ALREADY_SETTLED;',
+      code: 'this.#rest(slot, slot.row.ms, nowMs)',
+    },
   ]),
   ...mutantsIn('src/features/groups/failures.ts', [
     {
@@ -214,6 +226,22 @@ export const leaseMutants = [
       bug: 'RELEASE resets the attempts',
       at: '«»this.#takeBack(offset, RowState.WAITING);',
       code: 'this.get(offset).attempts = 1',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/handlers.ts', [
+    {
+      name: 'group-length-for-first-token',
+      bug: 'a new lease length applies only to the first token',
+      at: 'worker.id, nowMs, «leaseMs»)',
+      code: 'token === tokens[0] ? leaseMs : undefined',
+    },
+  ]),
+  ...mutantsIn('src/wire/operations/groups.ts', [
+    {
+      name: 'group-only-first-snooze-checked',
+      bug: 'SNOOZE needs its feature only in the first settlement',
+      at: '«settlements».some(',
+      code: 'settlements.slice(0, 1)',
     },
   ]),
 ];

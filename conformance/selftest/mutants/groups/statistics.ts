@@ -9,6 +9,12 @@ export const statisticsMutants = [
       at: '«a.name < b.name»',
       code: 'a.id < b.id',
     },
+    {
+      name: 'group-list-ignores-case',
+      bug: 'groups are sorted regardless of case',
+      at: '«a.name < b.name»',
+      code: 'a.name.toLowerCase() < b.name.toLowerCase()',
+    },
   ]),
   ...mutantsIn('src/replica/modules/group-rows.ts', [
     {
@@ -28,6 +34,12 @@ export const statisticsMutants = [
       bug: 'a job keeps the error of its first attempt',
       at: '«this.#shared(error)»',
       code: 'row.error || error',
+    },
+    {
+      name: 'group-empty-error-ignored',
+      bug: 'an empty error does not replace an earlier one',
+      at: '«this.#shared(error)»',
+      code: 'error || row.error',
     },
   ]),
   ...mutantsIn('src/features/groups/job-queue.ts', [
@@ -68,6 +80,14 @@ export const statisticsMutants = [
       bug: 'dead_waiting includes retried and discarded dead letters',
       at: '«group.letters.waiting»',
       code: 'group.totals.dead',
+    },
+  ]),
+  ...mutantsIn('src/features/groups/describe.ts', [
+    {
+      name: 'group-waiting-claims-of-all-groups',
+      bug: 'waiting_claims includes the other groups of the log',
+      at: '«»await replica.modules.confirmed(',
+      code: 'for (const led of request.groups.of(replica)?.all() ?? []) infos[0].waitingClaims ||= led.dispatcher.waitingClaims',
     },
   ]),
 ];

@@ -1,5 +1,6 @@
 // Faults of the key index and of FETCH_KEY.
 import type { Fault } from '../../server-mutants.ts';
+import { mutantsIn } from '../marked.ts';
 
 export const keyIndexMutants: readonly Fault[] = [
   {
@@ -67,4 +68,36 @@ export const keyIndexMutants: readonly Fault[] = [
     find: 'this.indexOf = indexOf;',
     replace: "this.indexOf = indexOf; this.final = MUT('key-read-never-waits');",
   },
+  ...mutantsIn('src/features/key-index/service.ts', [
+    {
+      name: 'index-with-zstd',
+      bug: 'a log that accepts zstd can have a key index',
+      at: '«»const advice =',
+      code: 'if (replica.descriptor.settings.compressions === 5) return',
+    },
+  ]),
+  ...mutantsIn('src/features/key-index/page.ts', [
+    {
+      name: 'key-page-omits-length',
+      bug: 'max_bytes does not count the length field of a record',
+      at: '«wire.KEYED_RECORD_OVERHEAD_SIZE»',
+      code: '-4',
+    },
+  ]),
+  ...mutantsIn('src/features/key-index/records.ts', [
+    {
+      name: 'index-keeps-malformed-key',
+      bug: 'a record with bytes after NULL_VALUE keeps its key',
+      at: '«»return reader.reset(',
+      code: 'if (records[start + 4] === 5) records = Buffer.from(records).fill(1, start + 4, start + 5)',
+    },
+  ]),
+  ...mutantsIn('src/features/key-index/follow/local.ts', [
+    {
+      name: 'key-wait-from-none-fails-at-trim',
+      bug: 'a trim of other keys fails a request that waits from NONE',
+      at: '«»const isWholeHistory =',
+      code: 'if (this.#wait.request.from === NONE) this.#cursor = 0',
+    },
+  ]),
 ];

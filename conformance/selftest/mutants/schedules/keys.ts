@@ -127,6 +127,12 @@ export const keyMutants = [
       at: '«»const { due, delayMs } = timingOf(',
       code: 'if (replaced.length > 0) appendCancel(journal, replaced)',
     },
+    {
+      name: 'fenced-replace-cancels',
+      bug: 'a REPLACE that the fence refuses cancels the old records',
+      at: '«»if (refusal !== null) throw refusal;',
+      code: 'if (refusal === null) appendCancel(journal, old.ids)',
+    },
   ]),
   ...mutantsIn('src/features/schedules/target.ts', [
     {
