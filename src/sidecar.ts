@@ -41,6 +41,7 @@ import { Descriptors } from './segment/node-disk-descriptors.ts';
 import { LockWatch, OwnedDisk } from './segment/ownership.ts';
 import { NodeService } from './serve/service.ts';
 import { checkCluster, checkReach, checkReserve, makeDataDirectory, StartError, threadPoolSize } from './start/start-checks.ts';
+import { settingWarnings } from './start/setting-warnings.ts';
 import { shareDescriptors } from './start/descriptor-shares.ts';
 import { addressWarning } from './tls/own-address.ts';
 import { Turn } from './tls/turn.ts';
@@ -90,9 +91,7 @@ export async function prepareNode(given: Settings, logger: Logger, tenure?: Tenu
   const pushes = settings.push.length === 0 ? null : new (await import('./wiring/push/pushes.ts')).Pushes(settings);
   const bucket = await prepareBucket(settings, logger, tenure);
   const access = new Access(settings, tls, files, new Audit(logger, settings.auditLog));
-  if (settings.linkListen === null && settings.linkSecretFile !== null) {
-    logger.log('warn', 'check this setting', { reason: '--link-secret-file has no effect without --link-listen' });
-  }
+  for (const reason of settingWarnings(settings)) logger.log('warn', 'check this setting', { reason });
   return { settings, trust, access, forwards, pushes, bucket };
 }
 

@@ -120,6 +120,15 @@ test('warnings do not fail the check', async () => {
   assert.match(stderr, '--audit-log missing/audit cannot be written');
 });
 
+test('a startup warns of an unwritable audit log, and of origins that no browser sends', async () => {
+  const invalid = ['localhost:3000', 'https://app.example/', 'https://*.example', 'https://app.example:443'];
+  const valid = ['*', 'null', 'http://localhost:3000', 'HTTPS://App.example', 'capacitor://localhost'];
+  const origins = [...invalid, ...valid].map((origin) => `--http-origin ${origin}`).join(' ');
+  const { stderr } = await sidelog(temporaryFolder(), `run --audit-log missing/audit ${origins} -- true`);
+  assert.match(stderr, '--audit-log missing/audit cannot be written');
+  assert.equal(stderr.match(/(?<=--http-origin )\S+(?= matches no)/g), invalid);
+});
+
 test('the commands that share the settings refuse --check instead of starting', async () => {
   for (const line of ['run --check -- true', 'bucket drain s3://bucket/a --check']) {
     assert.match((await sidelog(temporaryFolder(), line)).stderr, "Unknown option '--check'");

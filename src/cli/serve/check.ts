@@ -43,7 +43,6 @@ export async function checkStartup(given: Settings, logger: Logger): Promise<voi
       writableAncestor(dirname(path));
     });
   }
-  warnOfAuditLog(settings, logger);
 }
 
 function checkPath<T>(flag: string, path: string, check: (path: string) => T): T {
@@ -119,16 +118,4 @@ function checkDistinctPorts(settings: Settings): void {
 function covers({ host, port }: Address, other: Address): boolean {
   if (port !== other.port) return false;
   return host === other.host || host === '::' || (host === '0.0.0.0' && !other.host.includes(':'));
-}
-
-/** A server starts with an audit log that it cannot write, so this is only a warning. */
-function warnOfAuditLog({ auditLog, dataDir }: Settings, logger: Logger): void {
-  if (auditLog === null) return;
-  const target = resolve(existsSync(auditLog) ? auditLog : dirname(auditLog));
-  try {
-    if (target !== resolve(dataDir)) accessSync(target, constants.W_OK);
-  } catch (error) {
-    const reason = `--audit-log ${auditLog} cannot be written: ${(error as Error).message}`;
-    logger.log('warn', 'check this setting', { reason });
-  }
 }

@@ -20,7 +20,7 @@ export const PROCESS_EVENTS: EventTable = {
   'error answered': { message: 'A request failed.' },
   'connection refused': { message: 'A fatal error closed a connection.' },
   'check this setting': {
-    message: 'A setting is ambiguous or ignored.',
+    message: 'A setting is ambiguous or cannot take effect.',
     effect: 'the server starts with it',
     remedy: 'correct it before the next startup',
   },
