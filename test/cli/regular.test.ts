@@ -187,4 +187,12 @@ test('the error for a missing token names SIDELOG_TOKEN, over both protocols', a
   assert.match((await sidelog(`status --to ${address}`)).stderr, 'set SIDELOG_TOKEN');
 });
 
+test('job list names the existing groups, and the commands for states that it cannot list', async () => {
+  await json('log create advice');
+  await json('group create advice tasks');
+  assert.match((await sidelog('job list advice workers')).stderr, '(it has tasks)');
+  assert.match((await sidelog('job list advice tasks --state Scheduled')).stderr, 'sidelog schedule list');
+  assert.match((await sidelog('job list advice tasks --state done')).stderr, 'sidelog job show');
+});
+
 test.run();

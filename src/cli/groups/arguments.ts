@@ -44,13 +44,12 @@ export async function withGroupOf(
 async function demandGroup(client: Client, log: string, group: string): Promise<void> {
   const others = await client.groups.list(log).catch(() => []);
   if (others.some((other) => other.group === group)) return;
-  const meant = nearest(
-    group,
-    others.map((other) => other.group),
-  );
+  const names = others.map((other) => other.group);
+  const meant = nearest(group, names);
+  const existing = meant === null && names.length > 0 ? ` (it has ${names.join(', ')})` : '';
   const advice =
     meant === null ? `create it with: sidelog group create ${log} ${group}` : `did you mean ${meant}?`;
-  throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"; ${advice}`);
+  throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"${existing}; ${advice}`);
 }
 
 /**

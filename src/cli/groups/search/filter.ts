@@ -6,6 +6,8 @@ import { RECORD_KEY_SIZE_MAX } from '../../../wire/limits.ts';
 import { CliError, Exit, type OptionSpecs, type OptionValues } from '../../command.ts';
 import { choiceOption } from '../../connection.ts';
 
+const FINISHED_WORDS: readonly string[] = ['finished', 'done', 'canceled', 'discarded', 'lost'];
+
 export const FILTER_OPTIONS: OptionSpecs = {
   state: {
     type: 'string',
@@ -34,6 +36,13 @@ export function stateOption(
   values: OptionValues,
   choices: readonly SearchedState[] = SEARCHED_STATE_NAMES,
 ): SearchedState | null {
+  const word = String(values['state']).toLowerCase();
+  if (word === 'scheduled') {
+    throw new CliError('a scheduled job is not in a group yet; use: sidelog schedule list LOG', Exit.usage);
+  }
+  if (FINISHED_WORDS.includes(word)) {
+    throw new CliError(`a group does not list ${word} jobs; look one up with: sidelog job show`, Exit.usage);
+  }
   return values['state'] === undefined ? null : choiceOption(values, 'state', choices, 'dead');
 }
 

@@ -76,7 +76,8 @@ function list(input: CommandInput): Promise<ExitCode> {
     );
     const rows = lists.flatMap((jobs) => jobs.slice(0, limit));
     const none = `no ${only ?? 'open or dead'} jobs${conditions === null ? '' : ' that match the filter'}`;
-    printRows(values, rows, JOB_COLUMNS, `Group ${group} has ${none}.`);
+    const advice = conditions?.error?.includes('#') ? ' For a line of job errors, use --cause.' : '';
+    printRows(values, rows, JOB_COLUMNS, `Group ${group} has ${none}.${advice}`);
     const cut = states
       .filter((_, i) => lists[i]!.length > limit)
       .map(stateWord)
