@@ -27,6 +27,7 @@ export const executable = {
     mkdirSync(folder);
     run(source, [node, 'deploy/executable.mjs', join(folder, 'sidelog')]);
     if (process.platform === 'darwin') run(folder, ['codesign', '--sign', '-', 'sidelog']);
+    copyFileSync(join(source, 'deploy/systemd/sidelog.service'), join(folder, 'sidelog.service'));
     copyFileSync(join(source, 'LICENSE'), join(folder, 'LICENSE'));
     copyFileSync(join(source, 'dist/LICENSE-BUNDLED'), join(folder, 'LICENSE-BUNDLED'));
     copyFileSync(licenseOf(node), join(folder, 'LICENSE-NODE'));
