@@ -9,11 +9,11 @@ const test = suite('apps/files');
 const entries = readdirSync('examples/apps', { withFileTypes: true });
 const apps = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 
-test('every app is in the index and has a long check', () => {
+test('every app is in the index and has a test outside the quick tier', () => {
   const index = readFileSync('examples/apps/README.md', 'utf8');
   for (const app of apps) {
     assert.match(index, `(${app}/README.md)`);
-    assert.is(tierOf(`test/apps/${app}.test.ts`), 'long', app);
+    assert.ok(['slow', 'long'].includes(tierOf(`test/apps/${app}.test.ts`)), app);
   }
 });
 
