@@ -16,6 +16,8 @@ export const LOGS_SHOWN = 200;
 const SEARCH_EVERY_MS = 10_000;
 /** Results older than this are shown as unknown. */
 const STALE_MS = 4000;
+/** Longer than the dashboard needs to notice a change of leader. */
+const LOCAL_ROWS_KEPT_MS = 60_000;
 const SEARCHES_AT_ONCE = 16;
 /** How long an event waits for responses. A slower response appears in the next event. */
 const RESPONSE_TIMEOUT_MS = 200;
@@ -75,6 +77,21 @@ export async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise
 /** Runs the same query on each log of a set. */
 export class PerLogQuery<Row extends { readonly log: string }> {
   cache = new Map<string, CachedRows<Row>>();
+  readonly #recentlyLed = new Map<string, { rows: Row[]; atMs: number }>();
+
+  /** Remembers this node's rows. If it stops leading a log, they are that log's stale result until a query succeeds. */
+  rememberLocal(local: readonly Row[]): void {
+    const atMs = performance.now();
+    for (const [log, led] of this.#recentlyLed) {
+      if (atMs - led.atMs > LOCAL_ROWS_KEPT_MS) this.#recentlyLed.delete(log);
+    }
+    for (const { log } of local) this.#recentlyLed.set(log, { rows: [], atMs });
+    for (const row of local) this.#recentlyLed.get(row.log)!.rows.push(row);
+  }
+
+  #initialCache(log: string): CachedRows<Row> {
+    return { ...emptyCache(), rows: this.#recentlyLed.get(log)?.rows ?? [], atMs: -Infinity };
+  }
 
   /** Adds the recent results of the other logs to `local`, and sorts by log. */
   merge(local: readonly Row[]): Row[] {
@@ -86,7 +103,7 @@ export class PerLogQuery<Row extends { readonly log: string }> {
 
   /** Queries the logs that are due: all that had rows, and up to SEARCHES_AT_ONCE of the others. */
   refresh(logs: readonly string[], query: (log: string) => Promise<Row[]>): Promise<void>[] {
-    this.cache = new Map(logs.map((log) => [log, this.cache.get(log) ?? emptyCache()]));
+    this.cache = new Map(logs.map((log) => [log, this.cache.get(log) ?? this.#initialCache(log)]));
     const due = [...this.cache].filter(([, cache]) => isDue(cache));
     const known = due.filter(([, { rows }]) => rows.length > 0);
     const unknown = due.filter(([, { rows }]) => rows.length === 0);

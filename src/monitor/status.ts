@@ -54,7 +54,12 @@ export interface Status extends ReportFields {
   readonly peers: readonly PeerView[];
   readonly stopped: readonly { readonly log: string; readonly reason: string }[];
   /** The named positions that are furthest behind, in that order. */
-  readonly readers: readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[];
+  readonly readers: readonly {
+    readonly log: string;
+    readonly position: string;
+    readonly offset: number;
+    readonly lag: number;
+  }[];
 }
 
 export interface SidecarFacts {
@@ -72,7 +77,10 @@ export interface SidecarFacts {
   /** Null without `--link-listen`. */
   readonly links: LinkStatistics | null;
   readonly peers: Peers | null;
-  readonly gossip: { members(): readonly { readonly state: string }[]; readonly gossip: Pick<Gossip, 'figures'> } | null;
+  readonly gossip: {
+    members(): readonly { readonly state: string }[];
+    readonly gossip: Pick<Gossip, 'figures'>;
+  } | null;
   readonly threadPool: number;
   readonly indexBackend: 'mmap' | 'mirror';
   readonly version: string;
@@ -128,7 +136,9 @@ function notesOf(facts: SidecarFacts): string[] {
     return damage ? [`${name} is damaged here: ${damage.detail}`] : [];
   });
   const ofNode = node.cluster?.notes ?? [logLimitNote(node.directory, node.context)];
-  const ofReports = REPORTS.flatMap(({ warnings = [] }) => warnings.flatMap((one) => one.notes?.(facts) ?? []));
+  const ofReports = REPORTS.flatMap(({ warnings = [] }) =>
+    warnings.flatMap((one) => one.notes?.(facts) ?? []),
+  );
   const notes = [addressWarning(settings), ...ofNode, ...damaged, ...ofReports];
   return notes.filter((note) => note !== '');
 }

@@ -136,6 +136,7 @@ function clusterView(): ClusterView {
   return {
     refresh: (remote) => query.refresh(remote.userLogs, (log) => queryLog(remote, log, groupsOf)),
     merge({ groups: local }) {
+      query.rememberLocal(local);
       const others = [...query.cache]
         .filter(([log]) => !local.some((one) => one.log === log))
         .flatMap(([, cache]) => cache.rows.map((one) => ({ ...one, isStale: isStale(cache) })));
