@@ -1,10 +1,12 @@
 // Assertions about state that changes in the background, or that depends on the server's clock.
 import type { Context } from '../engine/context.ts';
+import { Failure } from '../engine/failure.ts';
 import type { Client } from '../net/client.ts';
 import { produce } from './help.ts';
 
 const POLL_MS = 25;
 const TIMEOUT_MS = 5_000;
+const LONG_TIMER_MS = 12_000;
 /** A server may take append times and other times from separate readings of its clock. */
 export const CLOCK_SLACK_MS = 250n;
 
@@ -24,6 +26,24 @@ export async function poll<T>(
     t.ok(!isLast, what, value);
     await t.pause(POLL_MS);
   }
+}
+
+/**
+ * Runs steps that start a timer of `timerMs` on the server, and must finish before it ends. A slow server violates
+ * no rule, so steps that took too long are repeated with a longer timer. They must create their own log.
+ */
+export async function beforeTimer<T>(firstMs: number, steps: (timerMs: number) => Promise<T>): Promise<T> {
+  let timerMs = Math.ceil(firstMs);
+  for (; timerMs < LONG_TIMER_MS; timerMs *= 3) {
+    const deadlineMs = performance.now() + timerMs - Number(CLOCK_SLACK_MS);
+    try {
+      const result = await steps(timerMs);
+      if (performance.now() < deadlineMs) return result;
+    } catch (error) {
+      if (!(error instanceof Failure) || performance.now() < deadlineMs) throw error;
+    }
+  }
+  return steps(timerMs);
 }
 
 /** Returns a function that reads the server's clock, which may differ from the suite's. */

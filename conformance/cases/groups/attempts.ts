@@ -4,6 +4,7 @@ import type { Context } from '../../engine/context.ts';
 import { tlv, u32 } from '../../wire/codec.ts';
 import { type ClaimedEntry, CRITICAL, FEATURE_BITS, NONE } from '../../wire/layouts.ts';
 import { JOB_ACTION } from '../../wire/names.ts';
+import { beforeTimer } from '../observe.ts';
 import { ACTION, BY_KEY, HOUR_MS, OUTCOME, Worker } from '../worker.ts';
 import {
   CLOCK_TOLERANCE_MS,
@@ -193,12 +194,14 @@ const timeout = define(
     ],
   },
   async (t) => {
-    const timeout_ms = Math.max(3_000, t.ms(3_000));
-    const worker = await Worker.define(t, ['a'], { timeout_ms });
-    const job = await worker.getsOne(0, 1);
-    const timedOut = t.pause(timeout_ms + CLOCK_TOLERANCE_MS);
-    await t.pause(1_500);
-    await worker.extends(job, OUTCOME.ok, HOUR_MS);
+    const { worker, job, timedOut } = await beforeTimer(2_500 + t.ms(500), async (timeout_ms) => {
+      const worker = await Worker.define(t, ['a'], { timeout_ms });
+      const job = await worker.getsOne(0, 1);
+      const timedOut = t.pause(timeout_ms + CLOCK_TOLERANCE_MS);
+      await t.pause(1_500);
+      await worker.extends(job, OUTCOME.ok, HOUR_MS);
+      return { worker, job, timedOut };
+    });
     await timedOut;
     for (const leaseMs of [undefined, 2 * HOUR_MS]) await worker.extends(job, OUTCOME.expired, leaseMs);
     await expectTimer(t, worker, HOUR_MS, 'the lease after the timeout');

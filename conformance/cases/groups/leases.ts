@@ -2,6 +2,7 @@
 import { area } from '../../engine/case.ts';
 import { NONE } from '../../wire/layouts.ts';
 import { CLAIM_FLAGS } from '../../wire/names.ts';
+import { beforeTimer } from '../observe.ts';
 import { ACTION, ALONE, HOUR_MS, OUTCOME, offsetsOf, Worker } from '../worker.ts';
 import {
   CLAIM_NUMBER_AT,
@@ -104,17 +105,21 @@ const extended = define(
   'GROUP-20 GROUP-11',
   { slow: true, kills: ['extend-ignored'] },
   async (t) => {
-    const lease_ms = 1_500 + Math.max(1_000, t.ms(2_500));
-    const worker = await Worker.begin(t, ['a', 'b'], { delay_ms: 1 });
-    const tokens = (await worker.gets([0, 1], { lease_ms })).map(({ token }) => token);
-    const extend = async (): Promise<void> => {
-      const { outcomes } = await worker.client.ok('EXTEND', { ...worker.named, tokens });
-      t.equalNamed(OUTCOME, outcomes, [OUTCOME.ok, OUTCOME.ok], 'the outcomes of EXTEND');
-    };
-    await extend();
-    await t.pause(1_500);
-    await takesAtLeast(t, lease_ms, 'the lease after the second EXTEND', async () => {
+    const { worker, lease_ms, extendedMs } = await beforeTimer(2_500 + t.ms(500), async (lease_ms) => {
+      const worker = await Worker.begin(t, ['a', 'b'], { delay_ms: 1 });
+      const tokens = (await worker.gets([0, 1], { lease_ms })).map(({ token }) => token);
+      const extend = async (): Promise<void> => {
+        const { outcomes } = await worker.client.ok('EXTEND', { ...worker.named, tokens });
+        t.equalNamed(OUTCOME, outcomes, [OUTCOME.ok, OUTCOME.ok], 'the outcomes of EXTEND');
+      };
       await extend();
+      await t.pause(1_500);
+      const extendedMs = performance.now();
+      await extend();
+      return { worker, lease_ms, extendedMs };
+    });
+    const leftMs = Math.floor(extendedMs + lease_ms - performance.now());
+    await takesAtLeast(t, leftMs, 'the lease after the second EXTEND', async () => {
       const id = worker.client.request('CLAIM', { ...worker.named, wait_ms: 600_000 });
       const { records } = (await worker.client.okAnswer('CLAIM', id, lease_ms + t.ms(5000))).fields;
       t.equal(records[0]?.attempt, 2, 'the attempt after the lease');

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { area } from '../../engine/case.ts';
 import type { Client } from '../../net/client.ts';
 import { buildBatch, encodeRecord } from '../../wire/batch.ts';
-import { expectFields, expectTime, poll, serverClock } from '../observe.ts';
+import { beforeTimer, expectFields, expectTime, poll, serverClock } from '../observe.ts';
 import { Cron, CRON_FLAGS, EVERY_SECOND, LEAP_DAY, SECOND } from './cron.ts';
 import { after, dueAt, Scheduler } from './scheduler.ts';
 
@@ -31,14 +31,17 @@ const records = area('schedules', 'schedules')(
     ],
   },
   async (t) => {
-    const scheduler = await Scheduler.begin(t);
+    const { scheduler, delayMs, due } = await beforeTimer(1000 + t.ms(1500), async (delayMs) => {
+      const scheduler = await Scheduler.begin(t);
+      const { client, log } = scheduler;
+      await fill(client, log);
+      const second = await scheduler.add(after(delayMs, 'second'));
+      const { due } = await scheduler.add(dueAt(second.due - 1n, 'first'));
+      await client.ok('SET_BUDGET', { log, budget_bytes: BUDGET_BYTES });
+      return { scheduler, delayMs, due };
+    });
     const { client, log } = scheduler;
     const clock = await serverClock(t, client);
-    await fill(client, log);
-    const delayMs = 1000 + t.ms(500);
-    const second = await scheduler.add(after(delayMs, 'second'));
-    const { due } = await scheduler.add(dueAt(second.due - 1n, 'first'));
-    await client.ok('SET_BUDGET', { log, budget_bytes: BUDGET_BYTES });
     const page = await poll(
       t,
       'late_ms above 300, and a reason in blocked',

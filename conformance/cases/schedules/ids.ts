@@ -1,7 +1,7 @@
 // docs/protocol-schedules.md: DESCRIBE_SCHEDULED, CANCEL_SCHEDULED_KEY, and the flags of feature bit 8.
 import { area } from '../../engine/case.ts';
 import { produce } from '../help.ts';
-import { poll } from '../observe.ts';
+import { beforeTimer, poll } from '../observe.ts';
 import { playFeatureRows } from '../vectors.ts';
 import { HOUR_MS } from '../worker.ts';
 import {
@@ -100,11 +100,12 @@ const replace = define(
     kills: ['srv:replace-keeps-old', 'srv:replace-always-flagged', 'srv:replace-in-fingerprint'],
   },
   async (t) => {
-    const scheduler = await Scheduler.begin(t);
-    const delayMs = 1000 + t.ms(500);
-    const old = await scheduler.add(replacing(keyed(after(delayMs, 'a', 'b'))));
     const request = keyed(after(HOUR_MS, 'new'));
-    const second = await scheduler.add(replacing(request), REPLACED);
+    const { scheduler, delayMs, old, second } = await beforeTimer(1000 + t.ms(500), async (delayMs) => {
+      const scheduler = await Scheduler.begin(t);
+      const old = await scheduler.add(replacing(keyed(after(delayMs, 'a', 'b'))));
+      return { scheduler, delayMs, old, second: await scheduler.add(replacing(request), REPLACED) };
+    });
     for (const id of [old.first_id, old.first_id + 1n]) await scheduler.expectState(id, 'canceled');
     const third = await scheduler.add(replacing(request), REPLACED);
     t.ok(third.first_id > second.first_id, 'a new id for an identical REPLACE', third.first_id);

@@ -4,7 +4,7 @@ import type { Context } from '../../engine/context.ts';
 import { buildBatch, encodeRecord, type RecordInput } from '../../wire/batch.ts';
 import { tlv, u64 } from '../../wire/codec.ts';
 import { CRITICAL, type InputOf, NONE, type ResponseOf } from '../../wire/layouts.ts';
-import { expectFields } from '../observe.ts';
+import { beforeTimer, expectFields } from '../observe.ts';
 import { HOUR_MS } from '../worker.ts';
 import { after, HAS_MORE, Scheduler } from './scheduler.ts';
 
@@ -77,12 +77,15 @@ const changes = define(
     await scheduler.run([id + 1n], ['notPending']);
     const twice = await client.ok('RUN_SCHEDULED', { log, ids: [id + 2n, id + 2n] });
     t.equal(twice.count, 1n, 'count for an id that is named twice');
-    const delayMs = 1000 + t.ms(500);
-    const soon = await scheduler.add(after(delayMs, 'canceled', 'early', 'due'));
-    await scheduler.cancel([soon.first_id]);
+    const expectAppended = await beforeTimer(1000 + t.ms(500), async (delayMs) => {
+      const scheduler = await Scheduler.begin(t);
+      const soon = await scheduler.add(after(delayMs, 'canceled', 'early', 'due'));
+      await scheduler.cancel([soon.first_id]);
+      await scheduler.run([soon.first_id + 1n]);
+      return () => scheduler.expectLog(['early', 'due'], delayMs);
+    });
+    await expectAppended();
     await scheduler.expectLog(['run', 'twice']);
-    await scheduler.run([soon.first_id + 1n]);
-    await scheduler.expectLog(['run', 'twice', 'early', 'due'], delayMs);
     await scheduler.expectPending(1n);
   },
 );

@@ -9,7 +9,7 @@ import {
   type RecordInput,
 } from '../../wire/batch.ts';
 import { logUid } from '../help.ts';
-import { expectFields, expectTime, serverClock } from '../observe.ts';
+import { beforeTimer, expectFields, expectTime, serverClock } from '../observe.ts';
 import { playFeatureRows } from '../vectors.ts';
 import { HOUR_MS } from '../worker.ts';
 import { after, dueAt, fenced, HOUR, keyed, REUSED, Scheduler, UNSYNCED_LOG } from './scheduler.ts';
@@ -91,13 +91,20 @@ const order = define(
     expectTime(t, past.due, start, now, 'the due time for a past time');
     expectTime(t, delayed.due, start + HOUR, now + HOUR, 'the due time for AFTER');
     t.ok(delayed.first_id > past.first_id, 'an id above that of the appended record', delayed.first_id);
-    const delayMs = Math.ceil(1000 + t.ms(500));
-    const soon = now + BigInt(delayMs);
-    t.equal((await scheduler.add(dueAt(soon + 1n, 'last'))).due, soon + 1n, 'due');
-    const first = await scheduler.add(dueAt(soon, 'z', 'b'));
-    const second = await scheduler.add(dueAt(soon, 'a'));
-    t.ok(second.first_id > first.first_id + 1n, 'an id above those of the previous request', second.first_id);
-    await scheduler.expectLog(['past', 'z', 'b', 'a', 'last'], delayMs);
+    const expectOrder = await beforeTimer(1000 + t.ms(500), async (delayMs) => {
+      const scheduler = await Scheduler.begin(t);
+      const soon = (await clock()) + BigInt(delayMs);
+      t.equal((await scheduler.add(dueAt(soon + 1n, 'last'))).due, soon + 1n, 'due');
+      const first = await scheduler.add(dueAt(soon, 'z', 'b'));
+      const second = await scheduler.add(dueAt(soon, 'a'));
+      t.ok(
+        second.first_id > first.first_id + 1n,
+        'an id above those of the previous request',
+        second.first_id,
+      );
+      return () => scheduler.expectLog(['z', 'b', 'a', 'last'], delayMs);
+    });
+    await expectOrder();
   },
 );
 
