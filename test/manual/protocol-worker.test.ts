@@ -33,7 +33,8 @@ test('the worker reads values, retries a failed job and extends its lease', asyn
   const python = (...args) => promisify(execFile)('python3', [...args, address], { cwd, timeout: 60_000 });
 
   await withClient(address, async (client) => {
-    await client.produce('default', [{ value: 'a' }, { key: 'k', headers: { x: '1', y: '' }, value: 'b' }]);
+    const headers = Object.entries({ x: '1', y: '' });
+    await client.produce('default', [{ value: 'a' }, { key: 'k', headers, value: 'b' }]);
     assert.is((await python('worker.py')).stdout, "b'a'\nb'b'\n");
 
     await client.produce('default', [{ value: 'c' }]);
