@@ -1,5 +1,6 @@
 // The ways in which a case ends other than by passing. A Failure is the target's fault, a Skip says
 // which capability was missing, a HarnessError is ours or the network's: it is never a verdict.
+import { GREASE_TLVS } from '../wire/layouts.ts';
 
 export class Failure extends Error {
   override name = 'Failure';
@@ -50,11 +51,18 @@ function excerpt(text: string, start: number): string {
   return `${start > 0 ? '…' : ''}${text.slice(start, end)}${text.length > end ? '…' : ''}`;
 }
 
+/** A server may add GREASE to a response, and send its TLVs in any order. */
+function significantTlvs(tlvs: readonly { type: number }[]): unknown[] {
+  const grease: readonly number[] = GREASE_TLVS;
+  return tlvs.filter(({ type }) => !grease.includes(type)).sort((a, b) => a.type - b.type);
+}
+
 function render(value: unknown): string {
   if (Buffer.isBuffer(value)) return value.length === 0 ? '(no bytes)' : value.toString('hex');
   if (typeof value === 'bigint') return value === 0xffff_ffff_ffff_ffffn ? 'NONE' : String(value);
   if (value === undefined) return 'nothing';
-  return JSON.stringify(value, (_key, inner: unknown) => {
+  return JSON.stringify(value, (key, inner: unknown) => {
+    if (key === 'ext' && Array.isArray(inner)) return significantTlvs(inner);
     if (typeof inner === 'bigint') return render(inner);
     if (inner !== null && typeof inner === 'object' && 'type' in inner && inner.type === 'Buffer' && 'data' in inner) {
       return Buffer.from(inner.data as number[]).toString('hex');

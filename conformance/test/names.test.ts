@@ -60,4 +60,10 @@ test("the audit requires a case for an extension's SHOULD, and accepts no waiver
   );
 });
 
+test('a comparison of responses ignores GREASE and the order of TLVs, but no other TLV', () => {
+  const response = (...types) => ({ log: 'a', ext: types.map((type) => ({ type, value: Buffer.of(1) })) });
+  demandEqual(response(16, 0x5a5a, 2), response(2, 16), 'the response');
+  assert.throws(() => demandEqual(response(2), response(2, 16), 'the response'), /the response/);
+});
+
 test.run();
