@@ -186,7 +186,7 @@ export class Rules {
     for (const [i, batch] of batches.entries()) {
       const which = `${what}, the batch at offset ${batch.baseOffset}`;
       if ((batch.attributes & 0x10) !== 0 || batch.count === 0) this.report('no-control-batch', `${which} is a control batch`);
-      if (batch.bytes.length > this.maxBatch) this.report('batch-size', `${which} has ${batch.bytes.length} bytes, max_batch is ${this.maxBatch}`);
+      if (isTooLarge(batch, this.maxBatch)) this.report('batch-size', `${which} has ${batch.bytes.length} bytes, max_batch is ${this.maxBatch}`);
       const before = batches[i - 1];
       if (before === undefined) continue;
       if (batch.baseOffset !== before.nextOffset) this.report('batches-dense', `${which} follows one that ends before ${before.nextOffset}`);
@@ -200,4 +200,12 @@ export class Rules {
     if (!(error instanceof DecodeError || error instanceof BatchError || error instanceof RangeError)) throw error;
     this.report(rule, `${what}: ${error.message}`);
   }
+}
+
+/** SL-HELLO-21 allows this much for the headers that a server adds to a dead letter. */
+const DEAD_LETTER_EXTRA_BYTES = 4_096;
+
+function isTooLarge({ bytes }: Batch, maxBatch: number): boolean {
+  if (bytes.length <= maxBatch) return false;
+  return bytes.length > maxBatch + DEAD_LETTER_EXTRA_BYTES || !bytes.includes('dead-record');
 }
