@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { uncovered } from '../audit.ts';
+import { demandEqual } from '../engine/failure.ts';
 import { fieldText } from '../report/field-names.ts';
 import { parseRequirements } from '../requirements.ts';
 import { CLAIM_FLAGS, TOKEN_OUTCOME } from '../wire/names.ts';
