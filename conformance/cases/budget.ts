@@ -19,6 +19,8 @@ const SMALL = buildBatch({ records: [{ value: 'v' }] });
 const LARGE = buildBatch({ records: [{ value: Buffer.alloc(60_000) }] });
 /** This many large batches exceed 1 MiB. */
 const FULL_COUNT = 18;
+/** SL-BUDGET-11. */
+const TRIM_DEADLINE_MS = 5_000;
 
 async function fill(client: Client, log: string): Promise<void> {
   await Promise.all(Array.from({ length: FULL_COUNT }, () => client.ok('PRODUCE', put(log, LARGE))));
@@ -242,8 +244,9 @@ const unread = define(
     for (const [what, log] of logs) {
       if (what !== 'no readers') await client.ok('PUT_POSITION', { log, name: 'late', offset: 1n });
     }
-    // After two trims in a row, a server that trims periodically has visited every log.
-    for (let i = 0; i < 2; i++) await waitForTrim(t, client, await logWith(t, client, { positions: [1n] }));
+    // Each log may have its own timer, so the trim of another log does not show that these were visited.
+    await t.pause(TRIM_DEADLINE_MS);
+    await waitForTrim(t, client, await logWith(t, client, { positions: [1n] }));
     for (const [what, log] of logs)
       t.equal((await describe(client, log)).log_start, 0n, `log_start with ${what}`);
   },
