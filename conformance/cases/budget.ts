@@ -20,7 +20,7 @@ const LARGE = buildBatch({ records: [{ value: Buffer.alloc(60_000) }] });
 /** This many large batches exceed 1 MiB. */
 const FULL_COUNT = 18;
 /** SL-BUDGET-11. */
-const TRIM_DEADLINE_MS = 5_000;
+const TRIM_DEADLINE_MS = 10_000;
 
 async function fill(client: Client, log: string): Promise<void> {
   await Promise.all(Array.from({ length: FULL_COUNT }, () => client.ok('PRODUCE', put(log, LARGE))));

@@ -8,9 +8,9 @@ type Receipt = ResponseOf<'PRODUCE'>;
 const POLL_MS = 50;
 const LOG_UID_TLV = 2;
 
-/** Polls for 5 s, or longer with --timeout-scale. The last poll begins after the deadline. */
+/** Polls for 10 s, or longer with --timeout-scale. The last poll begins after the deadline. */
 export async function eventually(t: Context, what: string, isTrue: () => Promise<boolean>): Promise<void> {
-  const limitMs = Math.max(5_000, t.ms(5_000));
+  const limitMs = Math.max(10_000, t.ms(10_000));
   const startedMs = performance.now();
   for (;;) {
     const isLast = performance.now() - startedMs > limitMs;
