@@ -48,7 +48,7 @@ export class Expiry implements LeaderService {
     if (isUsed) this.#directory.cluster?.tellUse(replica);
     if (isUsed || ages.usedAt(slot.uid) === undefined) ages.noteUse(slot.uid, clock.passedMsMax());
     // A staged group counts too, because the node may stop before the next sweep.
-    const { modules } = replica.overlay;
+    const { modules } = replica.condition.writes === 0 ? replica.overlay : replica.state;
     ages.noteExpiry(slot.uid, modules.has(GROUPS) || modules.has(SENDERS) ? null : properties);
     if (replica.condition.writes === 0 && this.#isOver(slot.uid, properties, isAlone ? 0 : HEARSAY_MS)) void this.#end(slot);
   }
