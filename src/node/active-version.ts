@@ -27,6 +27,11 @@ export const OUTCOMES_VERSION = 4;
  * `cluster upgrade` raises existing data to it.
  */
 export const TASKS_VERSION = 5;
+/**
+ * From this version on, nodes move their leads away from a broken network path, and redrives and results record
+ * the end of their target log. Only `cluster upgrade` raises existing data to it.
+ */
+export const PARTIAL_FAILURES_VERSION = 6;
 
 export interface VersionNeed {
   readonly version: number;
