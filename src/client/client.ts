@@ -250,6 +250,11 @@ export class Client {
     this.#link.unref();
   }
 
+  /** @internal Lets a client with several addresses continue after a restore. Log uids still protect its requests. */
+  followNewCluster(): void {
+    this.#link.followsNewCluster = true;
+  }
+
   /** One round trip. `data`: at most 64 bytes, which the server sends back. */
   async ping(data: Uint8Array = Buffer.alloc(0)): Promise<void> {
     const bytes = bytesOf('data', data);

@@ -77,6 +77,8 @@ export class Link {
   /** close() was called: nothing new may begin, what has begun goes on. */
   isClosing = false;
   isClosed = false;
+  /** Accept a new cluster once every address belongs to another cluster than the last connection did. */
+  followsNewCluster = false;
 
   readonly #options: LinkOptions;
   readonly #listeners = new TransientSet<LinkListener>();
@@ -280,10 +282,20 @@ export class Link {
     this.#retryTimer = setTimeout(() => this.#connect(), retryInMs);
     if (this.#isUnref) this.unref();
     if (error.status === Status.WRONG_CLUSTER && targets.length > 1) warnOnce(error.message);
+    if (this.followsNewCluster && targets.length > 1) this.#forgetReplacedCluster();
     const isHopeless = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isLasting);
     if (isHopeless) this.#tellFailed(error);
     const isRefused = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isRefusal);
     if (isRefused) for (const listener of [...this.#listeners]) listener.linkRefused?.();
+  }
+
+  /** A cluster id that the application has configured is never forgotten. */
+  #forgetReplacedCluster(): void {
+    const { targets, machine } = this.#options;
+    const isReplaced = targets.every((target) => this.#lastErrors.get(target)?.status === Status.WRONG_CLUSTER);
+    if (!isReplaced || this.#clusterId.equals(machine.clusterId)) return;
+    this.#clusterId = machine.clusterId;
+    this.#lastErrors.clear();
   }
 
   #tellState(state: ConnectionState): void {

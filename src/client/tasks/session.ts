@@ -41,6 +41,7 @@ export class Session {
     const options = (isOptions ? connection : { address: connection }) as ConnectOptions;
     this.client = queue.connect({ onState: (state) => this.#warnIfUnreachable(state), ...options });
     this.client.unref();
+    this.client.followNewCluster();
     this.#timeoutMs = options.requestTimeoutMs ?? ENQUEUE_TIMEOUT_MS_DEFAULT;
     this.#keepAlive = setInterval(() => undefined, TIMER_MS_MAX).unref();
   }
