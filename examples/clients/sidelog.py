@@ -248,6 +248,12 @@ def close_in_children(sock: socket.socket) -> None:
     _sockets.add(sock)
 
 
+def is_importing_main_module() -> bool:
+    """Returns True while a child of `multiprocessing` imports its parent's script, before it does its work."""
+    process = sys.modules.get("multiprocessing.process")
+    return process is not None and getattr(process.current_process(), "_inheriting", False)
+
+
 @contextlib.contextmanager
 def stop_on_signal(stop: Callable[[], object]) -> Iterator[None]:
     """Calls `stop` at the first SIGTERM or SIGINT. Outside the main thread it does nothing."""
@@ -2547,6 +2553,17 @@ def seconds_or_none(what: str, duration: Duration | None) -> float | None:
     return None if duration is None else milliseconds(what, duration, 7) / 1000
 
 
+def skips_run() -> bool:
+    """A process of a pool would otherwise become a worker, and the task that uses the pool would hang."""
+    if not is_importing_main_module():
+        return False
+    logger.warning(
+        "the worker does not run in this process, which multiprocessing has started; "
+        'put the call that runs the worker under `if __name__ == "__main__":`'
+    )
+    return True
+
+
 class WorkerOptions:
     """The validated arguments of a worker."""
 
@@ -3164,6 +3181,8 @@ class AsyncWorker:
 
     async def run(self, *, handle_signals: bool = True) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Canceling the call also stops the worker gracefully."""
+        if skips_run():
+            return
         loop = asyncio.get_running_loop()
         self.start()
         with stop_on_signal(lambda: call_on(loop, self.stop)) if handle_signals else contextlib.nullcontext():
@@ -5235,6 +5254,8 @@ class Worker:
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
+        if skips_run():
+            return
         self._is_joined = True
         with stop_on_signal(self.stop):
             self.start().join()
@@ -6643,6 +6664,7 @@ class BaseTaskJob:
         self.queue, self.task, self.record = job.log, task, job.record
         self.attempt, self.max_attempts = job.attempt, job.max_attempts
         self.fence, self.lost = job.fence, job.lost
+        self._lost = job.lost  # for the library, whose reads do not count as the application's
         self._origin = origin
         self._journal: Journal | None = None
         self._step_names: set[str] = set()

@@ -7,9 +7,10 @@ import sidelog
 def handle(job):  # The handler has no time limit. If it raises an exception, the job is retried.
     print("sent", job.json()["to"], flush=True)
 
-if len(sys.argv) != 3:
-    sys.exit("usage: worker.py LOG GROUP")
-try:
-    sidelog.connect(wait=0).work(sys.argv[1], sys.argv[2], handle)  # Until SIGTERM or Ctrl-C.
-except sidelog.Error as error:
-    sys.exit(f"worker: {error}")
+if __name__ == "__main__":  # The processes of a process pool import this file too.
+    if len(sys.argv) != 3:
+        sys.exit("usage: worker.py LOG GROUP")
+    try:
+        sidelog.connect(wait=0).work(sys.argv[1], sys.argv[2], handle)  # Until SIGTERM or Ctrl-C.
+    except sidelog.Error as error:
+        sys.exit(f"worker: {error}")

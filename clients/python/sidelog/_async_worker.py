@@ -12,7 +12,7 @@ from ._io.session import Session
 from ._io.threads import call_on
 from ._replacement import logger
 from ._work.engine import Engine
-from ._work.state import WorkerOptions, seconds_or_none
+from ._work.state import WorkerOptions, seconds_or_none, skips_run
 
 
 class AsyncWorker:
@@ -64,6 +64,8 @@ class AsyncWorker:
 
     async def run(self, *, handle_signals: bool = True) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Canceling the call also stops the worker gracefully."""
+        if skips_run():
+            return
         loop = asyncio.get_running_loop()
         self.start()
         with stop_on_signal(lambda: call_on(loop, self.stop)) if handle_signals else contextlib.nullcontext():

@@ -14,7 +14,7 @@ from ._io.threads import LoopThread, ThreadPool, call_on, result_of
 from ._replacement import logger
 from ._work.dispatcher import Dispatcher
 from ._work.engine import Engine
-from ._work.state import WorkerOptions, seconds_or_none
+from ._work.state import WorkerOptions, seconds_or_none, skips_run
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -72,6 +72,8 @@ class Worker:
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
+        if skips_run():
+            return
         self._is_joined = True
         with stop_on_signal(self.stop):
             self.start().join()

@@ -18,7 +18,8 @@ async def main() -> None:
     await queue.close()
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main())
 
 # Output:
 # 3

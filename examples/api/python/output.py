@@ -10,13 +10,14 @@ def render(pages: int, job: sidelog.TaskJob) -> None:
         job.emit(f"page {page}")
 
 
-job = render.enqueue(2)
-worker = queue.worker(until_empty=True).start()
-for event in queue.output(job.id):
-    if event.type == "value":
-        print(event.value)
-worker.join()
-queue.close()
+if __name__ == "__main__":
+    job = render.enqueue(2)
+    worker = queue.worker(until_empty=True).start()
+    for event in queue.output(job.id):
+        if event.type == "value":
+            print(event.value)
+    worker.join()
+    queue.close()
 
 # Output:
 # page 1

@@ -12,9 +12,10 @@ def checkout(order: int, job: sidelog.TaskJob) -> None:
     print("sent the receipt in attempt", job.attempt)
 
 
-checkout.enqueue(7)
-queue.work(until_empty=True)
-queue.close()
+if __name__ == "__main__":
+    checkout.enqueue(7)
+    queue.work(until_empty=True)
+    queue.close()
 
 # Output:
 # charged order 7

@@ -9,10 +9,11 @@ def greet(name: str) -> str:
     return f"Hello, {name}"
 
 
-job = greet.enqueue("world", key="acme")
-queue.work(until_empty=True)  # A worker usually has its own process.
-print(greet.result(job.id))
-queue.close()
+if __name__ == "__main__":
+    job = greet.enqueue("world", key="acme")
+    queue.work(until_empty=True)  # A worker usually has its own process.
+    print(greet.result(job.id))
+    queue.close()
 
 # Output:
 # Hello, world

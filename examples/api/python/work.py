@@ -1,12 +1,6 @@
 # Example of: Client.work, Dead
 import sidelog
 
-client = sidelog.connect()
-client.create_log("mail")
-client.ensure_group("mail", "senders", max_attempts=5)
-client.append("mail", {"to": "ada@example.com"})
-client.append("mail", {"to": "nobody"})
-
 
 def send(job: sidelog.Job) -> None:
     address = job.json()["to"]
@@ -15,10 +9,16 @@ def send(job: sidelog.Job) -> None:
     print("sent to", address)
 
 
-client.work("mail", "senders", send, parallel=4, until_empty=True)
-group = client.describe_group("mail", "senders")
-print(f"{group.done} done, {group.dead} dead")
-client.close()
+if __name__ == "__main__":
+    client = sidelog.connect()
+    client.create_log("mail")
+    client.ensure_group("mail", "senders", max_attempts=5)
+    client.append("mail", {"to": "ada@example.com"})
+    client.append("mail", {"to": "nobody"})
+    client.work("mail", "senders", send, parallel=4, until_empty=True)
+    group = client.describe_group("mail", "senders")
+    print(f"{group.done} done, {group.dead} dead")
+    client.close()
 
 # Output:
 # sent to ada@example.com

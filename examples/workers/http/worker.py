@@ -4,7 +4,6 @@ import http.client, json, os, signal, socket, sys, threading, urllib.request
 GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.0.1:8400"), *sys.argv[1:3])
 NAME = "%s:%d" % (socket.gethostname(), os.getpid())
 stop = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: stop.set())
 
 def handle(record):  # Must finish within the group's lease (30 s by default), or the job runs again.
     print("sent", json.loads(record["value"])["to"], flush=True)
@@ -18,13 +17,15 @@ def post(path, body):  # Retries while the server is unreachable. Both requests 
             if getattr(error, "code", 503) < 500: sys.exit(error.read().decode())
             if stop.wait(0.5): sys.exit("stopped while the server was unreachable")
 
-while not stop.is_set():
-    for record in post("/claim?wait=2s&worker=" + NAME, {})["records"]:
-        result = {"action": "release" if stop.is_set() else "done"}
-        try:
-            if result["action"] == "done": handle(record)
-        except Exception as error:
-            result = {"action": "again", "error": repr(error)}
-        [outcome] = post("/settle", [{"token": record["token"], **result}])["outcomes"]
-        if outcome != "ok":
-            print(f"offset {record['offset']}: {outcome}; is the lease too short?", file=sys.stderr)
+if __name__ == "__main__":  # The processes of a process pool import this file too.
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
+    while not stop.is_set():
+        for record in post("/claim?wait=2s&worker=" + NAME, {})["records"]:
+            result = {"action": "release" if stop.is_set() else "done"}
+            try:
+                if result["action"] == "done": handle(record)
+            except Exception as error:
+                result = {"action": "again", "error": repr(error)}
+            [outcome] = post("/settle", [{"token": record["token"], **result}])["outcomes"]
+            if outcome != "ok":
+                print(f"offset {record['offset']}: {outcome}; is the lease too short?", file=sys.stderr)

@@ -6,6 +6,7 @@ import contextlib
 import os
 import signal
 import socket
+import sys
 import threading
 import weakref
 from typing import Any, Callable, Iterator
@@ -19,6 +20,12 @@ _forking = threading.local()
 def close_in_children(sock: socket.socket) -> None:
     """A child that held the socket would keep the connection and its leases alive after the parent died."""
     _sockets.add(sock)
+
+
+def is_importing_main_module() -> bool:
+    """Returns True while a child of `multiprocessing` imports its parent's script, before it does its work."""
+    process = sys.modules.get("multiprocessing.process")
+    return process is not None and getattr(process.current_process(), "_inheriting", False)
 
 
 @contextlib.contextmanager

@@ -51,6 +51,7 @@ class BaseTaskJob:
         self.queue, self.task, self.record = job.log, task, job.record
         self.attempt, self.max_attempts = job.attempt, job.max_attempts
         self.fence, self.lost = job.fence, job.lost
+        self._lost = job.lost  # for the library, whose reads do not count as the application's
         self._origin = origin
         self._journal: Journal | None = None
         self._step_names: set[str] = set()

@@ -14,6 +14,7 @@ from .._core.errors import Error
 from .._core.job import Handler
 from .._core.leases import GroupRequests
 from .._core.wire import Duration, milliseconds, ranged
+from .._io.process import is_importing_main_module
 from .._io.session import sleep_unless
 from .._replacement import logger
 from .dispatcher import Dispatcher
@@ -23,6 +24,17 @@ _WARNING_INTERVAL = 30.0  # seconds between warnings about an unreachable server
 
 def seconds_or_none(what: str, duration: Duration | None) -> float | None:
     return None if duration is None else milliseconds(what, duration, 7) / 1000
+
+
+def skips_run() -> bool:
+    """A process of a pool would otherwise become a worker, and the task that uses the pool would hang."""
+    if not is_importing_main_module():
+        return False
+    logger.warning(
+        "the worker does not run in this process, which multiprocessing has started; "
+        'put the call that runs the worker under `if __name__ == "__main__":`'
+    )
+    return True
 
 
 class WorkerOptions:
