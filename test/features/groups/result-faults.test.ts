@@ -1,6 +1,7 @@
 // Results while their log stalls or refuses writes, and after the group has forgotten the job's outcome.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { GROUPS } from '../../../src/replica/modules/groups.ts';
 import { statusFactsOf } from '../../../src/wire/described-status.ts';
 import { OUTCOME_RANGES_MAX, ResultKind } from '../../../src/wire/job-outcomes.ts';
 import { JobAction } from '../../../src/wire/jobs.ts';
@@ -39,7 +40,7 @@ async function start(values, settings = {}, options = {}) {
     fault.gate = () => stalled;
     return () => world.settle(resume());
   };
-  return { world, worker, operator, refuse, stall };
+  return { world, worker, operator, fault, refuse, stall };
 }
 
 async function complete({ client, names }, { token }, text) {
@@ -111,6 +112,51 @@ test("a job that ends while results are off does not show an earlier attempt's r
   await setup.operator.do('alter', { resultsMs: 60_000 });
   assert.is((await statusOf(setup.worker)).summary, 'done: missing');
 });
+
+test('a dead or canceled job that never submitted a result adds no record to the results log', async () => {
+  const { world, worker, operator } = await start(['dead', 'canceled', 'dead after a restart']);
+  const [dead, ...others] = await worker.claim(3);
+  await worker.settle([dead], DEAD);
+  await worker.settle(others, RELEASE);
+  await operator.do('changeJob', { offset: 1 }, JobAction.CANCEL);
+  const restarted = await world.restart();
+  const next = await Worker.of(restarted);
+  await next.settle(await next.claim(), DEAD);
+  await restarted.advance(5_000);
+  assert.is((await statusOf(next, 2)).outcome, 'dead');
+  assert.is(replicaOf(restarted, RESULTS).committedEnd, 0);
+  assert.is(replicaOf(restarted, 'jobs').state.modules.of(GROUPS).get('mail').voids.size, 0);
+});
+
+test('a dead job voids the result that it stored before a restart', async () => {
+  const setup = await start(['a']);
+  await setup.worker.settle([await storeStaleResult(setup)], RELEASE);
+  const restarted = await setup.world.restart();
+  const next = await Worker.of(restarted);
+  await next.settle(await next.claim(), DEAD);
+  await restarted.advance(5_000);
+  assert.is(replicaOf(restarted, RESULTS).committedEnd, 2);
+});
+
+for (const [state, waitMs] of [
+  ['is in progress', 0],
+  ['has timed out', 21_000],
+]) {
+  test(`a canceled job gets a void while the write of its result ${state}`, async () => {
+    const { world, worker, operator, fault, stall } = await start(['a']);
+    const [job] = await worker.claim();
+    stall();
+    await complete(worker, job, 'late');
+    fault.gate = async () => {};
+    await worker.settle([job], RELEASE);
+    await worker.settle(await worker.claim(), AGAIN, { delayMs: 60_000 });
+    await world.advance(waitMs);
+    await operator.do('changeJob', { offset: 0 }, JobAction.CANCEL);
+    await world.advance(2_000);
+    assert.is((await statusOf(worker)).outcome, 'canceled');
+    assert.is(replicaOf(world, RESULTS).committedEnd, 1);
+  });
+}
 
 test('a shutdown ends the wait for the results log', async () => {
   const { world, worker, stall } = await start(['a']);

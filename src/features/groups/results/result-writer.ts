@@ -103,7 +103,7 @@ export class ResultWriter {
       }
       builder.add(record);
     }
-    yield builder.finish();
+    if (builder.count > 0) yield builder.finish();
   }
 
   async #append(logs: Logs, batch: Buffer): Promise<void> {

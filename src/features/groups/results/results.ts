@@ -3,13 +3,17 @@
 // Invariant: a result that cannot be stored never fails its settlement, because the job would then run again.
 import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
 import type { Row } from '../../../replica/modules/group-rows.ts';
+import { GROUPS } from '../../../replica/modules/groups.ts';
+import type { PendingVoid } from '../../../replica/modules/result-voids.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';
 import type { TokenParts } from '../../../wire/groups.ts';
-import { type JobResult, limitedResult, missingResult } from '../../../wire/job-outcomes.ts';
+import { type JobResult, limitedResult, missingResult, resultsLogOf } from '../../../wire/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/job-status.ts';
 import type { RecordInput } from '../../../wire/record.ts';
 import type { Dispatcher } from '../dispatcher.ts';
 import type { Leader } from '../leader.ts';
+import { LateResults } from './late-results.ts';
+import { checkVoids } from './needed-voids.ts';
 import { resultRecord, voidOf } from './result-records.ts';
 import { ResultWriter } from './result-writer.ts';
 
@@ -32,6 +36,9 @@ export class Results {
   readonly #writer: ResultWriter;
   /** The writes in progress, by claim. Each resolves with the claims whose results it has stored. */
   readonly #writes = new Map<number, Promise<number[]>>();
+  /** The jobs of the writes in progress. */
+  readonly #writing = new Set<readonly Accepted[]>();
+  readonly #late: LateResults;
   /** The earliest time of the next write of voids, or Infinity during a write. */
   #voidAtMs = 0;
 
@@ -39,6 +46,7 @@ export class Results {
     this.#leader = leader;
     this.#dispatcher = dispatcher;
     this.#writer = new ResultWriter(leader, dispatcher.group.name);
+    this.#late = new LateResults(leader, dispatcher.group);
   }
 
   get hasVoids(): boolean {
@@ -66,6 +74,7 @@ export class Results {
 
   /** Starts writing the pending voids, unless a write is in progress or has just failed. */
   tick(): void {
+    this.#late.prune(this.#leader.nowMs);
     const isDue = this.hasVoids && this.#leader.nowMs >= this.#voidAtMs;
     if (isDue && this.#dispatcher.letters.mayStage) void this.#writeVoids();
   }
@@ -73,28 +82,48 @@ export class Results {
   #write(accepted: readonly Accepted[], mustEnd: () => boolean): Promise<number[]> {
     const claims = accepted.map(({ row }) => row.claim);
     const load = async (): Promise<RecordInput[]> => {
+      await this.#untilCommitted(claims);
       const records: RecordInput[] = [];
       for (const one of accepted) records.push(await this.#recordOf(one));
       return records;
     };
     const write = this.#writer.write(load, mustEnd).then((isStored) => {
       for (const claim of claims) this.#writes.delete(claim);
+      this.#writing.delete(accepted);
+      if (!isStored) for (const { row } of accepted) this.#late.add(row.offset);
       return isStored ? claims : [];
     });
     for (const claim of claims) this.#writes.set(claim, write);
+    this.#writing.add(accepted);
     return write;
+  }
+
+  /**
+   * A deposed leader can have an uncommitted claim with the same token as a claim of its successor. It must not store
+   * that claim's result, because the successor does not expect such a write.
+   */
+  async #untilCommitted(claims: readonly number[]): Promise<void> {
+    const { replica, service } = this.#leader;
+    const { lastClaim } = replica.state.modules.of(GROUPS);
+    if (claims.some((claim) => claim > lastClaim)) await replica.modules.committed(service.deadline());
   }
 
   async #writeVoids(): Promise<void> {
     const { group, letters } = this.#dispatcher;
     const { replica, service, stage } = this.#leader;
-    const jobs = group.voids!.oldest(VOIDS_AT_ONCE);
+    const pending = group.voids!.oldest(VOIDS_AT_ONCE);
+    let jobs: PendingVoid[] = [];
     this.#voidAtMs = Infinity;
     const isWritten = await this.#writer.write(async () => {
       // If the end of a job were not committed, the job could still succeed under the next leader.
       if (!letters.mayStage) throw this.#leader.refusal;
       await replica.modules.committed(service.deadline());
-      return jobs.map((job) => resultRecord(job.offset, voidOf(job, group.series, replica.descriptor.uid)));
+      const log = resultsLogOf(replica.name, group.name);
+      const writing = new Set([...this.#writing].flat().map(({ row }) => row.offset));
+      const mayArrive = (offset: number): boolean => writing.has(offset) || this.#late.has(offset);
+      const { checked, needed } = await checkVoids(this.#leader, log, pending, mayArrive);
+      jobs = checked;
+      return needed.map((job) => resultRecord(job.offset, voidOf(job, group.series, replica.descriptor.uid)));
     });
     this.#voidAtMs = isWritten ? 0 : this.#leader.nowMs + VOID_RETRY_MS;
     if (!isWritten || !letters.mayStage) return;
