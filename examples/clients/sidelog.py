@@ -1724,6 +1724,7 @@ _NOT_REACHED_BIT = 1 << 5
 _FOUND_HAS_KEY = 1
 _PAGE_SIZE_status = 1000
 _TLV_COMPLETION = 0x10
+_TLV_SNOOZE_REASON = 0x11
 _STATES_status = {1: "waiting", 2: "held", 3: "delayed", 4: "dying", 5: "dead", 6: "not-reached", 7: "finished"}
 _OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "lost"}
 _RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
@@ -1756,6 +1757,7 @@ class JobStatus:
     # The first 1,024 bytes of the key and of the header "task". Only `list_jobs` with `consume` sets them.
     key: str | None = field(default=None, compare=False)
     task: str | None = field(default=None, compare=False)
+    snooze_reason: str | None = None  # why the worker snoozed the job, until the job runs again
 
 
 class NoResult(Error):
@@ -1928,6 +1930,7 @@ def _parse_status(fields: Fields) -> JobStatus:
         result_error=result.data.decode(errors="replace") if result.kind == ResultKind.MISSING else None,
         claimed_at=datetime_of(claimed_ms) if claimed_ms else None,
         settled_at=datetime_of(settled_ms) if settled_ms else None,
+        snooze_reason=Fields(ext[_TLV_SNOOZE_REASON]).text() if _TLV_SNOOZE_REASON in ext else None,
     )
 
 

@@ -32,6 +32,8 @@ export interface StatusFacts extends JobDescription {
   readonly claimedAt: number | null;
   /** When the worker settled the job, in Unix milliseconds. Null unless the job is done and its result is stored. */
   readonly settledAt: number | null;
+  /** Why the worker snoozed the job. Absent once the job runs again, and without the permission `consume`. */
+  readonly snoozeReason?: string;
 }
 
 export function statusFactsOf({
@@ -40,6 +42,7 @@ export function statusFactsOf({
   resultKind,
   result,
   completion,
+  snoozeReason,
 }: JobStatusResponse): StatusFacts {
   return {
     ...jobOf(job),
@@ -48,6 +51,7 @@ export function statusFactsOf({
     resultError: resultKind === ResultKind.MISSING ? result.toString() : null,
     claimedAt: completion?.claimedAt || null,
     settledAt: completion?.settledAt || null,
+    ...(snoozeReason !== undefined && { snoozeReason }),
   };
 }
 

@@ -3,7 +3,7 @@ import { boundedList, type Settlement, token } from './groups.ts';
 import { JobOutcome, type JobResult, ResultKind } from './job-outcomes.ts';
 import { jobInfo, oneJob } from './jobs.ts';
 import type { Values } from './layout.ts';
-import { answer, bytes, layout, list, name, oneOf, struct, tlv, u16, u32, u64 } from './layout.ts';
+import { answer, bytes, layout, list, name, oneOf, str, struct, tlv, u16, u32, u64 } from './layout.ts';
 import { logUidTlv } from './messages.ts';
 
 /** The server responds after this time even if the request allows more. The client then asks again. */
@@ -24,7 +24,7 @@ export const jobStatusResponse = answer(
     resultKind: oneOf(...Object.values(ResultKind)),
     result: bytes,
   },
-  { completion: tlv(0x10, false, jobCompletion) },
+  { completion: tlv(0x10, false, jobCompletion), snoozeReason: tlv(0x11, false, str) },
 );
 
 const completion = struct({

@@ -24,7 +24,8 @@ export function outputKeyOf(logUid: string, offset: number): string {
 /** Each value under this key is a Unix time up to which an earlier, shorter retention may have deleted checkpoints. */
 export const EXPIRED_BEFORE_KEY = 'expired-before';
 
-type Headers = readonly (readonly [string, Buffer])[];
+/** The values are Buffers. The dashboard imports this file, and has no such type. */
+type Headers = readonly (readonly [string, { toString(): string }])[];
 
 /** Returns the text of the first header with this name. */
 export function headerText(headers: Headers, name: string): string | null {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite } from 'uvu';
 import { Browser, hasBrowser } from '../page/browser.ts';
 import { serve, skipUnless } from '../support/sidecar.ts';
-import { cleanUp, createQueue, withTypo } from './support.ts';
+import { cleanUp, createQueue, snoozeWithSteps, withTypo } from './support.ts';
 
 const test = suite('job-ids/dashboard');
 const inBrowser = skipUnless(hasBrowser, 'job ids in a browser: there is no chromium') ? test : test.skip;
@@ -43,6 +43,21 @@ inBrowser('a delayed job can be canceled, or run and followed into its log', asy
   await browser.click('Run now');
   await browser.click('Run job');
   await browser.sees('#job', new RegExp(`Job 0 .*ID ${queue.idAt(0)}`));
+});
+
+inBrowser("a job's page shows its steps and the reason of its snooze as text", async () => {
+  const { address } = await serve();
+  const queue = await createQueue({ address }, 'billing');
+  const id = await queue.enqueue();
+  const step = JSON.stringify({ seq: 1, step: '<b>charge</b>', value: `<i>${'x'.repeat(1_000)}` });
+  await snoozeWithSteps(queue, 'billing', [step], '<u>approval</u>');
+  await browser.screen(360, 800, 'dark');
+  await browser.open(`http://${address}/#/?job=${id}`);
+  await browser.sees(
+    '#job',
+    /Snoozed .*Snooze reason <u>approval<\/u> .*Steps .*<b>charge<\/b> .*"<i>x{196}…/,
+  );
+  assert.ok((await browser.evaluate('document.documentElement.scrollWidth')) <= 360);
 });
 
 inBrowser('a malformed, forgotten or foreign id gets an explanation', async () => {

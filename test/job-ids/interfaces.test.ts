@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
+import { describeJob } from '../../src/cli/groups/describe.ts';
 import { JobById } from '../../src/cli/groups/job-ids/job-by-id.ts';
 import { run, serve, temporaryFolder } from '../support/sidecar.ts';
-import { cleanUp, createQueue, withTypo } from './support.ts';
+import { cleanUp, createQueue, snoozeWithSteps, withTypo } from './support.ts';
 
 const test = suite('job-ids/interfaces');
 let address: string;
@@ -77,6 +78,58 @@ test('cancel accepts several ids, and continues after one that it refuses', asyn
   for (const id of ids) assert.equal((await json('show', id)).outcome, 'canceled');
   assert.equal((await resolve(ids[0])).state, 'canceled');
   assert.equal((await resolve(queue.delayedId(5))).code, 'WRONG_STATE');
+});
+
+test('the schedule commands and HTTP change a job by its id', async () => {
+  const queue = await createQueue({ address }, 'actions');
+  const schedule = (...args) => run(['schedule', ...args, '--to', address]);
+  const post = async (id, action) =>
+    (await fetch(`http://${address}/v1/jobs/${id}/${action}`, { method: 'POST' })).status;
+  const [first, second, third] = [await queue.delay(), await queue.delay(), await queue.delay()];
+  assert.equal((await schedule('cancel', 'actions', '0', first)).code, 2);
+  assert.equal((await schedule('cancel', first)).code, 0);
+  assert.equal(JSON.parse((await schedule('show', first)).stdout).outcome, 'canceled');
+  assert.deepEqual([await post(second, 'retry'), await post(second, 'cancel')], [409, 204]);
+  assert.deepEqual([await post(second, 'run'), await post(withTypo(third), 'run')], [409, 404]);
+  assert.equal((await schedule('run', 'actions', third)).code, 0);
+  await queue.settle({ action: 'dead' });
+  assert.deepEqual([await post(third, 'retry'), await post(third, 'cancel')], [204, 204]);
+  assert.equal((await queue.client.groups.describeJob('actions', 'tasks', 0)).outcome, 'canceled');
+});
+
+test('job show has the task, the key, the steps and the reason of a snooze', async () => {
+  const queue = await createQueue({ address }, 'details');
+  const id = await queue.enqueue();
+  const checkpoints = [
+    '{"seq":0,"fence":1,"logUid":""}',
+    '{"seq":1,"step":"charge\\u001b[2J","value":{"value":[9007199254740993,"},"]},"emitted":0}',
+    'not JSON',
+    '{"seq":2,"step":"value"}',
+    ...Array.from({ length: 150 }, (_, i) => JSON.stringify({ step: `page ${i}`, value: 'x'.repeat(1_000) })),
+  ];
+  await snoozeWithSteps(queue, 'details', checkpoints, 'waiting for\napproval');
+  const shown = await json('show', id);
+  const { task, key, snoozeReason, error, steps, stepsTruncated } = shown;
+  assert.deepEqual([task, key, snoozeReason, error], ['invoice', 'acme', 'waiting for\napproval', '']);
+  assert.deepEqual(
+    steps.slice(0, 3).map(({ name, valueJson, valueTruncated }) => [name, valueJson, valueTruncated]),
+    [
+      ['charge\u001b[2J', '{"value":[9007199254740993,"},"]}', false],
+      ['value', null, false],
+      ['page 0', `"${'x'.repeat(199)}`, true],
+    ],
+  );
+  assert.deepEqual([steps.length, stepsTruncated], [100, true]);
+  const text = describeJob('details', 'tasks', shown);
+  assert.match(text, /task +invoice\nkey +acme\nstate +snoozed\nsnooze reason +waiting for approval\n/);
+  assert.match(text, /\ncharge.* \{"value":\[9007199254740993,/);
+  assert.ok(!text.includes('\u001b'));
+
+  await queue.client.groups.runJob('details', 'tasks', 0);
+  await queue.settle({ action: 'dead' });
+  await queue.client.logs.trim('details', 1);
+  const dead = await json('show', 'details', 'tasks', '0');
+  assert.deepEqual([dead.task, dead.steps, dead.snoozeReason], ['invoice', steps, undefined]);
 });
 
 test('cancel reaches a delayed job that becomes due during the call', async () => {

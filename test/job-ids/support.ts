@@ -1,6 +1,7 @@
 // A log with the group `tasks`, whose jobs a test enqueues and settles one at a time.
 import { connect } from '../../src/client/client.ts';
 import { encodeJobId } from '../../src/wire/job-id.ts';
+import { checkpointKeyOf, journalLogOf } from '../../src/wire/task-format.ts';
 import { endAll } from '../support/sidecar.ts';
 
 const RECORD = { key: 'acme', value: '{"order":7}', headers: [['task', 'invoice']] };
@@ -29,6 +30,19 @@ export async function createQueue(connection, log, group = 'tasks') {
       await client.groups.waitForJob(log, group, record.offset);
     },
   };
+}
+
+/** Claims the next job, stores `checkpoints` (JSON texts) as its steps, and snoozes it. */
+export async function snoozeWithSteps({ client }, log, checkpoints, error) {
+  const [{ token, record }] = await client.claim(log, 'tasks', { maxWaitMs: 60_000 });
+  const journal = journalLogOf(log);
+  await client.logs.create(journal, { keyIndex: true });
+  const key = checkpointKeyOf(record.offset, record.appendTime);
+  await client.produce(
+    journal,
+    checkpoints.map((value) => ({ key, value })),
+  );
+  await client.settle(log, 'tasks', [{ token, action: 'snooze', delayMs: 3_600_000, error }]);
 }
 
 export async function cleanUp() {

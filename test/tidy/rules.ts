@@ -44,7 +44,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     'monitor/', 'page/sight.ts', 'page/format.ts', 'page/push-state.ts', 'start/config.ts', 'start/start-checks.ts',
     'features/', 'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
   ],
-  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts'],
+  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/task-format.ts', 'wire/task-steps.ts'],
   'files/': ['files/', 'text/'],
   'text/': ['text/'],
 };

@@ -9,10 +9,12 @@ import type {
   OpenRecord,
   WorkerDescription,
 } from '../../client/client.ts';
+import type { StepSummary } from '../../wire/task-steps.ts';
 import { exactDuration } from '../../text/units.ts';
 import type { Columns } from '../output.ts';
 import { counted, formatAge, tableOf } from '../output.ts';
 import { formatTable } from '../terminal.ts';
+import type { JobDetails } from './job-details.ts';
 import { compactJson } from './job-json.ts';
 
 /** Maximum characters of an error in a table. `job show` prints the full error. */
@@ -194,13 +196,33 @@ function resultText({ resultState, resultError, result, resultJson }: JobStatus)
     : inOneLine(compactJson(resultJson!));
 }
 
-export function describeJob(log: string, group: string, job: JobStatus): string {
+const STEP_COLUMNS: Columns<StepSummary> = {
+  STEP: ({ name }) => name,
+  STORED: ({ storedAt }) => new Date(storedAt).toISOString(),
+  VALUE: ({ valueJson, valueTruncated }) => `${valueJson ?? '-'}${valueTruncated ? '…' : ''}`,
+};
+
+export function taskAndKeyFacts({ task, key, keyBase64, keyTruncated }: JobDetails): [string, string][] {
+  const keyText = keyBase64 === undefined ? key : `base64:${keyBase64}`;
+  const facts: [string, string][] = task === undefined ? [] : [['task', task]];
+  if (keyText !== undefined) facts.push(['key', `${keyText}${keyTruncated ? '…' : ''}`]);
+  return facts;
+}
+
+function describeSteps({ steps = [], stepsTruncated }: JobDetails): string {
+  const table = steps.length === 0 ? '' : `\n${tableOf(steps, STEP_COLUMNS)}`;
+  return stepsTruncated ? `${table}Further steps are not shown.\n` : table;
+}
+
+export function describeJob(log: string, group: string, job: JobStatus & JobDetails): string {
   const { offset, state, attempts, blocks, error } = job;
   const time = (ms: number | null): string | false => ms !== null && new Date(ms).toISOString();
   const names = `${log} ${group} ${offset}`;
   const facts = formatFacts([
     ['job', `offset ${offset} of log ${log}, in group ${group}`],
-    ['state', STATE_SENTENCES[state]],
+    ...taskAndKeyFacts(job),
+    ['state', state === 'delayed' && job.snoozeReason ? 'snoozed' : STATE_SENTENCES[state]],
+    ['snooze reason', job.snoozeReason?.replace(/\s+/g, ' ') ?? false],
     ['outcome', state === 'finished' && OUTCOME_SENTENCES[job.outcome!]],
     ['result', job.resultState !== null && resultText(job)],
     ['attempts', attempts > 0 && number(attempts)],
@@ -215,7 +237,9 @@ export function describeJob(log: string, group: string, job: JobStatus): string 
     ['reason', job.reason ?? false],
     ['dead letter', job.letterOffset !== null && `offset ${job.letterOffset} of the dead-letter log`],
     ['retry with', state === 'dead' && `sidelog job retry ${names}`],
+    ['not shown', job.detailsError ?? false],
   ]);
+  const text = facts + describeSteps(job);
   // The error is indented so that none of its lines can be mistaken for one of the fields above.
-  return error === '' ? facts : `${facts}\nlast error:\n${error.replace(/^/gm, '  ')}\n`;
+  return error === '' ? text : `${text}\nlast error:\n${error.replace(/^/gm, '  ')}\n`;
 }

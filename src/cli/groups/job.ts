@@ -7,6 +7,7 @@ import { printResult, wantsJson } from '../output.ts';
 import { writeStderr, writeStdout } from '../stdout.ts';
 import { COMMON_OPTIONS, durationWithin, withGroup, YES_OPTION } from './arguments.ts';
 import { describeJob } from './describe.ts';
+import { readDetails } from './job-details.ts';
 import { changeByIds, showByIds } from './job-ids/commands.ts';
 import { idOperandsOf } from './job-ids/operands.ts';
 import { jobJson } from './job-json.ts';
@@ -41,7 +42,7 @@ export const jobCommands: readonly Command[] = [
     name: 'job show',
     operands: 'LOG GROUP OFFSET | ID',
     arity: [1, 3],
-    summary: 'show the state, outcome, result and last error of one job',
+    summary: 'show the task, key, state, steps, result and last error of one job',
     options: {
       wait: {
         type: 'string',
@@ -79,6 +80,7 @@ async function show(input: CommandInput): Promise<ExitCode> {
   let code: ExitCode = Exit.ok;
   await withGroup(input, async (client, log, group) => {
     const job = await client.groups.waitForJob(log, group, offset!, { maxWaitMs: maxWaitMs ?? 0 });
+    Object.assign(job, await readDetails(client, log, group, job));
     if (wantsJson(input.values)) void writeStdout(`${jobJson(job)}\n`);
     else void writeStdout(describeJob(log, group, job));
     if (maxWaitMs !== undefined && job.outcome !== 'done') code = Exit.failed;

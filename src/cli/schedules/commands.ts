@@ -7,6 +7,8 @@ import type { Command, CommandInput, ExitCode, OptionValues } from '../command.t
 import { CliError, Exit } from '../command.ts';
 import { numberOption, withClient } from '../connection.ts';
 import { COMMON_OPTIONS, YES_OPTION } from '../groups/arguments.ts';
+import { changeByIds, showByIds } from '../groups/job-ids/commands.ts';
+import { type IdOperands, idOperandsOf, isJobId } from '../groups/job-ids/operands.ts';
 import { confirm } from '../log.ts';
 import { counted, printResult, printRows, wantsJson } from '../output.ts';
 import { idempotencyKeyOption } from '../produce/once.ts';
@@ -22,11 +24,14 @@ const DONE = { cancel: 'is canceled', run: 'is appended now' } as const;
 
 const WHY_NOT: Readonly<Record<Exclude<ScheduleOutcome, 'ok'>, string>> = {
   'not-pending': 'is not pending: it was appended or is being appended, was canceled, or never existed',
-  'not-yours': 'was scheduled by another identity: ask an administrator of the log',
+  'not-yours': 'was scheduled by another identity, so you need the permission jobs or admin',
 };
 
-const OF_IDS = `You need admin on the log, unless you scheduled the record yourself. A record that cannot be
-changed is named on stderr, the others are changed, and the exit code is 1.`;
+const OF_JOB_IDS = 'With the job id that enqueueing a task returned, this is the same as the job command.';
+
+const OF_IDS = `You need jobs or admin on the log, unless you scheduled the record yourself. A record that cannot be
+changed is named on stderr, the others are changed, and the exit code is 1.
+${OF_JOB_IDS}`;
 
 export const scheduleCommands: readonly Command[] = [
   {
@@ -48,16 +53,17 @@ export const scheduleCommands: readonly Command[] = [
   },
   {
     name: 'schedule show',
-    operands: 'LOG ID',
-    arity: [2, 2],
+    operands: 'LOG ID | JOB_ID',
+    arity: [1, 2],
     summary: 'show whether a scheduled record is pending, was appended, or was canceled',
     options: COMMON_OPTIONS,
-    details: 'The server remembers a finished id for at least a day. An unknown id gives the exit code 1.',
+    details: `The server remembers a finished id for at least a day. An unknown id gives the exit code 1.
+${OF_JOB_IDS}`,
     run: show,
   },
   {
     name: 'schedule cancel',
-    operands: 'LOG [ID…]',
+    operands: 'LOG [ID…] | JOB_ID…',
     arity: [1, Number.POSITIVE_INFINITY],
     summary: 'cancel scheduled records, so that they are never appended',
     options: {
@@ -71,8 +77,8 @@ export const scheduleCommands: readonly Command[] = [
   },
   {
     name: 'schedule run',
-    operands: 'LOG ID…',
-    arity: [2, Number.POSITIVE_INFINITY],
+    operands: 'LOG ID… | JOB_ID…',
+    arity: [1, Number.POSITIVE_INFINITY],
     summary: 'append scheduled records now, ahead of their due time',
     options: COMMON_OPTIONS,
     details: OF_IDS,
@@ -139,7 +145,11 @@ function startOf(bytes: Buffer | null): Buffer | null {
   return bytes && Buffer.from(bytes.subarray(0, SHOWN_SIZE));
 }
 
-function show({ values, operands }: CommandInput): Promise<ExitCode> {
+function show(input: CommandInput): Promise<ExitCode> {
+  const { values, operands } = input;
+  const jobIds = jobIdsOf(input);
+  if (jobIds !== null) return showByIds(values, jobIds);
+  if (operands.length < 2) throw new CliError('give LOG and the ID of a record, or a job id', Exit.usage);
   const [log, id] = [operands[0]!, idOf(operands[1]!)];
   return withClient(values, async (client) => {
     const status = await client.schedules.status(log, id);
@@ -164,9 +174,13 @@ function cancel(input: CommandInput): Promise<ExitCode> {
   });
 }
 
-function change({ values, operands }: CommandInput, action: keyof typeof DONE): Promise<ExitCode> {
+function change(input: CommandInput, action: keyof typeof DONE): Promise<ExitCode> {
+  const { values, operands } = input;
+  const jobIds = jobIdsOf(input);
+  if (jobIds !== null) return changeByIds(values, jobIds, { verb: action, done: DONE[action] });
   const [log, ...written] = operands as [string, ...string[]];
-  if (written.length === 0) throw new CliError('give the ID of a record, or --all', Exit.usage);
+  if (written.length === 0)
+    throw new CliError(`give the ID of a record${action === 'cancel' ? ', or --all' : ''}`, Exit.usage);
   const ids = written.map(idOf);
   return withClient(values, async (client) => {
     let code: ExitCode = Exit.ok;
@@ -204,6 +218,14 @@ function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
     tellOnTheirWay(log, left.pending);
     return Exit.failed;
   });
+}
+
+/** Returns null unless the operands are `[LOG] JOB_ID…`. Throws CliError (usage). */
+function jobIdsOf(input: CommandInput): IdOperands | null {
+  const { operands } = input;
+  if (!isJobId(operands.at(-1)!)) return null;
+  if (operands.slice(1).every(isJobId)) return idOperandsOf(input);
+  throw new CliError('give either job ids or the ids of scheduled records, not both', Exit.usage);
 }
 
 /** Throws CliError (usage). */

@@ -157,8 +157,8 @@ export function parseSettlement(given: types.Settlement): wire.Settlement {
     result,
   } = checkOptions('settlement', given, SETTLEMENT);
   checkDelay(action, delayMs);
-  if (error !== '' && action !== 'again' && action !== 'dead') {
-    throw new TypeError("error needs action: 'again' or 'dead'");
+  if (error !== '' && action !== 'again' && action !== 'dead' && action !== 'snooze') {
+    throw new TypeError("error needs action: 'again', 'dead' or 'snooze'");
   }
   if (result !== undefined && action !== 'done') throw new TypeError("result needs action: 'done'");
   return {

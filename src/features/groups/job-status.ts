@@ -67,6 +67,7 @@ async function statusOf(request: Request, led: LedGroup, leader: Leader): Promis
   const { offset, letterOffset } = request.fields;
   const { replica, service } = leader;
   const { job, outcome } = await led.jobs.status(offset, letterOffset);
+  const snoozeReason = led.dispatcher.group.snoozeReasonOf(offset);
   // Fail if leadership was lost during the read. The status may be stale even if this node was reelected.
   if (!leader.leads) throw new ProtocolError(ErrorCode.LEADERSHIP_LOST);
   if (!leader.has(led.dispatcher.group))
@@ -74,7 +75,7 @@ async function statusOf(request: Request, led: LedGroup, leader: Leader): Promis
   await replica.modules.confirmed(service.deadline());
   const status = await withResult(request, led, leader, { job, outcome, ...NO_RESULT });
   // The permission is checked last, because the policy may have changed during the reads.
-  if (request.mayRead(replica)) return forClient(request, status);
+  if (request.mayRead(replica)) return forClient(request, { ...status, snoozeReason });
   const hasResult = status.outcome === JobOutcome.DONE && led.dispatcher.group.resultsMs > 0;
   return forClient(request, {
     ...status,
@@ -116,7 +117,10 @@ function fitted({ client }: Request, status: JobStatusResponse): JobStatusRespon
 /** Adapts the response to the features and the frame limit of the client's connection. */
 function forClient(request: Request, status: JobStatusResponse): JobStatusResponse {
   const lacksAttempts = request.client.session.lacksFeature?.(FEATURE_ATTEMPTS);
-  return fitted(request, lacksAttempts ? { ...status, completion: undefined } : status);
+  return fitted(
+    request,
+    lacksAttempts ? { ...status, completion: undefined, snoozeReason: undefined } : status,
+  );
 }
 
 async function waitElsewhere(request: Request): Promise<JobStatusResponse | undefined> {

@@ -130,6 +130,7 @@ const JOB_STATUS = answerOf(
     settledAt: orNull(count('When the attempt that succeeded was settled, in Unix milliseconds, if known.')),
   },
   {
+    snoozeReason: words('Why the job was snoozed, if its worker gave a reason and the client has consume.'),
     result: { description: 'The result, if it is present and is JSON.' },
     resultBase64: words('The result, if it is present and is bytes.'),
   },

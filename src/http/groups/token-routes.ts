@@ -29,7 +29,8 @@ const BODY_SIZE_MAX = 2 * CLAIM_RECORDS_MAX * ERROR_SIZE_MAX;
 const ERROR_TEXT: Field<string> = {
   schema: {
     type: 'string',
-    description: 'With again and dead: why. Its beginning and its end go into the dead letter.',
+    description:
+      'With again and dead: why. Its beginning and its end go into the dead letter. With snooze: the reason.',
   },
   expected: 'a string',
   read: (value) => (typeof value === 'string' ? shortError(value) : undefined),
@@ -116,8 +117,8 @@ function settlementOf(item: Values<typeof SETTLEMENT_FIELDS>): Settlement {
   if (delayMs !== NONE && action !== 'again' && action !== 'snooze') {
     throw new HttpError(400, 'delayMs needs "action":"again" or "action":"snooze"');
   }
-  if (error !== '' && action !== 'again' && action !== 'dead') {
-    throw new HttpError(400, 'error needs "action":"again" or "action":"dead"');
+  if (error !== '' && action !== 'again' && action !== 'dead' && action !== 'snooze') {
+    throw new HttpError(400, 'error needs "action":"again", "action":"dead" or "action":"snooze"');
   }
   if (item.result && item.resultBase64) throw new HttpError(400, 'give either result or resultBase64');
   const result = item.result ?? item.resultBase64;

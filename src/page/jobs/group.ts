@@ -20,6 +20,7 @@ import type { Group, Job } from './responses.ts';
 import { Samples } from './samples.ts';
 import { ScheduleScreen } from './schedule.ts';
 import { JobListing, type Listing } from './search/listing.ts';
+import { StepReader } from './steps.ts';
 import type { Loaded, Subject } from './subject.ts';
 
 const READ_AHEAD_PAUSED =
@@ -30,6 +31,7 @@ export class GroupScreen implements Subject {
   readonly #path: string;
   readonly #samples = new Samples<Group>();
   readonly #schedule = new ScheduleScreen();
+  readonly #steps = new StepReader();
   #previews = new Previews();
   #listing = new JobListing();
   /** The jobs shown last. Their letter offsets save the server a search when one of them is opened. */
@@ -95,12 +97,16 @@ export class GroupScreen implements Subject {
     const { records, isDenied } = await this.#previews.load(
       this.#knownJobs.map((one) => placeOf(group, one)),
     );
-    const id = await loadJobId(group, offset);
+    const [id, steps] = await Promise.all([
+      loadJobId(group, offset),
+      this.#steps.load(group, offset, records[0]?.enqueuedAt),
+    ]);
+    const hidesSteps = steps instanceof Failure && steps.needsToken;
     const draw = (): void => {
       showHead(group);
-      showJob(route, group, job, id, records[0]);
+      showJob(route, group, job, id, records[0], steps);
     };
-    return { draw, failure: job instanceof Failure ? job : null, isDenied };
+    return { draw, failure: job instanceof Failure ? job : null, isDenied: isDenied || hidesSteps };
   }
 }
 

@@ -1,4 +1,4 @@
-// The page of one job: its state, times, error, result and payload.
+// The page of one job: its state, times, error, steps, result and payload.
 import { Failure, logPath, request } from '../api.ts';
 import { badge, type Child, element, facts, small } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
@@ -11,6 +11,7 @@ import { OUTCOMES, resultOf } from './outcome.ts';
 import type { JobRecord } from './previews.ts';
 import type { Group, JobStatus } from './responses.ts';
 import { keyLink, taskLink } from './search/filter.ts';
+import { type JobSteps, stepsOf } from './steps.ts';
 
 type Pair = [name: string, value: Child];
 
@@ -26,7 +27,8 @@ export function showJob(
   group: Group,
   job: JobStatus | Failure,
   id: string | null,
-  record?: JobRecord,
+  record: JobRecord | undefined,
+  steps: JobSteps,
 ): void {
   const title = `Job ${number(route.open!)}`;
   if (job instanceof Failure) {
@@ -34,12 +36,14 @@ export function showJob(
     return;
   }
   const { name, mood } = STATES[job.state];
-  const state = badge(job.outcome === null ? mood : OUTCOMES[job.outcome][0], name);
+  const isSnoozed = job.state === 'delayed' && job.snoozeReason !== undefined;
+  const state = badge(job.outcome === null ? mood : OUTCOMES[job.outcome][0], isSnoozed ? 'Snoozed' : name);
   const idFacts: Pair[] = id === null ? [] : [['ID', element('code', {}, id)]];
   const children = [
     openedBar(route, title, state, toolbar(...jobButtons(group, job, record?.key))),
     facts([...recordFacts(group, record), ...stateFacts(group, job), ...idFacts]),
     ...errorInFull('Last error', job.error),
+    ...stepsOf(group, steps),
     ...resultOf(job),
     element('h3', {}, 'Payload'),
   ];
@@ -67,6 +71,7 @@ function stateFacts(group: Group, job: JobStatus): Pair[] {
     pairs.push(['Outcome', element('span', {}, `${outcome} `, small(OUTCOMES[outcome][1]))]);
   }
   if (job.reason !== null) pairs.push(['Reason', visible(job.reason)]);
+  if (job.snoozeReason !== undefined) pairs.push(['Snooze reason', visible(job.snoozeReason)]);
   if (job.blocks > 0) pairs.push(['Blocks', `${counted(job.blocks, 'later job')} with the same key`]);
   return pairs;
 }

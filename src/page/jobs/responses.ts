@@ -52,6 +52,7 @@ export interface JobStatus extends Job {
   readonly resultError: string | null;
   readonly claimedAt: number | null;
   readonly settledAt: number | null;
+  readonly snoozeReason?: string;
   readonly resultBase64?: string;
   /** The source text of the response's field `result`. */
   readonly resultJson?: string | undefined;

@@ -48,6 +48,8 @@ export const GroupChangeType = {
   SET_FAIRNESS: 33,
   OPEN_AT: 34,
   FORGET_OUTCOMES: 35,
+  // These types need active version 6.
+  SNOOZE_WITH_REASON: 36,
 } as const;
 
 export const bool: Field<boolean> = {
@@ -173,6 +175,7 @@ const CODECS = {
   [GroupChangeType.OPEN_AT]: struct({ groupId: u32, jobs: list(struct({ offset: u64, key: u64 })) }),
   /** Deletes pages of `OutcomePages`. */
   [GroupChangeType.FORGET_OUTCOMES]: struct({ groupId: u32, pages: listOf(u64) }),
+  [GroupChangeType.SNOOZE_WITH_REASON]: struct({ ...ofRow, ...delay, reason: str }),
 };
 type Codecs = typeof CODECS;
 

@@ -91,6 +91,8 @@ export class GroupRows {
   readonly counts = [0, 0, 0, 0, 0];
   /** The total length of the rows' error texts, excluding short ones. */
   longErrorsLength = 0;
+  /** By offset, for the snoozed rows that have not been claimed again. Long texts count as long errors. */
+  readonly #snoozeReasons = new Map<number, string>();
   /** The latest message move tasks of a queue, newest first. */
   moveTasks: MoveTask[] = [];
   /** Incremented when a trim or a purge removes rows. Not part of the replicated state. */
@@ -185,6 +187,10 @@ export class GroupRows {
     return Math.min(this.nextUnopened(from), this.#rows.firstFrom(from)?.offset ?? Infinity);
   }
 
+  snoozeReasonOf(offset: number): string | undefined {
+    return this.#snoozeReasons.get(offset);
+  }
+
   get(offset: number): Row | undefined {
     return this.#rows.get(offset) ?? this.#retried.get(offset);
   }
@@ -271,8 +277,9 @@ export class GroupRows {
     this.#takeBack(offset, RowState.WAITING);
   }
 
-  snooze(offset: number, delayMs: number, dueAt: number): void {
+  snooze(offset: number, delayMs: number, dueAt: number, reason: string): void {
     const row = this.#takeBack(offset, RowState.DELAYED);
+    this.#setSnoozeReason(offset, reason);
     row.ms = delayMs;
     row.dueAt = dueAt;
     this.totals.snoozed++;
@@ -468,6 +475,24 @@ export class GroupRows {
     }
   }
 
+  get hasSnoozeReasons(): boolean {
+    return this.#snoozeReasons.size > 0;
+  }
+
+  writeSnoozeReasons(w: Writer): void {
+    w.u32(this.#snoozeReasons.size);
+    for (const [offset, reason] of this.#snoozeReasons) {
+      w.u64(offset);
+      w.str(reason);
+    }
+  }
+
+  readSnoozeReasons(r: Reader): void {
+    for (let left = r.u32('rows'); left > 0; left--) {
+      this.#setSnoozeReason(this.#living(r.u64('offset')).offset, r.str('reason'));
+    }
+  }
+
   /** Whether the group needs the snapshot section of `writeFairness`. */
   get hasFairnessState(): boolean {
     const hasSettings = usesFairness(this.fairness) || usesFairness(this.firstFairness);
@@ -546,6 +571,14 @@ export class GroupRows {
     return row;
   }
 
+  /** An empty text removes the reason. */
+  #setSnoozeReason(offset: number, reason: string): void {
+    if (reason === '' && !this.hasSnoozeReasons) return;
+    this.longErrorsLength += lengthIfLong(reason) - lengthIfLong(this.#snoozeReasons.get(offset) ?? '');
+    if (reason === '') this.#snoozeReasons.delete(offset);
+    else this.#snoozeReasons.set(offset, this.#shared(reason));
+  }
+
   /** Lets consecutive failures with the same text share one string. Decoding creates a new one for each. */
   #shared(error: string): string {
     if (error === '') return error;
@@ -568,6 +601,7 @@ export class GroupRows {
     this.counts[state]!++;
     row.state = state;
     row.dueAt = 0;
+    if (state !== RowState.WAITING) this.#setSnoozeReason(row.offset, '');
   }
 
   #add(row: Row): void {
@@ -593,6 +627,7 @@ export class GroupRows {
     (row.letterOffset === NONE ? this.#rows : this.#retried).delete(row.offset);
     this.counts[row.state]!--;
     this.longErrorsLength -= lengthIfLong(row.error);
+    this.#setSnoozeReason(row.offset, '');
   }
 }
 

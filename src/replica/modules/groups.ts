@@ -38,6 +38,8 @@ const V4_SECTION = 4;
 const V5_SECTION = 5;
 /** An optional second section of active version 5. */
 const FAIRNESS_SECTION = 0x85;
+/** An optional section of active version 6. */
+const SNOOZE_SECTION = 0x86;
 
 export class GroupTable implements ModuleState<GroupChange> {
   lastClaim = 0;
@@ -188,9 +190,14 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (!this.isV5) return;
     w.u8(V5_SECTION);
     for (const group of this.groups()) group.writeV5(w);
-    if (![...this.groups()].some((group) => group.hasFairnessState)) return;
-    w.u8(FAIRNESS_SECTION);
-    for (const group of this.groups()) group.writeFairness(w);
+    if ([...this.groups()].some((group) => group.hasFairnessState)) {
+      w.u8(FAIRNESS_SECTION);
+      for (const group of this.groups()) group.writeFairness(w);
+    }
+    if ([...this.groups()].some((group) => group.hasSnoozeReasons)) {
+      w.u8(SNOOZE_SECTION);
+      for (const group of this.groups()) group.writeSnoozeReasons(w);
+    }
   }
 
   read(r: Reader): void {
@@ -203,7 +210,8 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (this.isV4) for (const group of this.groups()) group.readV4(r);
     this.isV5 = beginsSection(r, V5_SECTION);
     if (this.isV5) for (const group of this.groups()) group.readV5(r);
-    if (beginsSection(r, FAIRNESS_SECTION)) for (const group of this.groups()) group.readFairness(r);
+    if (beginsOptional(r, FAIRNESS_SECTION)) for (const group of this.groups()) group.readFairness(r);
+    if (beginsSection(r, SNOOZE_SECTION)) for (const group of this.groups()) group.readSnoozeReasons(r);
   }
 
   #add(group: GroupRows): void {
@@ -217,6 +225,11 @@ function beginsSection(r: Reader, section: number): boolean {
   if (r.remaining === 0) return false;
   if (r.u8('section') === section) return true;
   throw new StateError('BAD_SNAPSHOT', 'snapshot: the state of groups: a newer version wrote it');
+}
+
+/** Like `beginsSection`, for a section that may be absent although a later one follows. */
+function beginsOptional(r: Reader, section: number): boolean {
+  return r.remaining > 0 && r.buffer[r.position] === section && beginsSection(r, section);
 }
 
 function applyToRows(group: GroupRows, change: OfRows): void {
@@ -238,7 +251,8 @@ function applyToRows(group: GroupRows, change: OfRows): void {
       group.delay(change, change.delayMs, change.dueAt);
       break;
     case GroupChangeType.SNOOZE:
-      group.snooze(change.offset, change.delayMs, change.dueAt);
+    case GroupChangeType.SNOOZE_WITH_REASON:
+      group.snooze(change.offset, change.delayMs, change.dueAt, 'reason' in change ? change.reason : '');
       break;
     case GroupChangeType.INTERRUPT:
       group.interrupt(change.offset, change.error, change.delayMs, change.dueAt);

@@ -1,5 +1,5 @@
 // Shows or changes the jobs that `sidelog job` was given by id.
-import { type Client, ErrorCode, SidelogError } from '../../../client/client.ts';
+import { type Client, ErrorCode, type ScheduledRecord, SidelogError } from '../../../client/client.ts';
 import type { JOB_ACTIONS } from '../../../wire/described-groups.ts';
 import { decodeJobId, encodeJobId, JobIdError } from '../../../wire/job-id.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../../command.ts';
@@ -7,7 +7,8 @@ import { withClient } from '../../connection.ts';
 import { formatTable } from '../../terminal.ts';
 import { printResult, wantsJson } from '../../output.ts';
 import { writeStderr, writeStdout } from '../../stdout.ts';
-import { describeJob } from '../describe.ts';
+import { describeJob, taskAndKeyFacts } from '../describe.ts';
+import { readDetails, taskAndKeyOf } from '../job-details.ts';
 import { jobJson } from '../job-json.ts';
 import { JobById, type Unappended } from './job-by-id.ts';
 import type { IdOperands } from './operands.ts';
@@ -22,6 +23,7 @@ export function showByIds(values: OptionValues, given: IdOperands, maxWaitMs = 0
     }
     const id = encodeJobId({ kind: 'appended', logUid: decodeJobId(job.id).logUid, offset: status.offset });
     // `resultJson` is not enumerable, so a copy would lose it.
+    Object.assign(status, await readDetails(client, log, group, status));
     if (wantsJson(values)) void writeStdout(`${jobJson(Object.assign(status, { id, log, group }))}\n`);
     else void writeStdout(describeJob(log, group, status));
     return maxWaitMs === 0 || status.outcome === 'done';
@@ -72,14 +74,17 @@ async function showUnappended(
   { state, scheduleId }: Unappended,
 ): Promise<void> {
   const isPending = state === 'pending';
-  const due = isPending ? await dueOf(client, log, scheduleId) : null;
+  const record = isPending ? await recordOf(client, log, scheduleId) : null;
+  const due = record?.due ?? null;
+  const details = record === null ? {} : taskAndKeyOf(record);
   const status = isPending
     ? { state: 'scheduled', outcome: null }
     : { state: 'finished', outcome: 'canceled' };
   if (wantsJson(values))
-    return printResult(values, { id, log, group, offset: null, scheduleId, due, ...status });
+    return printResult(values, { id, log, group, offset: null, scheduleId, due, ...status, ...details });
   const rows = [
     ['job', `scheduled record ${scheduleId} of log ${log}`],
+    ...taskAndKeyFacts(details),
     ['state', status.state],
     ...(due === null ? [] : [['due', new Date(due).toISOString()]]),
     isPending ? ['run now with', `sidelog job run ${id}`] : ['outcome', 'canceled'],
@@ -88,9 +93,9 @@ async function showUnappended(
 }
 
 /** Returns null if the record is in transit, or if the caller may not read it. */
-async function dueOf(client: Client, log: string, scheduleId: number): Promise<number | null> {
+async function recordOf(client: Client, log: string, scheduleId: number): Promise<ScheduledRecord | null> {
   try {
-    return (await client.schedules.get(log, scheduleId))?.due ?? null;
+    return await client.schedules.get(log, scheduleId);
   } catch (error) {
     if (error instanceof SidelogError && error.code === ErrorCode.FORBIDDEN) return null;
     throw error;

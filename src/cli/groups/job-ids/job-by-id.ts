@@ -58,7 +58,7 @@ export class JobById {
       if (outcome === 'ok') return null;
       if (outcome === 'not-yours')
         throw new CliError(
-          `FORBIDDEN: another identity scheduled ${this.id}, so you need the admin permission`,
+          `FORBIDDEN: another identity scheduled ${this.id}, so you need the permission jobs or admin`,
         );
       location = await this.#locate(performance.now() + TRANSIT_MS_MAX);
     }

@@ -13,16 +13,16 @@ export interface IdOperands {
 /** The name of a log or group may also begin with the prefix. A longer operand is treated as an id. */
 const NAME_LENGTH_MAX = 40;
 
+export function isJobId(operand: string): boolean {
+  return operand.startsWith(JOB_ID_PREFIX) && operand.length > NAME_LENGTH_MAX;
+}
+
 /** Returns null if the operands select jobs by offset or by filter. Throws CliError (usage). */
 export function idOperandsOf({ operands, values }: CommandInput): IdOperands | null {
   const filter = Object.keys(FILTER_OPTIONS).find((name) => values[name] !== undefined);
   if (operands.length === 2 && filter !== undefined) return null;
   if (!operands.at(-1)!.startsWith(JOB_ID_PREFIX)) return null;
-  const start = operands.findIndex(
-    (text, at) =>
-      at === Math.min(2, operands.length - 1) ||
-      (text.startsWith(JOB_ID_PREFIX) && text.length > NAME_LENGTH_MAX),
-  );
+  const start = operands.findIndex((text, at) => at === Math.min(2, operands.length - 1) || isJobId(text));
   if (filter !== undefined) throw new CliError(`give either job ids or --${filter}, not both`, Exit.usage);
   const [log, group] = operands.slice(0, start);
   if (group !== undefined) checkName('GROUP', group);

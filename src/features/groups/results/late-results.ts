@@ -37,7 +37,8 @@ export class LateResults {
     this.#pruneAtMs = nowMs + PRUNE_EVERY_MS;
     const group = this.#group;
     for (const offset of this.#offsets) {
-      if (group.get(offset) === undefined && group.voids?.get(offset) === undefined) this.#offsets.delete(offset);
+      if (group.get(offset) === undefined && group.voids?.get(offset) === undefined)
+        this.#offsets.delete(offset);
     }
   }
 }
