@@ -9,7 +9,7 @@ import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
 import { printJson, writeStdout } from './stdout.ts';
 
-const ACTIONS = ['produce', 'consume', 'admin'] as const;
+const ACTIONS = ['produce', 'consume', 'jobs', 'admin'] as const;
 const USUAL = 'policy.csv';
 
 export const policyCommand: Command = {
@@ -22,8 +22,8 @@ A file has lines such as:
   p, orders-api, orders*, produce     the client orders-api may produce to every log whose name begins with orders
   p, staff, *, consume
   g, on-call, staff                   on-call is a member of staff
-produce appends records. consume reads them and stores positions. admin creates, changes, trims and
-deletes logs, and includes neither of the other two.`,
+produce appends records. consume reads them and stores positions. jobs cancels, retries and runs jobs.
+admin creates, changes, trims and deletes logs. It includes jobs, but neither produce nor consume.`,
 };
 
 async function check({ values, operands }: CommandInput): Promise<ExitCode> {

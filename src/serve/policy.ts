@@ -4,8 +4,8 @@ import { isScheduleLog } from '../wire/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 
-/** `manage`: create, alter, delete, trim. `admin`: what concerns nodes. */
-export type Action = 'describe' | 'produce' | 'consume' | 'manage' | 'admin';
+/** `jobs`: cancel, retry and run jobs. `manage`: create, alter, delete, trim. `admin`: what concerns nodes. */
+export type Action = 'describe' | 'produce' | 'consume' | 'jobs' | 'manage' | 'admin';
 
 export interface Policy {
   /** Changes whenever an answer may change, because connections remember answers for a version. */
@@ -75,8 +75,8 @@ function coversAll(rules: readonly Rule[], former: readonly Rule[]): boolean {
   });
 }
 
-const GRANT_BITS = { produce: 1, consume: 2, admin: 4 } as const;
+const GRANT_BITS = { produce: 1, consume: 2, admin: 4, jobs: 8 } as const;
 
 function bitOf(grant: Rule['grant'], isPrefix: boolean): number {
-  return isPrefix ? GRANT_BITS[grant] << 3 : GRANT_BITS[grant];
+  return isPrefix ? GRANT_BITS[grant] << 4 : GRANT_BITS[grant];
 }

@@ -60,7 +60,10 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     this.fields = operation.request.read(new Reader(this.payload));
     const { permission, version, audit } = operation;
     this.permission = typeof permission === 'function' ? permission(this.fields, this) : permission;
-    this.required = version === null ? null : evaluate(version, this.fields);
+    const required = version === null ? null : evaluate(version, this.fields);
+    // Raising the version rules out a downgrade, so the permission `jobs` is not enough for that.
+    const mustNotRaise = required?.mayRaise && this.permission === 'jobs' && !this.isAdmin;
+    this.required = mustNotRaise ? { ...required, mayRaise: false } : required;
     this.#response = operation.response;
     this.#audit = audit === null ? undefined : () => audit(this.fields);
   }
@@ -71,6 +74,10 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
 
   get isAdmin(): boolean {
     return this.service.parts.policy.allows(this.client.session.identity, 'manage', this.fields.log);
+  }
+
+  get mayChangeJobs(): boolean {
+    return this.service.parts.policy.allows(this.client.session.identity, 'jobs', this.fields.log);
   }
 
   get lacksVersion(): boolean {

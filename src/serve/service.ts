@@ -42,6 +42,9 @@ import { DeadlineQueue, ProduceTask, ServiceTask } from './tasks.ts';
 import type { WithLog } from './tasks.ts';
 import { WRITES } from './writes.ts';
 
+/** What a policy must grant for an action, where that differs from the action's name. */
+const GRANTS_NEEDED: Partial<Record<Action, string>> = { describe: 'produce, consume or admin', jobs: 'admin or jobs', manage: 'admin' };
+
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
@@ -368,12 +371,11 @@ export class NodeService implements Service, LogService {
     const { policy, judged } = this.parts;
     const { identity } = client.session;
     const isAllowed = policy.allows(identity, action, name);
-    if (!isAllowed || action === 'manage' || action === 'admin') judged(identity, op, name, isAllowed, undefined, audited?.());
+    if (!isAllowed || action === 'jobs' || action === 'manage' || action === 'admin') judged(identity, op, name, isAllowed, undefined, audited?.());
     if (isAllowed) return true;
     const field = op === Op.REMOVE_NODE ? 'node' : op === Op.DESCRIBE_CLUSTER || op === Op.UPGRADE_CLUSTER ? 'op' : 'log';
     const asked = `${opName(op)} ${name}`.trim();
-    const right = action === 'describe' ? 'produce, consume or admin' : action === 'manage' ? 'admin' : action;
-    const message = `"${identity.name}" has no permission for ${asked}: it needs ${right}`;
+    const message = `"${identity.name}" has no permission for ${asked}: it needs ${GRANTS_NEEDED[action] ?? action}`;
     client.fail(id, op, ErrorCode.FORBIDDEN, { field, message });
     return false;
   }

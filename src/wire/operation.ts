@@ -25,14 +25,16 @@ export interface Operation<Fields, Response> {
   readonly feature?: (fields: NoInfer<Fields>) => number;
 }
 
-/** `describe` is granted by any permission on the log. `manage` is called `admin` in a policy file. */
-export type Permission = 'describe' | 'produce' | 'consume' | 'manage';
+/** `describe` is granted by any permission on the log. `manage` is called `admin` in a policy file, and includes `jobs`. */
+export type Permission = 'describe' | 'produce' | 'consume' | 'jobs' | 'manage';
 
 export interface Requester {
   /** True if the server itself sent the request. */
   readonly isServer: boolean;
   /** True if the sender has `manage` on the log. */
   readonly isAdmin: boolean;
+  /** True if the sender has `jobs` on the log. */
+  readonly mayChangeJobs: boolean;
 }
 
 export interface RequiredVersion {

@@ -79,7 +79,7 @@ test('a list shows what one has a right to, and no more', async () => {
 
 test('a wrong line is named, with what is accepted; groups may be in each other', () => {
   const wrong: [string, RegExp][] = [
-    ['p, a, x, write', /^line 1: "p, a, x, write": "write" is no action; there are produce, consume, admin$/],
+    ['p, a, x, write', /^line 1: "p, a, x, write": "write" is no action; there are produce, consume, jobs, admin$/],
     ['\n\nq, a', /^line 3: .*neither p nor g/],
     ['p, a, x', /expected p, SUBJECT, LOG, ACTION/],
     ['p, a, x, produce, allow', /expected p, SUBJECT, LOG, ACTION/],
@@ -105,7 +105,7 @@ test('`policy check` says which line decides', async () => {
   assert.equal(await check('orders-api', 'consume', 'orders-eu'), { code: 1, said: { allowed: false, file: 'policy.csv', line: null, rule: null } });
   assert.is((await check('anna', 'admin', 'orders*')).code, 0);
   assert.is((await check('anna', 'admin', '*')).code, 1);
-  assert.match((await check('anna', 'write', 'orders')).said as string, '"write" is no action; expected produce, consume or admin');
+  assert.match((await check('anna', 'write', 'orders')).said as string, '"write" is no action; expected produce, consume, jobs or admin');
   assert.match((await check('anna', 'admin', 'x', '--policy', 'nowhere')).said as string, 'there is no nowhere');
 });
 

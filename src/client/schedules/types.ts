@@ -83,6 +83,6 @@ export interface SchedulePage extends ScheduleSummary {
 
 /**
  * `not-pending`: the record has been or is being appended, was already canceled, or never existed.
- * `not-yours`: another identity scheduled the record, and the caller is not an administrator of the log.
+ * `not-yours`: another identity scheduled the record, and the caller has neither `jobs` nor `admin` on the log.
  */
 export type ScheduleOutcome = 'ok' | 'not-pending' | 'not-yours';

@@ -37,6 +37,7 @@ interface Call<Fields> {
   readonly op: Op;
   readonly fields: Fields;
   readonly payload: Buffer;
+  /** True if the request may change the records of other identities. */
   readonly isAdmin: boolean;
   readonly replica: LogReplica;
 }
@@ -97,7 +98,8 @@ function clientHandler<Fields extends LogRef, Response>(
     request: LogRequest<Fields, Response>,
     replica: LogReplica,
   ): Promise<Reply<Response>> => {
-    const { service, client, op, fields, payload, isAdmin } = request;
+    const { service, client, op, fields, payload } = request;
+    const isAdmin = request.permission === 'jobs' ? request.mayChangeJobs : request.isAdmin;
     const { memory } = service.parts.context;
     memory.add(payload.length);
     try {

@@ -112,7 +112,7 @@ async function cancelByKey(call: Call): Promise<void> {
   if (outcome === ScheduledOutcome.NOT_YOURS) {
     throw new HttpError(
       403,
-      'another identity scheduled the record with this key: ask an administrator of the log',
+      'another identity scheduled the record with this key, so this needs the permission jobs or admin',
     );
   }
   throw new HttpError(404, 'no pending record has this key', {}, { code: errorName(ErrorCode.WRONG_STATE) });
@@ -163,7 +163,10 @@ function answerRecords(call: Call, body: object): void {
 
 function answerOutcome({ response }: Call, id: number, [outcome]: number[]): void {
   if (outcome === ScheduledOutcome.NOT_YOURS) {
-    throw new HttpError(403, `another identity has scheduled record ${id}: ask an administrator of the log`);
+    throw new HttpError(
+      403,
+      `another identity has scheduled record ${id}, so this needs the permission jobs or admin`,
+    );
   }
   if (outcome !== ScheduledOutcome.OK) throw notPending(id);
   answer(response, 204);

@@ -32,7 +32,8 @@ const OF_ONE = [
   ...inQuery(LOG_QUERY),
 ];
 const OF_LISTS = [...OF_READS, 409, 504];
-const WHO = 'It takes admin, or the identity that scheduled it. 404 WRONG_STATE unless it is pending.';
+const WHO =
+  'It needs jobs or admin, or the identity that scheduled it. 404 WRONG_STATE unless it is pending.';
 const DUE = count('When the record is due, in Unix milliseconds.');
 
 const ALL_DOCUMENT = {

@@ -9,6 +9,7 @@ import {
   actionName,
   logOperation,
   needs,
+  type Permission,
   type RequiredVersion,
   raises,
 } from '../operation.ts';
@@ -31,6 +32,11 @@ function featureOfSettings({ changes }: settings.AlterGroupRequest): number {
 
 function groupName({ group }: { group: string }): AuditFields {
   return { group: group || undefined };
+}
+
+/** Discarding needs `manage`, because it removes the only way to retry a job. */
+export function permissionOfJobAction({ action }: { action: jobs.JobAction }): Permission {
+  return action === jobs.JobAction.DISCARD ? 'manage' : 'jobs';
 }
 
 function snoozes({ settlements }: groups.SettleRequest): boolean {
@@ -153,7 +159,7 @@ export const CHANGE_JOB = logOperation({
   op: Op.CHANGE_JOB,
   request: jobs.changeJobRequest,
   response: emptyResponse,
-  permission: 'manage',
+  permission: permissionOfJobAction,
   version: raises(3, 'handling a single job'),
   retry: 'certain',
   audit: ({ group, offset, action }) => ({ group, job: offset, action: actionName(jobs.JobAction, action) }),
@@ -163,7 +169,7 @@ export const RETRY_DEAD = logOperation({
   op: Op.RETRY_DEAD,
   request: groups.retryDeadRequest,
   response: groups.retryDeadResponse,
-  permission: 'manage',
+  permission: 'jobs',
   version: NEEDS_GROUPS,
   retry: 'certain',
   audit: ({ group, maxRecords }) => ({ group, action: 'retry', limit: maxRecords || undefined }),

@@ -5,6 +5,7 @@ import { SELECTION } from '../job-search/tokens.ts';
 import { JobAction } from '../jobs.ts';
 import { type AuditFields, actionName, listForAudit, logOperation, needs, raises } from '../operation.ts';
 import { Op } from '../ops.ts';
+import { permissionOfJobAction } from './groups.ts';
 
 const NEEDS_JOBS = needs(3, 'a job search');
 
@@ -43,7 +44,7 @@ export const CHANGE_JOBS = logOperation({
   op: Op.CHANGE_JOBS,
   request: search.changeJobsRequest,
   response: search.changeJobsResponse,
-  permission: 'manage',
+  permission: permissionOfJobAction,
   version: raises(3, 'changing selected jobs'),
   // A repeated RUN could end the delay that follows the job's next attempt.
   retry: ({ action }) => (action === JobAction.RUN ? 'certain' : 'always'),

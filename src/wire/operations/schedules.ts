@@ -1,11 +1,16 @@
 // The ops about scheduled records.
 import { FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from '../features.ts';
-import { listForAudit, logOperation, needs } from '../operation.ts';
+import { listForAudit, logOperation, needs, type Permission, type Requester } from '../operation.ts';
 import { Op } from '../ops.ts';
 import * as wire from '../schedules.ts';
 
 const NEEDS_SCHEDULES = needs(3, 'a scheduled record');
 const NEEDS_REPLACE = needs(4, 'replacing a scheduled record');
+
+/** With `produce` alone, the handler changes only the sender's own records. */
+function permissionOfChange(_fields: unknown, { mayChangeJobs }: Requester): Permission {
+  return mayChangeJobs ? 'jobs' : 'produce';
+}
 
 /**
  * A request that replaces records is not retried after an unknown outcome. The retry would be refused if the
@@ -27,7 +32,8 @@ export const CANCEL_SCHEDULED = logOperation({
   op: Op.CANCEL_SCHEDULED,
   request: wire.cancelScheduledRequest,
   response: wire.scheduledOutcomesResponse,
-  permission: ({ flags }, { isAdmin }) => (flags === wire.CANCEL_ALL || isAdmin ? 'manage' : 'produce'),
+  permission: (fields, requester) =>
+    fields.flags === wire.CANCEL_ALL ? 'manage' : permissionOfChange(fields, requester),
   version: NEEDS_SCHEDULES,
   retry: 'certain',
   audit: ({ flags, ids }) => ({
@@ -40,7 +46,7 @@ export const CANCEL_SCHEDULED_KEY = logOperation({
   op: Op.CANCEL_SCHEDULED_KEY,
   request: wire.cancelScheduledKeyRequest,
   response: wire.scheduledOutcomesResponse,
-  permission: (_, { isAdmin }) => (isAdmin ? 'manage' : 'produce'),
+  permission: permissionOfChange,
   version: needs(4, 'canceling a scheduled record by its key'),
   retry: 'certain',
   audit: () => ({ action: 'cancel' }),
@@ -60,7 +66,7 @@ export const RUN_SCHEDULED = logOperation({
   op: Op.RUN_SCHEDULED,
   request: wire.runScheduledRequest,
   response: wire.scheduledOutcomesResponse,
-  permission: (_, { isAdmin }) => (isAdmin ? 'manage' : 'produce'),
+  permission: permissionOfChange,
   version: NEEDS_SCHEDULES,
   retry: 'certain',
   audit: ({ ids }) => ({ action: 'run', ids: listForAudit(ids) }),
