@@ -17,6 +17,7 @@ import _thread
 import abc
 import asyncio
 import base64
+import collections
 import contextlib
 import copy
 import dataclasses
@@ -26,6 +27,7 @@ import hashlib
 import hmac
 import inspect
 import ipaddress
+import itertools
 import json
 import logging
 import math
@@ -249,7 +251,7 @@ def close_in_children(sock: socket.socket) -> None:
 
 
 def is_importing_main_module() -> bool:
-    """Returns True while a child of `multiprocessing` imports its parent's script, before it does its work."""
+    """Returns True while a child of `multiprocessing` imports its parent's script."""
     process = sys.modules.get("multiprocessing.process")
     return process is not None and getattr(process.current_process(), "_inheriting", False)
 
@@ -1691,6 +1693,8 @@ def encode_result(value: object, size_max: int | None) -> Result | None:
     """Returns None if there is nothing to store. A value that cannot be stored does not fail its job."""
     if value is None or size_max is None:
         return None
+    if isinstance(value, Result):
+        return value
     try:
         if isinstance(value, (bytes, bytearray, memoryview)):
             result = Result(ResultKind.BYTES, bytes(value))
@@ -2252,10 +2256,16 @@ class Retry(_Delayed):
 
 
 class Snooze(_Delayed):
-    """Raise this in a handler to run the job again after `delay`, without using an attempt."""
+    """Raise this in a handler to run the job again after `delay`, without using an attempt.
 
-    def __init__(self, delay: Duration):
-        super().__init__("snoozed")
+    `sidelog job show` displays the `reason`.
+    """
+
+    reason = ""
+
+    def __init__(self, delay: Duration, reason: str = ""):
+        super().__init__(reason or "snoozed")
+        self.reason = reason
         self.delay_ms = milliseconds("delay", delay, 7)
 
 
@@ -2327,6 +2337,7 @@ _TLV_WORKER_NAME = _TLV_TIMEOUT = 0x10  # in a request, and in the response to C
 _TLV_RESULT_SIZE_MAX = 0x11
 _LEASE_AFTER_DISCONNECT = 5.0  # the server shortens a lease to this when its connection ends
 _SETTLE_PATIENCE = 10.0
+_WATCHED_INTERVAL = 0.5
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
 # uses only its own attempts.
 _ISOLATED_FROM_ATTEMPT = 3
@@ -2364,12 +2375,22 @@ class Lease:
     is_refused: bool = False  # the server will not extend the lease
     is_lost: bool = False
     is_interrupted: bool = False  # the worker's shutdown deadline has passed
+    is_canceled: bool = False  # a task's job was canceled, which causes no warning
+    is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
 
     @property
     def extend_at(self) -> float:
         """Leaves time for two late extensions, even if the connection has ended unnoticed."""
         interval = min(self.seconds, _LEASE_AFTER_DISCONNECT) / 3
-        return math.inf if self.is_refused else self.renewed_at + interval
+        if self.is_refused:
+            return math.inf
+        if not self.is_watched:
+            return self.renewed_at + interval
+        # All watched leases are due at the same times, so that they share a request.
+        return min(self.renewed_at + interval, (self.renewed_at // _WATCHED_INTERVAL + 1) * _WATCHED_INTERVAL)
+
+    def is_overdue(self, now: float) -> bool:
+        return self.is_interrupted or now >= self.claimed_at + self.timeout
 
     def ends_at(self, refused_at: float) -> float:
         """While all addresses refuse connections, no server is running that could shorten the lease."""
@@ -2420,7 +2441,8 @@ def settlement_for(lease: Lease, ending: Ending, now: float) -> Settlement:
     if lease.is_lost and timeout_error:
         return Settlement(lease, Action.AGAIN, NONE, timeout_error)
     if isinstance(error, Snooze):
-        return Settlement(lease, Action.SNOOZE, error.delay_ms)
+        reason = str(error.reason).encode(errors="replace")[:ERROR_SIZE_MAX].decode(errors="ignore")
+        return Settlement(lease, Action.SNOOZE, error.delay_ms, reason)
     if lease.is_interrupted:
         return Settlement(lease, Action.SNOOZE, 0)
     return Settlement(
@@ -2531,6 +2553,16 @@ class BlockingDetector:
 Warn = Callable[[str], None]
 
 
+class LeaseKeeper(typing.Protocol):
+    """Lets a task learn of a cancel before the next regular extension of its lease."""
+
+    def check(self, lease: Lease) -> asyncio.Future[None]:
+        """Extends the lease now. If the server refuses, the job is lost before the future completes."""
+
+    def watch(self, lease: Lease) -> None:
+        """Extends the lease twice per second from now on."""
+
+
 class Dispatcher(abc.ABC):
     """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
 
@@ -2539,8 +2571,8 @@ class Dispatcher(abc.ABC):
         """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
 
     @abc.abstractmethod
-    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
-        """Returns the handler for a job that was claimed from the log with this pin."""
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        """Returns the handler for a claimed job."""
 
     @abc.abstractmethod
     def label_of(self, pin: bytes, job: Job) -> str:
@@ -2661,10 +2693,11 @@ class Source:
         self._handler = handler
         self._pin = NO_EXT  # of the log that a dispatcher has prepared
         self._is_prepared = False
+        self._next_check: tuple[set[Lease], asyncio.Future[None]] | None = None
 
     def handler_for(self, lease: Lease) -> Handler:
         if isinstance(self._handler, Dispatcher):
-            return self._handler.handler_for(self._session, lease.pin, lease.job)
+            return self._handler.handler_for(self._session, self, lease)
         return self._handler
 
     def label_of(self, lease: Lease) -> str:
@@ -2711,8 +2744,22 @@ class Source:
         if not lease.is_lost:
             lease.is_lost = True
             lease.job.lost.set()
-            self._state.warn(self.label_of(lease), lease.timeout_error(time.monotonic()) or reason)
+            if not lease.is_canceled:
+                self._state.warn(self.label_of(lease), lease.timeout_error(time.monotonic()) or reason)
             self._on_lost(lease)
+
+    def check(self, lease: Lease) -> asyncio.Future[None]:
+        """The checks of one iteration of the event loop share a request."""
+        if self._next_check is None:
+            leases: set[Lease] = set()
+            self._next_check = leases, asyncio.Task(self._send_check(leases))  # never starts eagerly
+        self._next_check[0].add(lease)
+        return self._next_check[1]
+
+    def watch(self, lease: Lease) -> None:
+        if not lease.is_watched:
+            lease.is_watched = True
+            self._state.notify()
 
     async def keep_leases(self) -> None:
         while True:
@@ -2739,6 +2786,16 @@ class Source:
                 self._give_up([each.lease for each in batch], error)
             self.settlements = [each for each in self.settlements if each not in batch]
             self._state.notify()
+
+    async def _send_check(self, leases: set[Lease]) -> None:
+        self._next_check = None
+        held = [lease for lease in leases if lease in self.held and not lease.is_refused]
+        if held:
+            await self._extend(held)
+
+    def _on_refusal(self, lease: Lease, outcome: int) -> None:
+        lease.is_canceled = outcome == ALREADY_SETTLED and isinstance(self._handler, Dispatcher)
+        self.lose(lease, loss_reason(outcome))
 
     async def _prepare(self, dispatcher: Dispatcher) -> None:
         warn = functools.partial(self._state.warn_once, self._requests.label)
@@ -2804,7 +2861,7 @@ class Source:
         for settlement, outcome in zip(batch, outcomes):
             is_own_change = outcome == ALREADY_SETTLED and request.was_in_doubt
             if outcome != OK and not is_own_change and settlement.action != Action.RELEASE:
-                self.lose(settlement.lease, loss_reason(outcome))
+                self._on_refusal(settlement.lease, outcome)
 
     async def _extend(self, leases: list[Lease]) -> bool:
         """Returns False if the server did not respond."""
@@ -2817,11 +2874,11 @@ class Source:
             return False
         for lease, outcome in zip(leases, outcomes):
             if outcome == OK:
-                lease.renewed_at, lease.link = sent_at, link
+                lease.renewed_at, lease.link = max(lease.renewed_at, sent_at), link
                 continue
             lease.is_refused = True
             if lease in self.held:
-                self.lose(lease, loss_reason(outcome))
+                self._on_refusal(lease, outcome)
         return True
 
 
@@ -3094,6 +3151,8 @@ class Engine:
         if not isinstance(ending, BaseException):
             if ending is not None and ending.kind == ResultKind.MISSING:
                 self._state.warn(source.label_of(lease), ending.data.decode())
+            return
+        if lease.is_canceled:
             return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
         if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
@@ -4394,7 +4453,7 @@ def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Reque
 Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
 KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
-_LAST = 2
+LAST_OF_KEY = 2
 _DUPLICATE_keys = 1
 
 
@@ -4433,7 +4492,9 @@ class KeyedLogs:
     def fetch_key(
         self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
-        head = text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
+        head = (
+            text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
+        )
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = count_limit(limit)
@@ -6083,6 +6144,170 @@ def foreign_job(job_id: str, queue_name: str) -> UnknownJob:
     return UnknownJob("foreign", f'the job id {job_id} does not belong to the queue "{queue_name}": {causes}')
 
 
+# ---- _tasks/cancellation.py
+
+class CancellationWatch:
+    """Must be created and used in one asyncio task."""
+
+    def __init__(self) -> None:
+        self.last: asyncio.CancelledError | None = None
+        self._requests_at_start = _cancel_requests()
+
+    def is_pending(self) -> bool:
+        """Returns False if an inner asyncio.timeout() has taken its cancellation back, and before 3.11."""
+        return _cancel_requests() > self._requests_at_start
+
+    @types.coroutine
+    def run(self, work: Awaitable[T]) -> Generator[Any, None, T]:
+        """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
+        coroutine = _awaiting(work)
+        thrown: BaseException | None = None
+        while True:
+            try:
+                awaited = coroutine.send(None) if thrown is None else coroutine.throw(thrown)
+            except StopIteration as finished:
+                return cast(T, finished.value)
+            try:
+                thrown = None
+                yield awaited
+            except asyncio.CancelledError as error:
+                thrown = self.last = error
+            except BaseException as error:
+                thrown = error
+
+
+async def _awaiting(work: Awaitable[T]) -> T:
+    return await work
+
+
+def _cancel_requests() -> int:
+    return int(getattr(asyncio.current_task(), "cancelling", int)())
+
+
+# ---- _tasks/history.py
+
+_PAGE_RECORDS_MAX = 65535
+_UNCOUNTED_VALUES = 64  # the first guess for a step that release 0.6 has stored without a count
+
+
+class JournalPage(NamedTuple):
+    records: list[Record]
+    next_offset: int
+    log_start: int
+
+
+class JournalStore(typing.Protocol):
+    """The log with checkpoints and output, as one attempt sees it. All reads are linearizable."""
+
+    async def read_checkpoints(self, key: bytes) -> JournalPage:
+        """Returns all records of a key. It must precede `read` and `append`."""
+
+    async def read(self, key: bytes, start: int, limit: int) -> JournalPage:
+        """Returns up to `limit` records. Raises OFFSET_OUT_OF_RANGE if `start` was trimmed."""
+
+    async def read_last(self, key: bytes) -> list[Record]:
+        """Returns the key's last record, if it has one. It does not create the log."""
+
+    async def append(self, records: list[Record], keys: list[bytes], since: int) -> int:
+        """Returns the next offset. Raises KeyChanged if one of `keys` has a record at `since` or later."""
+
+    async def has_expired(self) -> bool:
+        """Returns True if retention may have deleted all checkpoints of the job."""
+
+
+class AttemptMark(NamedTuple):
+    offset: int
+    fence: int
+    log_uid: str
+
+
+@dataclass
+class StoredStep:
+    name: str
+    record: Record
+    mark: AttemptMark  # of the attempt that stored the step
+    start: int  # no value of the step has a lower offset
+    emitted: int | None  # the number of its values; None if release 0.6 stored the step
+    is_nested: bool
+    is_output_complete: bool  # the output then had exactly the values of all stored top-level steps
+    output: list[bytes | None] | None = None  # None until the values are loaded
+
+
+class JobHistory:
+    def __init__(self, store: JournalStore, job_offset: int, page: JournalPage):
+        self._store, self._job_offset = store, job_offset
+        self._first_offset = page.records[0].offset if page.records else 0
+        self.marks: list[AttemptMark] = []
+        self.steps: dict[str, StoredStep] = {}
+        self._last_step: StoredStep | None = None
+        self.next_seq = 0
+        for record in page.records:
+            self._add(record)
+        self.is_complete = self.next_seq == len(page.records)  # otherwise checkpoints were deleted
+
+    async def can_keep_output(self, log_uid: str) -> bool:
+        """Returns True if the output is still as complete as the last step's record says."""
+        last = self._last_step
+        if not (self.is_complete and last and last.is_output_complete and last.mark.log_uid == log_uid):
+            return False
+        page = await self._read_output(last.mark, last.record.offset, 1)
+        return page is not None and not page.records
+
+    async def load_output(self) -> None:
+        """Loads the values of all steps. If some were deleted, the history is no longer complete."""
+        wanted = [step for step in self.steps.values() if step.output is None and step.emitted != 0]
+        for mark, steps in itertools.groupby(wanted, lambda step: step.mark):
+            self.is_complete = self.is_complete and await self._load(mark, list(steps))
+
+    def _add(self, record: Record) -> None:
+        entry = decode_json(record.value)
+        self.next_seq = entry["seq"] + 1
+        if "fence" in entry:
+            self.marks.append(AttemptMark(record.offset, entry["fence"], entry["logUid"]))
+        elif "step" in entry and self.marks:
+            self._last_step = self.steps[entry["step"]] = StoredStep(
+                name=entry["step"],
+                record=record,
+                mark=self.marks[-1],
+                start=entry.get("from", self.marks[-1].offset),
+                emitted=entry.get("emitted"),
+                is_nested=entry.get("nested", False),
+                is_output_complete=entry.get("outputComplete", False),
+            )
+
+    async def _load(self, mark: AttemptMark, steps: list[StoredStep]) -> bool:
+        """Reads only near the records of one attempt, so that the output of the others costs nothing."""
+        found: dict[str, list[bytes | None]] = {step.name: [] for step in steps}
+        start, end = min(step.start for step in steps), max(step.record.offset for step in steps)
+        limit = 1 + sum(step.emitted or _UNCOUNTED_VALUES for step in steps)
+        while start < end and any(len(found[step.name]) != step.emitted for step in steps):
+            page = await self._read_output(mark, start, min(limit, _PAGE_RECORDS_MAX))
+            if page is None:
+                return False
+            for record in page.records:
+                for name in decode_json(dict(record.headers).get("steps")) or []:
+                    if name in found and record.offset < self.steps[name].record.offset:
+                        found[name].append(record.value)
+            start, limit = page.next_offset, 2 * limit
+        for step in steps:
+            step.output = found[step.name]
+        return all(len(found[step.name]) >= (step.emitted or 0) for step in steps)
+
+    async def _read_output(self, mark: AttemptMark, start: int, limit: int) -> JournalPage | None:
+        """Returns None if retention has deleted records since the checkpoints were read."""
+        try:
+            page = await self._store.read(output_key_of(mark.log_uid, self._job_offset), start, limit)
+        except Refused as error:
+            if error.code != Code.OFFSET_OUT_OF_RANGE:
+                raise
+            return None
+        return None if page.log_start > self._first_offset else page
+
+
+def is_output_value(record: Record) -> bool:
+    return header_text(record, "type") == "value"
+
+
 # ---- _tasks/values.py
 
 _TASK_STATES = {"not-reached": "waiting", "held": "running", "delayed": "retrying", "dying": "running"}
@@ -6199,12 +6424,12 @@ class KeyReader:
         self.is_at_end = False
         self._head = text(log) + long_bytes(key)
 
-    def read_page(self, wait: int = 0) -> Operation[list[Record]]:
+    def read_page(self, wait: int = 0, limit: int = 0, only_last: bool = False) -> Operation[list[Record]]:
         """Waits up to `wait` seconds for a record. A read that does not wait is linearizable."""
         start = self.offset or 0
         while True:
             try:
-                page = yield from send(self._request(start, wait))
+                page = yield from send(self._request(start, wait, limit, only_last))
                 break
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
@@ -6221,9 +6446,10 @@ class KeyReader:
             records += yield from self.read_page()
         return records
 
-    def _request(self, start: int, wait: int) -> Request[KeyPage]:
+    def _request(self, start: int, wait: int, limit: int, only_last: bool) -> Request[KeyPage]:
         ext = merge_ext(self.pin, key_wait_ext(wait * 1000)) if wait else self.pin
-        payload = self._head + pack(">BQHI", 0 if wait else LINEARIZABLE, start, 0, 0) + ext
+        flags = (0 if wait else LINEARIZABLE) | (LAST_OF_KEY if only_last else 0)
+        payload = self._head + pack(">BQHI", flags, start, limit, 0) + ext
         return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait)
 
 
@@ -6252,6 +6478,206 @@ class OutputDecoder:
             raise refusal(Code.OFFSET_OUT_OF_RANGE, "the beginning of the job's output has been deleted")
 
 
+# ---- _tasks/recorder.py
+
+StepNames = Tuple[str, ...]  # the steps inside which a call is made, the outermost first
+NOT_STORED: Any = object()
+_OUTSIDE_STEPS = ""  # no step has this name
+
+
+class EmittedValue(NamedTuple):
+    data: bytes | None
+    enclosing: StepNames
+
+
+class StepValue(NamedTuple):
+    name: str
+    data: bytes
+    enclosing: StepNames
+
+
+class ReplayedStep(NamedTuple):
+    name: str
+    enclosing: StepNames
+
+
+JournalChange = Union[EmittedValue, StepValue, ReplayedStep]
+
+
+def superseded() -> Error:
+    return Error(Code.FENCED, "this attempt no longer holds the job, so it cannot run steps or emit output")
+
+
+class Recorder:
+    _history: JobHistory  # set by `open`
+
+    def __init__(self, store: JournalStore, log_uid: bytes, job: Job):
+        self._store, self._log_uid, self._job = store, log_uid.hex(), job
+        self._checkpoint_key = checkpoint_key_of(job.record)
+        self._output_key = output_key_of(self._log_uid, job.record.offset)
+        self._seq = self._since = 0
+        self._records: list[Record] = []  # the next append
+        self.is_open = self._has_reset = self._are_steps_counted = False
+        self._counts: dict[str, tuple[int, int]] = {}  # the number of a step's values, and their start
+        self._unstored: set[str] = set()  # top-level steps whose values no checkpoint covers
+        self._awaited: set[str] = set()  # stored top-level steps with values, until they are replayed
+        self._replayed: set[str] = set()
+        # While the attempt keeps the earlier output, this lists the replayed steps that it has not copied.
+        self._uncopied: list[str] | None = None
+
+    async def open(self) -> None:
+        """Marks the job, and then keeps or resets the output of earlier attempts."""
+        history = self._history = await self._mark()
+        steps = history.steps.values()
+        self._are_steps_counted = all(step.emitted is not None for step in steps)
+        self._awaited = {step.name for step in steps if step.emitted and not step.is_nested}
+        if await history.can_keep_output(self._log_uid):
+            self._uncopied, self._has_reset = [], bool(self._awaited)
+        elif history.next_seq > 0:
+            await history.load_output()
+            self._add_reset()
+            await self._append()
+        self.is_open = True
+
+    def find(self, name: str) -> Any:
+        """Returns the value that an earlier attempt has stored for a step, or NOT_STORED."""
+        self._check_history()
+        step = self._history.steps.get(name)
+        return NOT_STORED if step is None else decode_json(step.record.value).get("value")
+
+    async def write(self, changes: list[JournalChange]) -> None:
+        for change in changes:
+            if isinstance(change, EmittedValue):
+                await self._emit(change)
+            elif isinstance(change, ReplayedStep):
+                await self._replay(change)
+            else:
+                self._add_step(change)
+        await self._append()
+
+    async def confirm(self) -> None:
+        """Keeps a worker that was frozen from starting a step that a newer attempt has already stored."""
+        if (await self._store.read(self._checkpoint_key, self._since, 1)).records:
+            raise superseded()
+
+    @property
+    def keeps_skipped_steps(self) -> bool:
+        """The output has values of a step that this attempt has not reached."""
+        return self._uncopied is not None and bool(self._awaited)
+
+    async def drop_skipped_steps(self) -> None:
+        """Removes those values, because the task has returned without reaching their steps."""
+        await self._history.load_output()
+        if self._history.is_complete:
+            await self._rewrite_output()
+            await self._append()
+
+    async def remove_partial_output(self) -> None:
+        """Replaces `open` in a retry that has used no step and has emitted nothing."""
+        if any(map(is_output_value, await self._store.read_last(self._output_key))):
+            history = await self._read_history()
+            if not await history.can_keep_output(self._log_uid):
+                await self._mark()
+                self._add_reset()
+                await self._append()
+
+    async def _read_history(self) -> JobHistory:
+        page = await self._store.read_checkpoints(self._checkpoint_key)
+        history, self._since = JobHistory(self._store, self._job.record.offset, page), page.next_offset
+        if any(mark.log_uid == self._log_uid and mark.fence > self._job.fence for mark in history.marks):
+            raise superseded()
+        if not page.records and page.log_start > 0 and await self._store.has_expired():
+            history.next_seq, history.is_complete = 1, False  # records the gap for all later attempts
+        return history
+
+    async def _mark(self) -> JobHistory:
+        """The output key is no condition, or the output of an older attempt could starve this one."""
+        key = self._checkpoint_key
+        while True:
+            history = await self._read_history()
+            mark = encode_json({"seq": history.next_seq, "fence": self._job.fence, "logUid": self._log_uid})
+            try:
+                self._since = await self._store.append([Record(mark, key)], [key], self._since)
+            except KeyChanged:
+                continue
+            self._seq = history.next_seq + 1
+            return history
+
+    def _check_history(self) -> None:
+        if not self._history.is_complete:
+            raise Dead("the job's checkpoints may have been deleted, so a finished step could run again")
+
+    async def _emit(self, value: EmittedValue) -> None:
+        if self.keeps_skipped_steps:
+            await self._rewrite_output()
+        self._add_value(value)
+        self._unstored.add(value.enclosing[0] if value.enclosing else _OUTSIDE_STEPS)
+        for name in value.enclosing:
+            count, start = self._counts.get(name, (0, self._since))
+            self._counts[name] = count + 1, start
+
+    async def _replay(self, replayed: ReplayedStep) -> None:
+        step = self._history.steps[replayed.name]
+        if step.emitted == 0 or step.name in self._replayed:
+            return
+        self._replayed.add(step.name)
+        if replayed.enclosing or step.name not in self._awaited:
+            if step.output is None:
+                await self._history.load_output()
+                self._check_history()
+            for data in step.output or []:
+                await self._emit(EmittedValue(data, replayed.enclosing))
+            return
+        self._awaited.remove(step.name)
+        if self._uncopied is None:
+            self._copy_output(step.name)
+        else:
+            self._uncopied.append(step.name)
+
+    async def _rewrite_output(self) -> None:
+        """Stops keeping the earlier output, because this attempt has taken another path."""
+        await self._history.load_output()
+        self._check_history()
+        names, self._uncopied, self._has_reset = self._uncopied or [], None, False
+        self._add_reset()
+        for name in names:
+            self._copy_output(name)
+
+    def _copy_output(self, name: str) -> None:
+        for data in self._history.steps[name].output or []:
+            self._add_value(EmittedValue(data, ()))
+
+    def _add_step(self, step: StepValue) -> None:
+        count, start = self._counts.pop(step.name, (0, 0))
+        entry = b'{"seq":%d,"step":%b,"value":%b' % (self._seq, encode_json(step.name), step.data)
+        entry += b',"emitted":%d,"from":%d' % (count, start) if count else b',"emitted":0'
+        if step.enclosing:
+            entry += b',"nested":true'
+        else:
+            self._unstored.discard(step.name)
+        lacks_values = self._awaited and self._uncopied is None
+        if self._are_steps_counted and self._history.is_complete and not (self._unstored or lacks_values):
+            entry += b',"outputComplete":true'
+        self._seq += 1
+        self._records.append(Record(entry + b"}", self._checkpoint_key))
+
+    def _add_reset(self) -> None:
+        if not self._has_reset:
+            self._has_reset = True
+            self._records.append(Record(b"null", self._output_key, headers={"type": "reset"}))
+
+    def _add_value(self, value: EmittedValue) -> None:
+        self._add_reset()
+        steps = {"steps": encode_json(value.enclosing)} if value.enclosing else {}
+        self._records.append(Record(value.data, self._output_key, headers={"type": b"value", **steps}))
+
+    async def _append(self) -> None:
+        records, self._records = self._records, []
+        if records:
+            keys = [self._checkpoint_key, self._output_key]
+            self._since = await self._store.append(records, keys, self._since)
+
+
 # ---- _tasks/setup.py
 
 # This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
@@ -6259,6 +6685,23 @@ _QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
 _SETUP_LABEL = "sidelog.setup"
 _EXPIRED_BEFORE_KEY = b"expired-before"
 _CHECKPOINTS_MS = 30 * 86_400_000
+# Durations are in seconds. `paused` and `labels` are missing, because operators usually set those.
+_GROUP_DEFAULTS = {
+    "lease": 30,
+    "max_attempts": 10,
+    "delay": 1,
+    "max_delay": 300,
+    "job_timeout": 0,
+    "max_held": 0,
+    "max_held_per_key": 0,
+    "fair": True,
+    "rate_limit": 0,
+    "rate_per": 1,
+    "results": 0,
+    "isolation": True,
+    "shares_dead_log": False,
+}
+_LOG_DEFAULTS = {"budget_bytes": 0, "idempotency_window": 600}
 
 
 class DeclaredCron(NamedTuple):
@@ -6317,7 +6760,7 @@ class QueueSetup:
             yield from alter_log(name, {"key_index": True})
         return info
 
-    def apply(self, warn: Warn) -> Operation[LogInfo]:
+    def apply(self, warn: Warn, is_worker: bool = False) -> Operation[LogInfo]:
         """Creates what is missing, and writes the settings and crons that differ."""
         info = yield from self.create()
         updates = {
@@ -6332,6 +6775,8 @@ class QueueSetup:
                 if error.code != Code.FORBIDDEN:
                     raise
                 warn(f"the queue's {what} could not be updated: {error}")
+        if is_worker:
+            yield from self._report_omitted_options(info, warn)
         if info.drop_read is False and not (info.retain or info.retain_bytes or info.budget_bytes):
             warn(
                 "the log keeps finished jobs forever; "
@@ -6384,6 +6829,27 @@ class QueueSetup:
         if _differences(self.group_settings, group):
             yield from alter_group(self.name, TASK_GROUP, self.group_settings)
         yield from alter_log(self.name, _differences(self.log_settings, info))
+
+    def _report_omitted_options(self, info: LogInfo, warn: Warn) -> Operation[None]:
+        """An option keeps its stored value after the code has stopped setting it, as after a rollback."""
+        group = yield from describe_group(self.name, TASK_GROUP)
+        defaults = {**_GROUP_DEFAULTS, "dead_log": f"{self.name}.{TASK_GROUP}.dead"}
+        options = [(name, getattr(group, name), default) for name, default in defaults.items()]
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            options += [(name, getattr(info, name), default) for name, default in _LOG_DEFAULTS.items()]
+        journal = yield from unless_refused(
+            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+        )
+        if journal is not None and journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            options.append(("checkpoints", journal.retain, _CHECKPOINTS_MS // 1000))
+        given = {**self.group_settings, **self.log_settings, "checkpoints": self.checkpoints_ms}
+        for name, stored, default in options:
+            if given.get(name) is None and stored is not None and not _is_same(default, stored):
+                value = f"{stored.total_seconds():.15g}" if isinstance(stored, timedelta) else repr(stored)
+                warn(
+                    f"the queue has the stored option {name}={value}, which this worker does not set; "
+                    f"set it to keep that value, or set {name}={default!r} to restore the default"
+                )
 
     def _update_journal(self, warn: Warn) -> Operation[None]:
         if self.checkpoints_ms is not None:
@@ -6461,174 +6927,397 @@ def _is_same(wanted: Any, stored: Any) -> bool:
 
 # ---- _tasks/journal.py
 
-StepNames = Tuple[str, ...]
-NOT_STORED: Any = object()
-_CONFIRMED_FOR = 0.1  # the shortest lease; an attempt assumes for this long that it has no successor
+_CONFIRMED_FOR = 0.1  # the shortest lease; an attempt assumes for this long that it may start a step
+_CLEANUP_TIMEOUT = 5.0
 
 
 class Journal(typing.Protocol):
-    """`enclosing` names the steps inside which the call is made."""
+    """Any thread may call the plain methods. The coroutines must run on the worker's loop."""
+
+    def add(self, change: JournalChange) -> None:
+        """Queues a change for the next write."""
+
+    def write_soon(self) -> None:
+        """Starts a write without waiting for it."""
+
+    async def flush(self) -> None:
+        """Returns when the queued changes are stored."""
 
     async def replay(self, name: str, enclosing: StepNames) -> Any:
-        """Returns a stored step's value, and emits its output again. Returns NOT_STORED for a new step."""
+        """Returns a stored step's value, and restores its output. Returns NOT_STORED for a new step."""
 
-    async def store(self, name: str, value: bytes) -> None: ...
+    async def finish(self, has_returned: bool) -> None:
+        """Like `flush`, after the task's function has returned or raised an exception."""
 
-    async def emit(self, value: bytes, enclosing: StepNames) -> None: ...
+    async def remove_partial_output(self) -> None:
+        """Is the only call of a retry that has used no step and has emitted nothing. It never fails."""
 
-    async def flush(self) -> None: ...
 
+class LogStore:
+    """The `JournalStore` on a server. Its first read fixes the uid of the journal log."""
 
-def superseded() -> Error:
-    return Error(Code.FENCED, "this attempt no longer holds the job, so it cannot run steps or emit output")
+    def __init__(self, session: Session, setup: QueueSetup, lease: Lease):
+        self._session, self._setup, self._lease = session, setup, lease
+        self._log, self._pin = journal_log_of(setup.name), NO_EXT
+        self.confirmed_at = 0.0  # when the last request was sent that found no newer attempt
+
+    async def read_checkpoints(self, key: bytes) -> JournalPage:
+        reader, run = KeyReader(self._log, key), self._session.run
+        records = await run(unless_refused(reader.read_all(), Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX))
+        if records is None:
+            await run(self._setup.create_journal())
+            records = await run(reader.read_all())
+        await run(self._setup.check_current(uid_of_pin(self._lease.pin), reader.pin))
+        self._pin = reader.pin
+        return JournalPage(records, reader.offset or 0, reader.log_start)
+
+    async def read(self, key: bytes, start: int, limit: int) -> JournalPage:
+        reader = KeyReader(self._log, key, self._pin, start)
+        records = await self._session.run(reader.read_page(limit=limit))
+        while not records and not reader.is_at_end:
+            records = await self._session.run(reader.read_page(limit=limit))
+        return JournalPage(records, reader.offset or 0, reader.log_start)
+
+    async def read_last(self, key: bytes) -> list[Record]:
+        reading = KeyReader(self._log, key).read_page(only_last=True)
+        return await self._session.run(reading, deadline_after(_CLEANUP_TIMEOUT))
+
+    async def append(self, records: list[Record], keys: list[bytes], since: int) -> int:
+        for batch in encoded_batches(records, self._session.router.max_batch):
+            sent_at, log = time.time(), KeyedLogs(KnownLogs.only(self._log, self._pin))
+            appending = log.append_if(self._log, batch, dict.fromkeys(keys, since), None)
+            since, self.confirmed_at = (await self._session.run(appending)).next_offset, sent_at
+        return since
+
+    async def has_expired(self) -> bool:
+        return await self._session.run(self._setup.has_expired(self._lease.job.record))
 
 
 class LogJournal:
-    """Must be created and used on the session's loop."""
-
-    def __init__(self, session: Session, setup: QueueSetup, log_uid: bytes, job: Job):
-        self._session, self._setup, self._log_uid, self._job = session, setup, log_uid.hex(), job
-        self._log, self._pin = journal_log_of(setup.name), NO_EXT
-        self._checkpoint_key = checkpoint_key_of(job.record)
-        self._output_key = output_key_of(self._log_uid, job.record.offset)
-        self._steps: dict[str, tuple[Any, list[bytes | None]]] = {}  # each value with its output
-        self._seq = self._since = 0
-        self._confirmed_at = 0.0
-        self._is_marked = self._is_complete = self._has_reset = False
-        self._pending: list[Record] = []
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        session: Session,
+        setup: QueueSetup,
+        keeper: LeaseKeeper,
+        lease: Lease,
+    ):
+        self._loop, self._keeper, self._lease = loop, keeper, lease
+        self._store = LogStore(session, setup, lease)
+        self._recorder = Recorder(self._store, uid_of_pin(lease.pin), lease.job)
+        self._changes: collections.deque[JournalChange] = collections.deque()
+        self._last_turn: asyncio.Future[None] | None = None
+        self._next_write: asyncio.Future[None] | None = None  # a write that has not taken its changes yet
+        self._is_write_requested = False
+        self._lease_check: asyncio.Future[None] | None = None
+        self._lease_checked_at = 0.0
         self._failure: Exception | None = None
-        self._lock = asyncio.Lock()
+
+    def add(self, change: JournalChange) -> None:
+        self._changes.append(change)
+
+    def write_soon(self) -> None:
+        if asyncio._get_running_loop() is self._loop:
+            self._start_write()
+        elif not self._is_write_requested:
+            self._is_write_requested = True
+            call_on(self._loop, self._start_write)
+
+    async def flush(self) -> None:
+        self._start_write()
+        await self._wait_for(self._last_turn)
 
     async def replay(self, name: str, enclosing: StepNames) -> Any:
-        await self._perform(self._confirm())
-        if not self._is_complete:
-            raise Dead("the job's checkpoints may have been deleted, so a finished step could run again")
-        value, output = self._steps.pop(name, (NOT_STORED, []))
-        for each in output:
-            self._add_value(each, enclosing)
-        if output:
+        if not self._recorder.is_open:
+            await self._perform(self._open)
+        value = self._recorder.find(name)
+        if value is NOT_STORED:
+            await self._confirm()
+        else:
+            self.add(ReplayedStep(name, enclosing))
             await self.flush()
         return value
 
-    async def store(self, name: str, value: bytes) -> None:
-        entry = b'{"seq":%d,"step":%b,"value":%b}' % (self._seq, encode_json(name), value)
-        self._seq += 1
-        self._pending.append(Record(entry, self._checkpoint_key))
+    async def finish(self, has_returned: bool) -> None:
         await self.flush()
+        if has_returned and self._recorder.keeps_skipped_steps:
+            await self._perform(self._recorder.drop_skipped_steps)
 
-    async def emit(self, value: bytes, enclosing: StepNames) -> None:
-        self._add_value(value, enclosing)
-        await self.flush()
+    async def remove_partial_output(self) -> None:
+        with contextlib.suppress(Exception):
+            await self._perform(self._recorder.remove_partial_output)
 
-    async def flush(self) -> None:
-        await self._perform(self._write_pending())
+    async def _open(self) -> None:
+        if not self._recorder.is_open:
+            self._check_lease()
+            await self._recorder.open()
 
-    async def _perform(self, operation: Operation[None]) -> None:
-        """Runs one operation at a time. A canceled caller does not interrupt it, so its outcome is known."""
+    def _start_write(self) -> None:
+        self._is_write_requested = False
+        if self._changes and self._next_write is None:
+            self._next_write = self._take_turn(self._write)
 
-        async def in_turn() -> None:
-            async with self._lock:
-                try:
-                    while self._failure is None and not self._is_marked:
-                        await self._session.run(self._mark())
-                    if self._failure is None:
-                        await self._session.run(operation)
-                except KeyChanged:
-                    self._failure = superseded()
-                except Exception as error:
-                    is_too_large = isinstance(error, Error) and error.code == Code.BATCH_TOO_LARGE
-                    self._failure = Dead(str(error)) if is_too_large else error
+    async def _write(self) -> None:
+        await self._open()
+        self._next_write = None
+        changes = [self._changes.popleft() for _ in range(len(self._changes))]
+        kinds = set(map(type, changes))
+        if EmittedValue in kinds:
+            self._keeper.watch(self._lease)
+        if StepValue in kinds:
+            self._check_lease()  # for the next step, which then need not wait for a round trip
+        await self._recorder.write(changes)
 
-        await asyncio.shield(in_turn())
+    def _check_lease(self) -> None:
+        """Sets `lost` if the job is canceled."""
+        self._lease_checked_at, self._lease_check = time.time(), self._keeper.check(self._lease)
+
+    async def _confirm(self) -> None:
+        await self._wait_for(self._lease_check)
+        for _ in range(2):  # the second round covers a process that was frozen during the first
+            if _is_stale(self._lease_checked_at):
+                self._check_lease()
+            if _is_stale(self._store.confirmed_at):
+                await self._perform(self._confirm_mark)
+            await self._wait_for(self._lease_check)
+
+    async def _confirm_mark(self) -> None:
+        if _is_stale(self._store.confirmed_at):
+            sent_at = time.time()
+            await self._recorder.confirm()
+            self._store.confirmed_at = sent_at
+
+    async def _perform(self, operation: Callable[[], Awaitable[None]]) -> None:
+        await self._wait_for(self._take_turn(operation))
+
+    async def _wait_for(self, work: asyncio.Future[None] | None) -> None:
+        """A canceled caller does not interrupt the work, so its outcome is known."""
+        if work is not None and not work.done():
+            await asyncio.shield(work)
         if self._failure is not None:
             raise self._failure
 
-    def _mark(self) -> Operation[None]:
-        reader = KeyReader(self._log, self._checkpoint_key)
-        records = yield from unless_refused(reader.read_all(), Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
-        if records is None:
-            yield from self._setup.create_journal()
-            records = yield from reader.read_all()
-        yield from self._setup.check_current(bytes.fromhex(self._log_uid), reader.pin)
-        entries = {record.offset: decode_json(record.value) for record in records}
-        if any(
-            each.get("logUid") == self._log_uid and each["fence"] > self._job.fence
-            for each in entries.values()
-        ):
-            raise superseded()
-        self._pin, self._since = reader.pin, reader.offset or 0
-        if records:
-            seq = entries[records[-1].offset]["seq"] + 1
-        else:  # starting at 1 records the gap for all later attempts
-            seq = 1 if reader.log_start > 0 and (yield from self._setup.has_expired(self._job.record)) else 0
-        self._is_complete = seq == len(records) and (yield from self._load_steps(entries))
-        mark = encode_json({"seq": seq, "fence": self._job.fence, "logUid": self._log_uid})
+    def _take_turn(self, operation: Callable[[], Awaitable[None]]) -> asyncio.Future[None]:
+        # Unlike `create_task`, this ignores an eager task factory, which would start the operation too early.
+        self._last_turn = asyncio.Task(self._run_after(self._last_turn, operation), loop=self._loop)
+        return self._last_turn
+
+    async def _run_after(
+        self, previous: asyncio.Future[None] | None, operation: Callable[[], Awaitable[None]]
+    ) -> None:
         try:
-            # The output key is no condition, or the output of an older attempt could starve this one.
-            yield from self._append([encode(Record(mark, self._checkpoint_key))], self._checkpoint_key)
+            await self._wait_for(previous)
+            await operation()
         except KeyChanged:
+            self._failure = superseded()
+        except Exception as error:
+            is_too_large = isinstance(error, Error) and error.code == Code.BATCH_TOO_LARGE
+            self._failure = Dead(str(error)) if is_too_large else error
+        except asyncio.CancelledError:  # the loop is shutting down, and a write may be incomplete
+            self._failure = self._failure or superseded()
+            raise
+
+
+def _is_stale(sent_at: float) -> bool:
+    """Uses the wall clock, because the monotonic clock stops while the machine is suspended."""
+    return abs(time.time() - sent_at) > _CONFIRMED_FOR
+
+
+# ---- _tasks/swallowed.py
+
+_FAILURES_MAX = 100
+
+
+@dataclass
+class _StepFailure:
+    name: str
+    enclosing: StepNames
+    error: BaseException
+    number: int  # counts the failures of the attempt from 1
+    # The first stored step that started after this failure, and the number of failures before it started.
+    successor: tuple[int, str] | None = None
+
+
+class FailureTracker:
+    def __init__(self) -> None:
+        self.count = 0
+        self._failures: list[_StepFailure] = []
+
+    def note_failure(self, name: str, enclosing: StepNames, error: BaseException) -> None:
+        self.count += 1
+        self._failures = [
+            each for each in self._failures if each.error is not error or name not in each.enclosing
+        ]
+        if len(self._failures) < _FAILURES_MAX:
+            self._failures.append(_StepFailure(name, enclosing, error, self.count))
+
+    def note_stored(self, name: str, count_at_start: int) -> None:
+        """A retry does not repeat a failed step whose name, or whose enclosing step, is now stored."""
+        self._failures = [each for each in self._failures if name not in (*each.enclosing, each.name)]
+        for each in self._failures:
+            if each.number <= count_at_start and (not each.successor or count_at_start < each.successor[0]):
+                each.successor = count_at_start, name
+
+    def has_failed_outside(self, name: str, count_at_start: int) -> bool:
+        return any(each.number > count_at_start and name not in each.enclosing for each in self._failures)
+
+    def swallowed(self, thrown: BaseException | None) -> tuple[str, str] | None:
+        """Returns the failed step and the later one. Steps that clean up after `thrown` do not count."""
+        rethrown = self._number_of(thrown, set())
+        for each in self._failures:
+            if each.successor is not None and each.successor[0] < rethrown:
+                return each.name, each.successor[1]
+        return None
+
+    def _number_of(self, error: BaseException | None, seen: set[int]) -> int:
+        """Returns the number of the failure that has caused an error, or a number above all of them."""
+        if error is None or id(error) in seen or not self._failures:
+            return self.count + 1
+        seen.add(id(error))
+        for each in self._failures:
+            if each.error is error:
+                return each.number
+        is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
+        causes = getattr(error, "exceptions", ()) if is_group else [error.__cause__ or error.__context__]
+        return min(self._number_of(cause, seen) for cause in causes)
+
+
+# ---- _tasks/steps.py
+
+class RunningStep:
+    def __init__(self, name: str, enclosing: StepScope):
+        self.name, self.enclosing = name, enclosing
+        self.failures_at_start = 0
+        self.reads_lost = False  # the step's own code has read `job.lost`
+        self.is_exposed = False  # this step or a nested one has read it
+        self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
+        self.nested: dict[str, bytes | None] = {}  # finished steps, with the values that this attempt stored
+
+
+StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
+_current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
+
+
+def names_of(scope: StepScope) -> StepNames:
+    return tuple(step.name for step in scope)
+
+
+def leave_scope(token: Any) -> None:
+    with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in another context
+        _current_scope.reset(token)
+
+
+class StepTracker:
+    """Threads and event loops share it. A caller holds `lock` to combine a check with a change."""
+
+    def __init__(self, lost: threading.Event):
+        self.lock = threading.RLock()
+        self.running: dict[RunningStep, None] = {}  # an ordered set
+        self.failure: Exception | None = None  # fails the attempt even if the function catches it
+        self.failures = FailureTracker()
+        self.has_function_ended = self.has_returned = self.is_closed = False
+        self._lost = lost
+        self._is_lost_read_outside = False
+        self._names: set[str] = set()
+        self._reusable: dict[str, bytes] = {}  # stored values that a failure has kept from their callers
+
+    def enter(self, scope: StepScope) -> Any:
+        """Returns the token for `leave_scope`."""
+        return _current_scope.set((self, scope))
+
+    def scope(self) -> StepScope | None:
+        """Returns None in a thread or greenlet that has not inherited the task's context."""
+        owner, scope = _current_scope.get((None, ()))
+        return scope if owner is self else None
+
+    def note_lost_read(self) -> None:
+        scope = self.scope()
+        if not scope:
+            self._is_lost_read_outside = True
             return
-        self._seq, self._is_marked = seq + 1, True
-        if seq > 0:
-            self._add_reset()
-            yield from self._write_pending()
+        scope[-1].reads_lost = True
+        for step in scope:
+            step.is_exposed = True
 
-    def _load_steps(self, entries: dict[int, Any]) -> Operation[bool]:
-        """Returns False if retention has deleted records since the checkpoints were read."""
-        outputs: dict[str, list[tuple[Record, list[str]]]] = {}
-        marked_at, log_uid = 0, ""
-        for offset, entry in entries.items():
-            if "fence" in entry:
-                marked_at, log_uid = offset, entry["logUid"]
-            if "step" not in entry:
-                continue
-            if log_uid not in outputs:
-                reader = KeyReader(self._log, output_key_of(log_uid, self._job.record.offset), self._pin)
-                records = yield from reader.read_all()
-                if reader.log_start > min(entries):
-                    return False
-                outputs[log_uid] = [
-                    (each, decode_json(dict(each.headers).get("steps")) or []) for each in records
-                ]
-            name = entry["step"]
-            output = [
-                each.value
-                for each, names in outputs[log_uid]
-                if marked_at < each.offset < offset and name in names
-            ]
-            self._steps[name] = entry.get("value"), output
-        return True
+    def admit(self, scope: StepScope) -> None:
+        """Raises the reason why no step or emit may start in this scope."""
+        if self.has_function_ended and (self.is_closed or not any(step in self.running for step in scope)):
+            raise self._refuse(scope, RuntimeError("the job's function has already ended"))
+        if self.failure is not None:
+            raise self._refuse(scope, self.failure)
+        if self._lost.is_set():
+            raise self._abort(scope)
 
-    def _confirm(self) -> Operation[None]:
-        """Keeps a worker that was frozen from starting a step that a newer attempt has already stored."""
-        # This uses the wall clock, because the monotonic clock stops while the machine is suspended.
-        for _ in range(2):  # the second read covers a process that was frozen during the first
-            sent_at = time.time()
-            if abs(sent_at - self._confirmed_at) <= _CONFIRMED_FOR:
-                return
-            if (yield from KeyReader(self._log, self._checkpoint_key, self._pin, self._since).read_page()):
-                raise superseded()
-            self._confirmed_at = sent_at
+    def fail(self, scope: StepScope, error: Exception) -> BaseException:
+        self.failure = self.failure or error
+        return self._refuse(scope, self.failure)
 
-    def _add_reset(self) -> None:
-        if not self._has_reset:
-            self._has_reset = True
-            self._pending.append(Record(b"null", self._output_key, headers={"type": "reset"}))
+    @contextlib.contextmanager
+    def using_name(self, step: RunningStep) -> Iterator[bytes | None]:
+        """Yields the step's value if this attempt has already stored it. A failure frees the name."""
+        with self.lock:
+            if step.name in self._names:
+                raise ValueError(
+                    f"the step name {step.name!r} is used twice; in a loop, add the index to the name"
+                )
+            self.admit(step.enclosing)
+            self._names.add(step.name)
+        try:
+            yield self._reusable.get(step.name)
+        except BaseException:
+            with self.lock:
+                self._names.difference_update([step.name, *step.nested])
+                self._reusable.update({name: data for name, data in step.nested.items() if data})
+            raise
+        with self.lock:
+            data = self._reusable.pop(step.name, None)
+            if step.enclosing:
+                step.enclosing[-1].nested.update({**step.nested, step.name: data})
 
-    def _add_value(self, value: bytes | None, enclosing: StepNames) -> None:
-        self._add_reset()
-        steps = {"steps": encode_json(enclosing)} if enclosing else {}
-        self._pending.append(Record(value, self._output_key, headers={"type": b"value", **steps}))
+    @contextlib.contextmanager
+    def running_step(self, step: RunningStep) -> Iterator[None]:
+        with self.lock:
+            self.admit(step.enclosing)
+            self.running[step], step.failures_at_start = None, self.failures.count
+        try:
+            yield
+        finally:
+            with self.lock:
+                del self.running[step]
 
-    def _write_pending(self) -> Operation[None]:
-        records, self._pending = self._pending, []
-        for batch in encoded_batches(records, self._session.router.max_batch):
-            yield from self._append(batch, self._checkpoint_key, self._output_key)
+    def note_failure(self, step: RunningStep, error: BaseException) -> None:
+        with self.lock:
+            if not self._lost.is_set():
+                self.failures.note_failure(step.name, names_of(step.enclosing), error)
 
-    def _append(self, batch: list[bytes], *keys: bytes) -> Operation[None]:
-        sent_at, log = time.time(), KeyedLogs(KnownLogs.only(self._log, self._pin))
-        receipt = yield from log.append_if(self._log, batch, dict.fromkeys(keys, self._since), None)
-        self._since, self._confirmed_at = receipt.next_offset, sent_at
+    def has_sibling_failed(self, step: RunningStep) -> bool:
+        """Returns True if a step outside this one has failed while it was running."""
+        with self.lock:
+            return self.failures.has_failed_outside(step.name, step.failures_at_start)
+
+    def check_complete(self, step: RunningStep) -> None:
+        """Raises the reason why the value that a step's function has returned must not be stored."""
+        if self.has_returned:
+            raise RuntimeError("the job's function has already ended")
+        if step.refusal is not None:
+            raise step.refusal
+        is_exposed = step.is_exposed or any(each.reads_lost for each in step.enclosing)
+        if self._lost.is_set() and (is_exposed or self._is_lost_read_outside):
+            raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
+
+    def note_stored(self, step: RunningStep, data: bytes) -> None:
+        self._reusable[step.name] = data  # until the caller has received the value
+        self.failures.note_stored(step.name, step.failures_at_start)
+
+    def _abort(self, scope: StepScope) -> BaseException:
+        if self.has_function_ended:
+            return self._refuse(scope, superseded())
+        return self.fail(scope, superseded())
+
+    def _refuse(self, scope: StepScope, error: BaseException) -> BaseException:
+        for step in scope:
+            step.refusal = step.refusal or error
+        return error
 
 
 # ---- _tasks/job.py
@@ -6639,7 +7328,8 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 _VALUE_SIZE_MAX = 256 << 10
-_enclosing_steps: ContextVar[StepNames] = ContextVar("sidelog_steps")
+_STEPS_WAIT_MAX = 60.0  # seconds for which a failed attempt waits for its running steps
+_STEPS_POLL_INTERVAL = 0.02
 _JournalCall = Callable[[Journal], Awaitable[Any]]
 
 
@@ -6649,6 +7339,7 @@ class JobOrigin(NamedTuple):
     log_uid: bytes
     loop: asyncio.AbstractEventLoop | None
     open_journal: Callable[[], Journal]
+    is_overdue: Callable[[], bool]  # the attempt's timeout or the shutdown's deadline has passed
 
 
 def run_inline(coroutine: Awaitable[T]) -> T:
@@ -6666,13 +7357,21 @@ class BaseTaskJob:
     def __init__(self, task: str, job: Job, origin: JobOrigin):
         self.queue, self.task, self.record = job.log, task, job.record
         self.attempt, self.max_attempts = job.attempt, job.max_attempts
-        self.fence, self.lost = job.fence, job.lost
+        self.fence = job.fence
         self._lost = job.lost  # for the library, whose reads do not count as the application's
         self._origin = origin
         self._journal: Journal | None = None
-        self._step_names: set[str] = set()
-        self._running_steps: list[str] = []
-        self._failure: Exception | None = None  # fails the attempt even if the function catches it
+        self._steps = StepTracker(job.lost)
+
+    @property
+    def lost(self) -> threading.Event:
+        """Is set after a cancel, a timeout, a lost lease or the shutdown's deadline.
+
+        From then on, a step stores no value if the task has used this event in that step or outside all
+        steps, because the value may be incomplete.
+        """
+        self._steps.note_lost_read()
+        return self._lost
 
     @property
     def id(self) -> str:
@@ -6703,95 +7402,141 @@ class BaseTaskJob:
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
-        token = _enclosing_steps.set(())
+        steps, token = self._steps, self._steps.enter(())
         try:
             result = await self._resolve(function(*arguments))
-            if self._journal is not None:
-                await self._use_journal(lambda journal: journal.flush())
-        except Exception:
-            if self._failure is None:
+        except (GeneratorExit, KeyboardInterrupt):
+            steps.has_function_ended = steps.is_closed = True
+            raise
+        except BaseException as error:
+            await self._wait_for_steps()
+            await self._finish_journal()
+            if steps.failure is None or not isinstance(error, Exception):
                 raise
+        else:
+            with steps.lock:  # there is no wait, since the function may have raced a step against a timer
+                steps.has_function_ended = steps.has_returned = steps.is_closed = True
+            if self._journal is not None or self.attempt > 1:
+                await self._finish_journal()
         finally:
-            failure, self._failure = self._failure, RuntimeError("the job's function has already ended")
-            _restore_steps(token)
-        if failure is not None:
-            raise failure
+            leave_scope(token)
+        if steps.failure is not None:
+            raise steps.failure
         return result
+
+    async def _wait_for_steps(self) -> None:
+        """Refuses new top-level steps, and waits for the running ones. A second call returns at once."""
+        steps, give_up_at = self._steps, time.monotonic() + _STEPS_WAIT_MAX
+        with steps.lock:
+            steps.has_function_ended = True
+        try:
+            while steps.running and not (steps.is_closed or self._origin.is_overdue()):
+                await self._despite_loss(self._sleep(_STEPS_POLL_INTERVAL))
+                steps.is_closed |= time.monotonic() >= give_up_at
+        finally:
+            steps.is_closed = True
+
+    async def _finish_journal(self) -> None:
+        has_succeeded = self._steps.has_returned and self._steps.failure is None
+        if self._journal is None:
+            if self.attempt > 1 and not self._lost.is_set():
+                await self._despite_loss(self._use_journal(lambda journal: journal.remove_partial_output()))
+        elif has_succeeded:
+            await self._use_journal(lambda journal: journal.finish(True))
+        elif not self._origin.is_overdue():
+            await self._despite_loss(self._use_journal(lambda journal: journal.finish(False)))
+
+    async def _despite_loss(self, work: Awaitable[object]) -> None:
+        """The worker cancels the task of a lost job, which must not replace the outcome of its function."""
+        try:
+            await work
+        except asyncio.CancelledError:
+            if not self._lost.is_set():
+                raise
 
     async def _step(self, name: str, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         if not isinstance(name, str) or not 0 < len(name.encode()) <= 200:
             raise ValueError(f"a step's name must be a str of 1 to 200 bytes, not {name!r:.200}")
         if not callable(function):
             raise TypeError(f"the step {name!r} must be given a function, not the result of calling it")
-        if name in self._step_names:
-            raise ValueError(f"the step name {name!r} is used twice; in a loop, add the index to the name")
-        self._step_names.add(name)
-        self._check_lease()
-        enclosing = _enclosing_steps.get(())
-        stored = await self._use_journal(lambda journal: journal.replay(name, enclosing))
-        if stored is not NOT_STORED:
-            return stored
-        self._check_lease()
-        token = _enclosing_steps.set((*enclosing, name))
-        self._running_steps.append(name)
+        step = RunningStep(name, self._steps.scope() or ())
+        with self._steps.using_name(step) as data:
+            if data is not None:
+                await self._use_journal(lambda journal: journal.flush())
+                return decode_json(data)
+            stored = await self._use_journal(lambda journal: journal.replay(name, names_of(step.enclosing)))
+            if stored is not NOT_STORED:
+                return stored
+            with self._steps.running_step(step):
+                value = await self._call(step, lambda: function(*args, **kwargs))
+                return decode_json(await self._store(step, value))
+
+    async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
+        token = self._steps.enter((*step.enclosing, step))
         try:
-            value = await self._resolve(function(*args, **kwargs))
+            return await self._resolve(function(), step)
+        except BaseException as error:
+            self._steps.note_failure(step, error)
+            raise
         finally:
-            self._running_steps.remove(name)
-            _restore_steps(token)
-        data = self._encode(f"the value of the step {name!r}", value)
-        await self._use_journal(lambda journal: journal.store(name, data))
-        return decode_json(data)
+            leave_scope(token)
 
-    async def _emit(self, value: object) -> None:
-        self._check_lease()
-        data = self._encode("an emitted value", value)
-        # A thread that a step has started does not inherit the step's context.
-        enclosing = _enclosing_steps.get(tuple(self._running_steps))
-        await self._use_journal(lambda journal: journal.emit(data, enclosing))
+    async def _store(self, step: RunningStep, value: object) -> bytes:
+        self._steps.check_complete(step)
+        data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
+        with self._steps.lock:
+            self._open_journal().add(StepValue(step.name, data, names_of(step.enclosing)))
+            self._steps.note_stored(step, data)
+        await self._use_journal(lambda journal: journal.flush())
+        return data
 
-    def _check_lease(self) -> None:
-        if self.lost.is_set():
-            self._failure = self._failure or superseded()
-            raise self._failure
+    def _queue_value(self, value: object) -> Journal:
+        with self._steps.lock:
+            scope = self._steps.scope()
+            if scope is None:  # a thread that a step has started does not inherit the step's context
+                scope = tuple(self._steps.running)
+            self._steps.admit(scope)
+            change = EmittedValue(self._encode("an emitted value", value, scope), names_of(scope))
+            journal = self._open_journal()
+            journal.add(change)
+            return journal
 
-    def _encode(self, what: str, value: object) -> bytes:
+    def _encode(self, what: str, value: object, scope: StepScope) -> bytes:
         """An invalid value makes the job dead, because every retry would repeat the step's side effect."""
         try:
             data = encode_json(value)
             if len(data) > _VALUE_SIZE_MAX:
                 raise ValueError(f"it has {len(data):,} bytes")
         except (TypeError, ValueError, RecursionError) as error:
-            self._failure = self._failure or Dead(f"{what} must be JSON of at most 256 KiB: {error}")
-            raise self._failure from None
+            raise self._steps.fail(scope, Dead(f"{what} must be JSON of at most 256 KiB: {error}")) from None
         return data
 
-    async def _use_journal(self, call: _JournalCall) -> Any:
-        async def on_worker_loop() -> Any:
-            try:
-                self._journal = self._journal or self._origin.open_journal()
-                return await call(self._journal)
-            except Exception as error:
-                self._failure = self._failure or error
+    def _open_journal(self) -> Journal:
+        with self._steps.lock:
+            self._journal = self._journal or self._origin.open_journal()
+            return self._journal
 
-        if self._failure is not None:
-            raise self._failure
-        loop = self._origin.loop
-        value = await (on_worker_loop() if loop is None else self._run_on(loop, on_worker_loop()))
-        if self._failure is not None:
-            raise self._failure
+    async def _use_journal(self, call: _JournalCall) -> Any:
+        async def on_worker_loop() -> tuple[Any, Exception | None]:
+            try:
+                return await call(journal), None
+            except Exception as error:
+                return None, error
+
+        journal, loop = self._open_journal(), self._origin.loop
+        value, failure = await (on_worker_loop() if loop is None else self._run_on(loop, on_worker_loop()))
+        if failure is not None:
+            raise self._steps.fail((), failure)
         return value
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         raise NotImplementedError
 
-    async def _resolve(self, value: Any) -> Any:
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         raise NotImplementedError
 
-
-def _restore_steps(token: Any) -> None:
-    with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in another context
-        _enclosing_steps.reset(token)
+    async def _sleep(self, seconds: float) -> None:
+        raise NotImplementedError
 
 
 class TaskJob(BaseTaskJob):
@@ -6806,17 +7551,30 @@ class TaskJob(BaseTaskJob):
 
     def emit(self, value: object) -> None:
         """Appends a JSON value to the job's output, and returns when it is stored."""
-        run_inline(self._emit(value))
+        self._queue_value(value)
+        run_inline(self._use_journal(lambda journal: journal.flush()))
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         return result_of(asyncio.run_coroutine_threadsafe(coroutine, loop))
 
-    async def _resolve(self, value: Any) -> Any:
+    async def _sleep(self, seconds: float) -> None:
+        time.sleep(seconds)  # unlike a lock, this lets the greenlets of this thread run under gevent
+
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         if inspect.isawaitable(value):
             raise TypeError(
                 f"the task {self.task!r} must be declared with `async def` to use async functions"
             )
         return value
+
+
+def _reported_as_async(function: T) -> T:
+    """Mocks and frameworks ask whether a function is async before they await its result."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(function)
+    else:
+        vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return function
 
 
 class AsyncTaskJob(BaseTaskJob):
@@ -6832,17 +7590,42 @@ class AsyncTaskJob(BaseTaskJob):
         """See `TaskJob.step`. The function runs on the event loop, and may return an awaitable."""
         return await self._step(name, function, args, kwargs)
 
-    async def emit(self, value: object) -> None:
-        """Appends a JSON value to the job's output, and returns when it is stored."""
-        await self._emit(value)
+    @_reported_as_async
+    def emit(self, value: object) -> Coroutine[Any, Any, None]:
+        """Appends a JSON value to the job's output, even if nobody awaits the call until it is stored."""
+        try:
+            self._queue_value(value).write_soon()
+        except Exception as error:
+            return self._wait_for_emit(error)
+        return self._wait_for_emit(None)
+
+    async def _wait_for_emit(self, refusal: Exception | None) -> None:
+        if refusal is not None:
+            raise refusal
+        await self._use_journal(lambda journal: journal.flush())
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         if loop is asyncio.get_running_loop():
             return await coroutine
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, loop))
 
-    async def _resolve(self, value: Any) -> Any:
-        return await value if inspect.isawaitable(value) else value
+    async def _sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
+        if not inspect.isawaitable(value):
+            return value
+        if step is None:
+            return await value
+        cancellations = CancellationWatch()
+        result = await cancellations.run(value)
+        # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
+        # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
+        if cancellations.last is not None:
+            step.is_exposed |= self._lost.is_set()
+            if cancellations.is_pending() and self._steps.has_sibling_failed(step):
+                raise cancellations.last
+        return result
 
 
 # ---- _tasks/dispatch.py
@@ -6862,13 +7645,17 @@ class TaskDispatcher(Dispatcher):
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
             await asyncio.Event().wait()  # the worker stays idle until it is stopped
-        info = await session.run(session.router.on_any_cluster(lambda: self._queues[log]._setup.apply(warn)))
+        setup = self._queues[log]._setup
+        info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
         return pin_of_uid(bytes.fromhex(info.uid))
 
-    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
-        owner, log_uid = self._queues[job.log], uid_of_pin(pin)
-        open_journal = functools.partial(LogJournal, session, owner._setup, log_uid, job)
-        origin = JobOrigin(log_uid, asyncio.get_running_loop(), open_journal)
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        job, loop = lease.job, asyncio.get_running_loop()
+        owner = self._queues[job.log]
+        open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
+        origin = JobOrigin(
+            uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())
+        )
         task = owner._tasks.get(header_text(job.record, "task") or "")
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread
@@ -7168,6 +7955,82 @@ class RemoteQueue:
         return self._session.run(operation, self._deadline)
 
 
+# ---- _tasks/losses.py
+
+_SCALARS = (str, int, float, bool, type(None))
+_SEQUENCES = (list, tuple, set, frozenset, collections.deque)
+
+
+class ValueLosses(NamedTuple):
+    masked: str | None  # describes the first secret that is stored as its mask
+    excluded: list[str]  # the excluded fields that differ from their defaults
+
+
+def find_losses(value: object, dumped: object) -> ValueLosses:
+    """Compares a value with the plain data that pydantic has made of it."""
+    secrets: list[tuple[str, Any]] = []
+    excluded: dict[str, None] = {}
+    seen: dict[int, object] = {}  # holds each item, so that its id stays unique
+    pending: list[tuple[str, Any]] = [("", value)]
+    while pending:
+        name, item = pending.pop()
+        if type(item) in _SCALARS or id(item) in seen:
+            continue
+        seen[id(item)] = item
+        if hasattr(type(item), "get_secret_value"):
+            secrets.append((name, item))
+            continue
+        fields = _fields_of(type(item))
+        for part_name, part in _parts_of(name, item, fields):
+            if not _is_excluded(fields.get(part_name), part):
+                pending.append((part_name, part))
+            elif not _is_default(fields[part_name], part):
+                excluded[part_name] = None
+    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(excluded))
+
+
+def _fields_of(kind: type) -> Mapping[str, Any]:
+    return getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
+
+
+def _parts_of(name: str, item: Any, fields: Mapping[str, Any]) -> Iterable[tuple[str, Any]]:
+    """The items of a container inherit the name of its field."""
+    if hasattr(type(item), "model_dump"):
+        stored = [(each, part) for each, part in vars(item).items() if each in fields]
+        return [*stored, *(getattr(item, "model_extra", None) or {}).items()]
+    if dataclasses.is_dataclass(type(item)):
+        return [(each.name, getattr(item, each.name, None)) for each in dataclasses.fields(item)]
+    if isinstance(item, Mapping):
+        return [(name, part) for pair in item.items() for part in pair]
+    return [(name, part) for part in item] if isinstance(item, _SEQUENCES) else ()
+
+
+def _is_excluded(field: Any, value: object) -> bool:
+    condition = getattr(field, "exclude_if", None)
+    return bool(getattr(field, "exclude", False) or (condition is not None and condition(value)))
+
+
+def _is_default(field: Any, value: object) -> bool:
+    try:
+        return bool(value == field.get_default(call_default_factory=True))
+    except Exception:  # the factory needs the other fields, or the values cannot be compared
+        return False
+
+
+def _first_masked(secrets: list[tuple[str, Any]], dumped: object) -> str | None:
+    """A serializer may reveal a secret, so only the JSON shows whether it is masked."""
+    data, absent = encode_json(dumped, str), set()
+    for name, secret in secrets:
+        mask = str(secret)
+        mask = mask[2:-1] if mask.startswith("b'") else mask  # JSON has the mask of bytes as text
+        if mask in absent or secret.get_secret_value() in (mask, mask.encode()):
+            continue
+        if encode_json(mask) in data:
+            return f"the secret field {name}" if name else "a secret"
+        absent.add(mask)
+    return None
+
+
 # ---- _tasks/signature.py
 
 NO_INPUT: Any = object()
@@ -7179,12 +8042,15 @@ _SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_inf
 class TaskSignature:
     """Recognizes pydantic models by their methods, so that pydantic is not a dependency."""
 
-    def __init__(self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None):
+    def __init__(
+        self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None, warn: Warn
+    ):
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"the task {name!r} must not be a generator; use job.emit() for its output")
         if schema is not None and not callable(schema):
             raise TypeError(f"schema must be a pydantic model or a function, not {type(schema).__name__}")
         self._name, self._function, self._given_schema = name, function, schema
+        self._warn = warn
         self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
         self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
         parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
@@ -7210,7 +8076,7 @@ class TaskSignature:
             and not _may_be(first, "None|Optional")
         ):
             raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
-        data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
+        data = encode_task_input(self._name, value, self._warn, accepts_models=self._schema is not None)
         if self._schema is not None:
             self._decode_input(data)
         return data
@@ -7222,12 +8088,18 @@ class TaskSignature:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
 
     def dump_result(self, value: Any) -> Any:
+        """The job has succeeded, so the worker reports a result that cannot be stored only as missing."""
+        adapter = self._result_adapter
         try:
-            if self._result_adapter is None:
-                return _dump_model(value)
-            return self._result_adapter.dump_python(value, **_DUMP_OPTIONS)
-        except ValueError:  # the job has succeeded, so the worker only reports its result as missing
+            dumped = _dump_model(value) if adapter is None else adapter.dump_python(value, **_DUMP_OPTIONS)
+        except ValueError:
             return value
+        try:
+            if dumped is not value:
+                _check_losses(f"the result of the task {self._name}", value, dumped, self._warn)
+        except (TypeError, ValueError) as error:
+            return missing_result(f"the result is not JSON: {error}")
+        return dumped
 
     def decode_result(self, value: Any) -> Any:
         return (
@@ -7284,7 +8156,16 @@ def _dump_model(value: Any) -> Any:
     return value
 
 
-def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes | None:
+def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
+    """An excluded field causes only a warning, because working programs rely on its removal."""
+    masked, excluded = find_losses(value, dumped)
+    if masked is not None:
+        raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
+    for name in excluded:
+        warn(f"{what} contains the excluded field {name}, which is not stored; the field gets its default")
+
+
+def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:
     """A task without a schema accepts no models, because its function would receive dicts instead."""
 
     def convert(item: Any) -> Any:
@@ -7294,6 +8175,8 @@ def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes |
             raise TypeError(f"it contains a value of type {type(item).__name__}")
         if not accepts_models:
             raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
+        if not is_dataclass:  # `asdict` keeps all fields, and the encoder passes their models here
+            _check_losses(f"the input of the task {task}", item, converted, warn)
         return converted
 
     try:
@@ -7326,7 +8209,8 @@ class BaseTask(Generic[InputT, ResultT]):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
         self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
         self.function, self.__doc__ = function, function.__doc__
-        self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+        self._queue = owner
+        self._signature = TaskSignature(self.name, function, options.get("schema"), owner._warn_once)
 
     if not TYPE_CHECKING:  # type checkers report the call themselves
 
@@ -7366,7 +8250,24 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            return self._signature.dump_result(await job._run(self.function, arguments))
+            try:
+                result = await job._run(self.function, arguments)
+            except BaseException as error:
+                self._warn_of_swallowed_failure(job, error)
+                raise
+            self._warn_of_swallowed_failure(job, None)
+            return self._signature.dump_result(result)
+
+    def _warn_of_swallowed_failure(self, job: BaseTaskJob, thrown: BaseException | None) -> None:
+        found = job._steps.failures.swallowed(thrown) if job._steps.failures.count else None
+        if found is not None:
+            failed, stored = found
+            self._queue._warn_once(
+                f'the task {self.name} caught the failure of the step "{failed}" and then stored the step '
+                f'"{stored}". A failure is not stored, so a retry runs "{failed}" again and may take another '
+                "path. Catch the exception inside the step's function, and return a value such as None",
+                key=self.name,
+            )
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
@@ -7387,11 +8288,93 @@ def _without_suppression(context: ContextManager[object]) -> Iterator[None]:
         raise failure
 
 
+# ---- _tasks/memory_journal.py
+
+class MemoryStore:
+    """The `JournalStore` of one job. It keeps the job's `steps` and `output` up to date for the test."""
+
+    def __init__(self, recorded: RecordedJob):
+        self.lock = threading.RLock()
+        self._recorded = recorded
+        self._records: dict[bytes | None, list[Record]] = {}
+        self._next_offset = 0
+
+    async def read_checkpoints(self, key: bytes) -> JournalPage:
+        return JournalPage(list(self._records.get(key, [])), self._next_offset, 0)
+
+    async def read(self, key: bytes, start: int, limit: int) -> JournalPage:
+        records = [record for record in self._records.get(key, []) if record.offset >= start]
+        return JournalPage(
+            records[:limit], records[limit].offset if records[limit:] else self._next_offset, 0
+        )
+
+    async def read_last(self, key: bytes) -> list[Record]:
+        return self._records.get(key, [])[-1:]
+
+    async def append(self, records: list[Record], keys: list[bytes], since: int) -> int:
+        if since != self._next_offset:
+            raise superseded()
+        for record in records:
+            self._records.setdefault(record.key, []).append(record._replace(offset=self._next_offset))
+            self._next_offset += 1
+            value = decode_json(record.value)
+            if is_output_value(record):
+                self._recorded.output.append(value)
+            elif header_text(record, "type") == "reset":
+                self._recorded.output = []
+            elif "step" in value:
+                self._recorded.steps[value["step"]] = value["value"]
+        return self._next_offset
+
+    async def has_expired(self) -> bool:
+        return False
+
+
+class MemoryJournal:
+    """A `Journal` that writes each change at once."""
+
+    def __init__(self, store: MemoryStore, log_uid: bytes, job: Job):
+        self._lock, self._recorder = store.lock, Recorder(store, log_uid, job)
+
+    def add(self, change: JournalChange) -> None:
+        with self._lock:
+            self._open()
+            run_inline(self._recorder.write([change]))
+
+    def write_soon(self) -> None:
+        """Every change is already written."""
+
+    async def flush(self) -> None:
+        """Every change is already written."""
+
+    async def replay(self, name: str, enclosing: StepNames) -> Any:
+        self._open()
+        value = self._recorder.find(name)
+        if value is not NOT_STORED:
+            self.add(ReplayedStep(name, enclosing))
+        return value
+
+    async def finish(self, has_returned: bool) -> None:
+        with self._lock:
+            if has_returned and self._recorder.keeps_skipped_steps:
+                await self._recorder.drop_skipped_steps()
+
+    async def remove_partial_output(self) -> None:
+        with self._lock:
+            await self._recorder.remove_partial_output()
+
+    def _open(self) -> None:
+        with self._lock:
+            if not self._recorder.is_open:
+                run_inline(self._recorder.open())
+
+
 # ---- _tasks/testing.py
 
 _UNFINISHED = ("scheduled", "waiting", "retrying")
 _DEFAULT_MAX_ATTEMPTS = 10
 _RESULT_SIZE_MAX = 256 << 10
+_FOLLOW_UPS_MAX = 10_000  # jobs that were enqueued during a run, and have enqueued further jobs
 
 
 @dataclass
@@ -7415,36 +8398,10 @@ class RecordedJob:
 
 
 class _MemoryJob:
-    """A recorded job with its journal."""
-
     def __init__(self, record: Record, recorded: RecordedJob):
         self.record, self.recorded = record, recorded
         self.claim: Job | None = None
-        self._steps: dict[str, tuple[bytes, list[bytes]]] = {}
-        self._emitted: list[tuple[bytes, StepNames]] = []
-
-    def open_journal(self) -> _MemoryJob:
-        self._emitted, self.recorded.output = [], []
-        return self
-
-    async def replay(self, name: str, enclosing: StepNames) -> Any:
-        if name not in self._steps:
-            return NOT_STORED
-        value, output = self._steps[name]
-        for each in output:
-            await self.emit(each, enclosing)
-        return decode_json(value)
-
-    async def store(self, name: str, value: bytes) -> None:
-        self._steps[name] = value, [each for each, names in self._emitted if name in names]
-        self.recorded.steps[name] = decode_json(value)
-
-    async def emit(self, value: bytes, enclosing: StepNames) -> None:
-        self._emitted.append((value, enclosing))
-        self.recorded.output.append(decode_json(value))
-
-    async def flush(self) -> None:
-        """Every write has already taken effect."""
+        self.store = MemoryStore(recorded)
 
 
 class MemoryQueue:
@@ -7555,9 +8512,18 @@ class QueueTester:
         await self._run(job_id, lambda coroutine: coroutine)
 
     async def _run(self, job_id: str | None, resolve: Callable[[Any], Awaitable[Any]]) -> None:
-        for job in self._memory.jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+        jobs = self._memory.jobs
+        initial_count, follow_ups = len(jobs), 0
+        for job in jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+            if follow_ups >= _FOLLOW_UPS_MAX:
+                raise RuntimeError(
+                    f"the jobs keep enqueueing more jobs, the last of the task {jobs[-1].recorded.task!r}; "
+                    "use run(job_id) to run one job"
+                )
+            count = len(jobs)
             if job.recorded.state in _UNFINISHED:
                 await self._attempt(job, resolve)
+            follow_ups += job.record.offset >= initial_count and len(jobs) > count
 
     async def _attempt(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
         recorded, state = job.recorded, "retrying"
@@ -7565,8 +8531,11 @@ class QueueTester:
         max_attempts = self._memory.settings.get("max_attempts") or _DEFAULT_MAX_ATTEMPTS
         fence = 1 if job.claim is None else job.claim.fence + 1
         job.claim = Job(job.record, recorded.attempts, max_attempts, fence, log=self._memory.name)
+        open_journal = functools.partial(MemoryJournal, job.store, self._memory.log_uid, job.claim)
         try:
-            value = self._handle(JobOrigin(self._memory.log_uid, None, job.open_journal), job.claim)
+            value = self._handle(
+                JobOrigin(self._memory.log_uid, None, open_journal, lambda: False), job.claim
+            )
             result = encode_result(
                 await resolve(value) if inspect.iscoroutine(value) else value, _RESULT_SIZE_MAX
             )
@@ -7591,6 +8560,7 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 ClientT = TypeVar("ClientT")
+_WARNINGS_MAX = 1000
 _Backend = Union[RemoteQueue, MemoryQueue]
 
 
@@ -7636,6 +8606,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         self._tasks: dict[str, BaseTask[Any, Any]] = {}
         self._writers: weakref.WeakKeyDictionary[Session, QueueWriter] = weakref.WeakKeyDictionary()
         self._memory: MemoryQueue | None = None
+        self._warned: set[str] = set()
         self._own_client: ClientT | None = None
         self._given_client = None if client is None else self._check_client(client)
 
@@ -7680,6 +8651,12 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             yield self._tester(self._memory)
         finally:
             self._memory = previous
+
+    def _warn_once(self, message: str, key: str = "") -> None:
+        """Logs only the first warning with this key, or with this text."""
+        if (key or message) not in self._warned and len(self._warned) < _WARNINGS_MAX:
+            self._warned.add(key or message)
+            logger.warning("queue %s: %s", self.name, message)
 
     def _tester(self, memory: MemoryQueue) -> QueueTester:
         return QueueTester(memory, TaskDispatcher([self]).handle)
@@ -7730,7 +8707,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
             check_name("a task's name", name)
-            values = [encode_task_input(name, each, accepts_models=True) for each in inputs]
+            values = [encode_task_input(name, each, self._warn_once, accepts_models=True) for each in inputs]
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]

@@ -35,10 +35,16 @@ class Retry(_Delayed):
 
 
 class Snooze(_Delayed):
-    """Raise this in a handler to run the job again after `delay`, without using an attempt."""
+    """Raise this in a handler to run the job again after `delay`, without using an attempt.
 
-    def __init__(self, delay: Duration):
-        super().__init__("snoozed")
+    `sidelog job show` displays the `reason`.
+    """
+
+    reason = ""
+
+    def __init__(self, delay: Duration, reason: str = ""):
+        super().__init__(reason or "snoozed")
+        self.reason = reason
         self.delay_ms = milliseconds("delay", delay, 7)
 
 

@@ -30,7 +30,7 @@ from .wire import (
 Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
 KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
-_LAST = 2
+LAST_OF_KEY = 2
 _DUPLICATE = 1
 
 
@@ -69,7 +69,9 @@ class KeyedLogs:
     def fetch_key(
         self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
     ) -> Operation[KeyHistory]:
-        head = text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (_LAST if last else 0))
+        head = (
+            text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
+        )
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = wire.count_limit(limit)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from struct import pack, unpack_from
 from typing import NamedTuple, Union
 
-from .job import Dead, Job, Retry, Snooze, error_text
+from .job import ERROR_SIZE_MAX, Dead, Job, Retry, Snooze, error_text
 from .protocol import SILENCE
 from .records import decode_record
 from .request import Request, outcomes
@@ -40,6 +40,7 @@ _TLV_WORKER_NAME = _TLV_TIMEOUT = 0x10  # in a request, and in the response to C
 _TLV_RESULT_SIZE_MAX = 0x11
 _LEASE_AFTER_DISCONNECT = 5.0  # the server shortens a lease to this when its connection ends
 _SETTLE_PATIENCE = 10.0
+_WATCHED_INTERVAL = 0.5
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
 # uses only its own attempts.
 _ISOLATED_FROM_ATTEMPT = 3
@@ -77,12 +78,22 @@ class Lease:
     is_refused: bool = False  # the server will not extend the lease
     is_lost: bool = False
     is_interrupted: bool = False  # the worker's shutdown deadline has passed
+    is_canceled: bool = False  # a task's job was canceled, which causes no warning
+    is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
 
     @property
     def extend_at(self) -> float:
         """Leaves time for two late extensions, even if the connection has ended unnoticed."""
         interval = min(self.seconds, _LEASE_AFTER_DISCONNECT) / 3
-        return math.inf if self.is_refused else self.renewed_at + interval
+        if self.is_refused:
+            return math.inf
+        if not self.is_watched:
+            return self.renewed_at + interval
+        # All watched leases are due at the same times, so that they share a request.
+        return min(self.renewed_at + interval, (self.renewed_at // _WATCHED_INTERVAL + 1) * _WATCHED_INTERVAL)
+
+    def is_overdue(self, now: float) -> bool:
+        return self.is_interrupted or now >= self.claimed_at + self.timeout
 
     def ends_at(self, refused_at: float) -> float:
         """While all addresses refuse connections, no server is running that could shorten the lease."""
@@ -133,7 +144,8 @@ def settlement_for(lease: Lease, ending: Ending, now: float) -> Settlement:
     if lease.is_lost and timeout_error:
         return Settlement(lease, Action.AGAIN, NONE, timeout_error)
     if isinstance(error, Snooze):
-        return Settlement(lease, Action.SNOOZE, error.delay_ms)
+        reason = str(error.reason).encode(errors="replace")[:ERROR_SIZE_MAX].decode(errors="ignore")
+        return Settlement(lease, Action.SNOOZE, error.delay_ms, reason)
     if lease.is_interrupted:
         return Settlement(lease, Action.SNOOZE, 0)
     return Settlement(

@@ -33,6 +33,8 @@ def encode_result(value: object, size_max: int | None) -> Result | None:
     """Returns None if there is nothing to store. A value that cannot be stored does not fail its job."""
     if value is None or size_max is None:
         return None
+    if isinstance(value, Result):
+        return value
     try:
         if isinstance(value, (bytes, bytearray, memoryview)):
             result = Result(ResultKind.BYTES, bytes(value))

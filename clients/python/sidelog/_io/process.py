@@ -23,7 +23,7 @@ def close_in_children(sock: socket.socket) -> None:
 
 
 def is_importing_main_module() -> bool:
-    """Returns True while a child of `multiprocessing` imports its parent's script, before it does its work."""
+    """Returns True while a child of `multiprocessing` imports its parent's script."""
     process = sys.modules.get("multiprocessing.process")
     return process is not None and getattr(process.current_process(), "_inheriting", False)
 

@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 ClientT = TypeVar("ClientT")
+_WARNINGS_MAX = 1000
 _Backend = Union[RemoteQueue, MemoryQueue]
 
 
@@ -104,6 +105,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         self._tasks: dict[str, BaseTask[Any, Any]] = {}
         self._writers: weakref.WeakKeyDictionary[Session, QueueWriter] = weakref.WeakKeyDictionary()
         self._memory: MemoryQueue | None = None
+        self._warned: set[str] = set()
         self._own_client: ClientT | None = None
         self._given_client = None if client is None else self._check_client(client)
 
@@ -148,6 +150,12 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             yield self._tester(self._memory)
         finally:
             self._memory = previous
+
+    def _warn_once(self, message: str, key: str = "") -> None:
+        """Logs only the first warning with this key, or with this text."""
+        if (key or message) not in self._warned and len(self._warned) < _WARNINGS_MAX:
+            self._warned.add(key or message)
+            logger.warning("queue %s: %s", self.name, message)
 
     def _tester(self, memory: MemoryQueue) -> QueueTester:
         return QueueTester(memory, TaskDispatcher([self]).handle)
@@ -198,7 +206,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
             check_name("a task's name", name)
-            values = [encode_task_input(name, each, accepts_models=True) for each in inputs]
+            values = [encode_task_input(name, each, self._warn_once, accepts_models=True) for each in inputs]
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]

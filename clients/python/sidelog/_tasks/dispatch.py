@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any, Sequence
 
 from .._core.identity import pin_of_uid, uid_of_pin
 from .._core.job import Dead, Handler, Job, Snooze
+from .._core.leases import Lease
 from .._io.session import Session
 from .._replacement import logger
-from .._work.dispatcher import Dispatcher, Warn
+from .._work.dispatcher import Dispatcher, LeaseKeeper, Warn
 from .format import header_text
 from .ids import JobRef
 from .job import JobOrigin, run_inline
@@ -35,13 +36,17 @@ class TaskDispatcher(Dispatcher):
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
             await asyncio.Event().wait()  # the worker stays idle until it is stopped
-        info = await session.run(session.router.on_any_cluster(lambda: self._queues[log]._setup.apply(warn)))
+        setup = self._queues[log]._setup
+        info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
         return pin_of_uid(bytes.fromhex(info.uid))
 
-    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
-        owner, log_uid = self._queues[job.log], uid_of_pin(pin)
-        open_journal = functools.partial(LogJournal, session, owner._setup, log_uid, job)
-        origin = JobOrigin(log_uid, asyncio.get_running_loop(), open_journal)
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        job, loop = lease.job, asyncio.get_running_loop()
+        owner = self._queues[job.log]
+        open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
+        origin = JobOrigin(
+            uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())
+        )
         task = owner._tasks.get(header_text(job.record, "task") or "")
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread

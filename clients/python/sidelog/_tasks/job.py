@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import hashlib
 import inspect
-from contextvars import ContextVar
+import sys
+import threading
+import time
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NamedTuple, cast, overload
 
 from .._core.job import Dead, Job
 from .._core.records import encode_json
 from .._core.request import T
 from .._io.threads import result_of
+from .cancellation import CancellationWatch
 from .format import NONCE_HEADER, decode_json
 from .ids import JobRef
-from .journal import NOT_STORED, Journal, StepNames, superseded
+from .journal import Journal
+from .recorder import NOT_STORED, EmittedValue, StepValue
+from .steps import RunningStep, StepScope, StepTracker, leave_scope, names_of
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -23,7 +27,8 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 _VALUE_SIZE_MAX = 256 << 10
-_enclosing_steps: ContextVar[StepNames] = ContextVar("sidelog_steps")
+_STEPS_WAIT_MAX = 60.0  # seconds for which a failed attempt waits for its running steps
+_STEPS_POLL_INTERVAL = 0.02
 _JournalCall = Callable[[Journal], Awaitable[Any]]
 
 
@@ -33,6 +38,7 @@ class JobOrigin(NamedTuple):
     log_uid: bytes
     loop: asyncio.AbstractEventLoop | None
     open_journal: Callable[[], Journal]
+    is_overdue: Callable[[], bool]  # the attempt's timeout or the shutdown's deadline has passed
 
 
 def run_inline(coroutine: Awaitable[T]) -> T:
@@ -50,13 +56,21 @@ class BaseTaskJob:
     def __init__(self, task: str, job: Job, origin: JobOrigin):
         self.queue, self.task, self.record = job.log, task, job.record
         self.attempt, self.max_attempts = job.attempt, job.max_attempts
-        self.fence, self.lost = job.fence, job.lost
+        self.fence = job.fence
         self._lost = job.lost  # for the library, whose reads do not count as the application's
         self._origin = origin
         self._journal: Journal | None = None
-        self._step_names: set[str] = set()
-        self._running_steps: list[str] = []
-        self._failure: Exception | None = None  # fails the attempt even if the function catches it
+        self._steps = StepTracker(job.lost)
+
+    @property
+    def lost(self) -> threading.Event:
+        """Is set after a cancel, a timeout, a lost lease or the shutdown's deadline.
+
+        From then on, a step stores no value if the task has used this event in that step or outside all
+        steps, because the value may be incomplete.
+        """
+        self._steps.note_lost_read()
+        return self._lost
 
     @property
     def id(self) -> str:
@@ -87,95 +101,141 @@ class BaseTaskJob:
         return hashlib.sha256(source.encode()).hexdigest()
 
     async def _run(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
-        token = _enclosing_steps.set(())
+        steps, token = self._steps, self._steps.enter(())
         try:
             result = await self._resolve(function(*arguments))
-            if self._journal is not None:
-                await self._use_journal(lambda journal: journal.flush())
-        except Exception:
-            if self._failure is None:
+        except (GeneratorExit, KeyboardInterrupt):
+            steps.has_function_ended = steps.is_closed = True
+            raise
+        except BaseException as error:
+            await self._wait_for_steps()
+            await self._finish_journal()
+            if steps.failure is None or not isinstance(error, Exception):
                 raise
+        else:
+            with steps.lock:  # there is no wait, since the function may have raced a step against a timer
+                steps.has_function_ended = steps.has_returned = steps.is_closed = True
+            if self._journal is not None or self.attempt > 1:
+                await self._finish_journal()
         finally:
-            failure, self._failure = self._failure, RuntimeError("the job's function has already ended")
-            _restore_steps(token)
-        if failure is not None:
-            raise failure
+            leave_scope(token)
+        if steps.failure is not None:
+            raise steps.failure
         return result
+
+    async def _wait_for_steps(self) -> None:
+        """Refuses new top-level steps, and waits for the running ones. A second call returns at once."""
+        steps, give_up_at = self._steps, time.monotonic() + _STEPS_WAIT_MAX
+        with steps.lock:
+            steps.has_function_ended = True
+        try:
+            while steps.running and not (steps.is_closed or self._origin.is_overdue()):
+                await self._despite_loss(self._sleep(_STEPS_POLL_INTERVAL))
+                steps.is_closed |= time.monotonic() >= give_up_at
+        finally:
+            steps.is_closed = True
+
+    async def _finish_journal(self) -> None:
+        has_succeeded = self._steps.has_returned and self._steps.failure is None
+        if self._journal is None:
+            if self.attempt > 1 and not self._lost.is_set():
+                await self._despite_loss(self._use_journal(lambda journal: journal.remove_partial_output()))
+        elif has_succeeded:
+            await self._use_journal(lambda journal: journal.finish(True))
+        elif not self._origin.is_overdue():
+            await self._despite_loss(self._use_journal(lambda journal: journal.finish(False)))
+
+    async def _despite_loss(self, work: Awaitable[object]) -> None:
+        """The worker cancels the task of a lost job, which must not replace the outcome of its function."""
+        try:
+            await work
+        except asyncio.CancelledError:
+            if not self._lost.is_set():
+                raise
 
     async def _step(self, name: str, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         if not isinstance(name, str) or not 0 < len(name.encode()) <= 200:
             raise ValueError(f"a step's name must be a str of 1 to 200 bytes, not {name!r:.200}")
         if not callable(function):
             raise TypeError(f"the step {name!r} must be given a function, not the result of calling it")
-        if name in self._step_names:
-            raise ValueError(f"the step name {name!r} is used twice; in a loop, add the index to the name")
-        self._step_names.add(name)
-        self._check_lease()
-        enclosing = _enclosing_steps.get(())
-        stored = await self._use_journal(lambda journal: journal.replay(name, enclosing))
-        if stored is not NOT_STORED:
-            return stored
-        self._check_lease()
-        token = _enclosing_steps.set((*enclosing, name))
-        self._running_steps.append(name)
+        step = RunningStep(name, self._steps.scope() or ())
+        with self._steps.using_name(step) as data:
+            if data is not None:
+                await self._use_journal(lambda journal: journal.flush())
+                return decode_json(data)
+            stored = await self._use_journal(lambda journal: journal.replay(name, names_of(step.enclosing)))
+            if stored is not NOT_STORED:
+                return stored
+            with self._steps.running_step(step):
+                value = await self._call(step, lambda: function(*args, **kwargs))
+                return decode_json(await self._store(step, value))
+
+    async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
+        token = self._steps.enter((*step.enclosing, step))
         try:
-            value = await self._resolve(function(*args, **kwargs))
+            return await self._resolve(function(), step)
+        except BaseException as error:
+            self._steps.note_failure(step, error)
+            raise
         finally:
-            self._running_steps.remove(name)
-            _restore_steps(token)
-        data = self._encode(f"the value of the step {name!r}", value)
-        await self._use_journal(lambda journal: journal.store(name, data))
-        return decode_json(data)
+            leave_scope(token)
 
-    async def _emit(self, value: object) -> None:
-        self._check_lease()
-        data = self._encode("an emitted value", value)
-        # A thread that a step has started does not inherit the step's context.
-        enclosing = _enclosing_steps.get(tuple(self._running_steps))
-        await self._use_journal(lambda journal: journal.emit(data, enclosing))
+    async def _store(self, step: RunningStep, value: object) -> bytes:
+        self._steps.check_complete(step)
+        data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
+        with self._steps.lock:
+            self._open_journal().add(StepValue(step.name, data, names_of(step.enclosing)))
+            self._steps.note_stored(step, data)
+        await self._use_journal(lambda journal: journal.flush())
+        return data
 
-    def _check_lease(self) -> None:
-        if self.lost.is_set():
-            self._failure = self._failure or superseded()
-            raise self._failure
+    def _queue_value(self, value: object) -> Journal:
+        with self._steps.lock:
+            scope = self._steps.scope()
+            if scope is None:  # a thread that a step has started does not inherit the step's context
+                scope = tuple(self._steps.running)
+            self._steps.admit(scope)
+            change = EmittedValue(self._encode("an emitted value", value, scope), names_of(scope))
+            journal = self._open_journal()
+            journal.add(change)
+            return journal
 
-    def _encode(self, what: str, value: object) -> bytes:
+    def _encode(self, what: str, value: object, scope: StepScope) -> bytes:
         """An invalid value makes the job dead, because every retry would repeat the step's side effect."""
         try:
             data = encode_json(value)
             if len(data) > _VALUE_SIZE_MAX:
                 raise ValueError(f"it has {len(data):,} bytes")
         except (TypeError, ValueError, RecursionError) as error:
-            self._failure = self._failure or Dead(f"{what} must be JSON of at most 256 KiB: {error}")
-            raise self._failure from None
+            raise self._steps.fail(scope, Dead(f"{what} must be JSON of at most 256 KiB: {error}")) from None
         return data
 
-    async def _use_journal(self, call: _JournalCall) -> Any:
-        async def on_worker_loop() -> Any:
-            try:
-                self._journal = self._journal or self._origin.open_journal()
-                return await call(self._journal)
-            except Exception as error:
-                self._failure = self._failure or error
+    def _open_journal(self) -> Journal:
+        with self._steps.lock:
+            self._journal = self._journal or self._origin.open_journal()
+            return self._journal
 
-        if self._failure is not None:
-            raise self._failure
-        loop = self._origin.loop
-        value = await (on_worker_loop() if loop is None else self._run_on(loop, on_worker_loop()))
-        if self._failure is not None:
-            raise self._failure
+    async def _use_journal(self, call: _JournalCall) -> Any:
+        async def on_worker_loop() -> tuple[Any, Exception | None]:
+            try:
+                return await call(journal), None
+            except Exception as error:
+                return None, error
+
+        journal, loop = self._open_journal(), self._origin.loop
+        value, failure = await (on_worker_loop() if loop is None else self._run_on(loop, on_worker_loop()))
+        if failure is not None:
+            raise self._steps.fail((), failure)
         return value
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         raise NotImplementedError
 
-    async def _resolve(self, value: Any) -> Any:
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         raise NotImplementedError
 
-
-def _restore_steps(token: Any) -> None:
-    with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in another context
-        _enclosing_steps.reset(token)
+    async def _sleep(self, seconds: float) -> None:
+        raise NotImplementedError
 
 
 class TaskJob(BaseTaskJob):
@@ -190,17 +250,30 @@ class TaskJob(BaseTaskJob):
 
     def emit(self, value: object) -> None:
         """Appends a JSON value to the job's output, and returns when it is stored."""
-        run_inline(self._emit(value))
+        self._queue_value(value)
+        run_inline(self._use_journal(lambda journal: journal.flush()))
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         return result_of(asyncio.run_coroutine_threadsafe(coroutine, loop))
 
-    async def _resolve(self, value: Any) -> Any:
+    async def _sleep(self, seconds: float) -> None:
+        time.sleep(seconds)  # unlike a lock, this lets the greenlets of this thread run under gevent
+
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         if inspect.isawaitable(value):
             raise TypeError(
                 f"the task {self.task!r} must be declared with `async def` to use async functions"
             )
         return value
+
+
+def _reported_as_async(function: T) -> T:
+    """Mocks and frameworks ask whether a function is async before they await its result."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(function)
+    else:
+        vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return function
 
 
 class AsyncTaskJob(BaseTaskJob):
@@ -216,14 +289,39 @@ class AsyncTaskJob(BaseTaskJob):
         """See `TaskJob.step`. The function runs on the event loop, and may return an awaitable."""
         return await self._step(name, function, args, kwargs)
 
-    async def emit(self, value: object) -> None:
-        """Appends a JSON value to the job's output, and returns when it is stored."""
-        await self._emit(value)
+    @_reported_as_async
+    def emit(self, value: object) -> Coroutine[Any, Any, None]:
+        """Appends a JSON value to the job's output, even if nobody awaits the call until it is stored."""
+        try:
+            self._queue_value(value).write_soon()
+        except Exception as error:
+            return self._wait_for_emit(error)
+        return self._wait_for_emit(None)
+
+    async def _wait_for_emit(self, refusal: Exception | None) -> None:
+        if refusal is not None:
+            raise refusal
+        await self._use_journal(lambda journal: journal.flush())
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         if loop is asyncio.get_running_loop():
             return await coroutine
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, loop))
 
-    async def _resolve(self, value: Any) -> Any:
-        return await value if inspect.isawaitable(value) else value
+    async def _sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
+        if not inspect.isawaitable(value):
+            return value
+        if step is None:
+            return await value
+        cancellations = CancellationWatch()
+        result = await cancellations.run(value)
+        # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
+        # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
+        if cancellations.last is not None:
+            step.is_exposed |= self._lost.is_set()
+            if cancellations.is_pending() and self._steps.has_sibling_failed(step):
+                raise cancellations.last
+        return result

@@ -7,7 +7,7 @@ from struct import pack
 from .._core import wire
 from .._core.errors import Code, Refused, refusal
 from .._core.follow import key_wait_ext
-from .._core.keys import KeyPage, parse_key_page
+from .._core.keys import LAST_OF_KEY, KeyPage, parse_key_page
 from .._core.records import Record
 from .._core.request import Operation, Request, send
 from .._core.wire import LINEARIZABLE, NO_EXT, Feature, long_bytes, text
@@ -24,12 +24,12 @@ class KeyReader:
         self.is_at_end = False
         self._head = text(log) + long_bytes(key)
 
-    def read_page(self, wait: int = 0) -> Operation[list[Record]]:
+    def read_page(self, wait: int = 0, limit: int = 0, only_last: bool = False) -> Operation[list[Record]]:
         """Waits up to `wait` seconds for a record. A read that does not wait is linearizable."""
         start = self.offset or 0
         while True:
             try:
-                page = yield from send(self._request(start, wait))
+                page = yield from send(self._request(start, wait, limit, only_last))
                 break
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
@@ -46,9 +46,10 @@ class KeyReader:
             records += yield from self.read_page()
         return records
 
-    def _request(self, start: int, wait: int) -> Request[KeyPage]:
+    def _request(self, start: int, wait: int, limit: int, only_last: bool) -> Request[KeyPage]:
         ext = wire.merge_ext(self.pin, key_wait_ext(wait * 1000)) if wait else self.pin
-        payload = self._head + pack(">BQHI", 0 if wait else LINEARIZABLE, start, 0, 0) + ext
+        flags = (0 if wait else LINEARIZABLE) | (LAST_OF_KEY if only_last else 0)
+        payload = self._head + pack(">BQHI", flags, start, limit, 0) + ext
         return Request(wire.FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait)
 
 

@@ -29,6 +29,23 @@ _QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
 _SETUP_LABEL = "sidelog.setup"
 _EXPIRED_BEFORE_KEY = b"expired-before"
 _CHECKPOINTS_MS = 30 * 86_400_000
+# Durations are in seconds. `paused` and `labels` are missing, because operators usually set those.
+_GROUP_DEFAULTS = {
+    "lease": 30,
+    "max_attempts": 10,
+    "delay": 1,
+    "max_delay": 300,
+    "job_timeout": 0,
+    "max_held": 0,
+    "max_held_per_key": 0,
+    "fair": True,
+    "rate_limit": 0,
+    "rate_per": 1,
+    "results": 0,
+    "isolation": True,
+    "shares_dead_log": False,
+}
+_LOG_DEFAULTS = {"budget_bytes": 0, "idempotency_window": 600}
 
 
 class DeclaredCron(NamedTuple):
@@ -87,7 +104,7 @@ class QueueSetup:
             yield from logs.alter_log(name, {"key_index": True})
         return info
 
-    def apply(self, warn: Warn) -> Operation[LogInfo]:
+    def apply(self, warn: Warn, is_worker: bool = False) -> Operation[LogInfo]:
         """Creates what is missing, and writes the settings and crons that differ."""
         info = yield from self.create()
         updates = {
@@ -102,6 +119,8 @@ class QueueSetup:
                 if error.code != Code.FORBIDDEN:
                     raise
                 warn(f"the queue's {what} could not be updated: {error}")
+        if is_worker:
+            yield from self._report_omitted_options(info, warn)
         if info.drop_read is False and not (info.retain or info.retain_bytes or info.budget_bytes):
             warn(
                 "the log keeps finished jobs forever; "
@@ -154,6 +173,27 @@ class QueueSetup:
         if _differences(self.group_settings, group):
             yield from admin.alter_group(self.name, TASK_GROUP, self.group_settings)
         yield from logs.alter_log(self.name, _differences(self.log_settings, info))
+
+    def _report_omitted_options(self, info: LogInfo, warn: Warn) -> Operation[None]:
+        """An option keeps its stored value after the code has stopped setting it, as after a rollback."""
+        group = yield from group_info.describe_group(self.name, TASK_GROUP)
+        defaults = {**_GROUP_DEFAULTS, "dead_log": f"{self.name}.{TASK_GROUP}.dead"}
+        options = [(name, getattr(group, name), default) for name, default in defaults.items()]
+        if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            options += [(name, getattr(info, name), default) for name, default in _LOG_DEFAULTS.items()]
+        journal = yield from unless_refused(
+            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+        )
+        if journal is not None and journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
+            options.append(("checkpoints", journal.retain, _CHECKPOINTS_MS // 1000))
+        given = {**self.group_settings, **self.log_settings, "checkpoints": self.checkpoints_ms}
+        for name, stored, default in options:
+            if given.get(name) is None and stored is not None and not _is_same(default, stored):
+                value = f"{stored.total_seconds():.15g}" if isinstance(stored, timedelta) else repr(stored)
+                warn(
+                    f"the queue has the stored option {name}={value}, which this worker does not set; "
+                    f"set it to keep that value, or set {name}={default!r} to restore the default"
+                )
 
     def _update_journal(self, warn: Warn) -> Operation[None]:
         if self.checkpoints_ms is not None:

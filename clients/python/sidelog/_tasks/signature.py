@@ -13,7 +13,10 @@ from typing import Any, Callable
 
 from .._core.job import Dead
 from .._core.records import encode_json
+from .._core.results import missing_result
+from .._work.dispatcher import Warn
 from .format import decode_json
+from .losses import find_losses
 
 NO_INPUT: Any = object()
 _DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
@@ -24,12 +27,15 @@ _SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_inf
 class TaskSignature:
     """Recognizes pydantic models by their methods, so that pydantic is not a dependency."""
 
-    def __init__(self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None):
+    def __init__(
+        self, name: str, function: Callable[..., Any], schema: Callable[..., Any] | None, warn: Warn
+    ):
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"the task {name!r} must not be a generator; use job.emit() for its output")
         if schema is not None and not callable(schema):
             raise TypeError(f"schema must be a pydantic model or a function, not {type(schema).__name__}")
         self._name, self._function, self._given_schema = name, function, schema
+        self._warn = warn
         self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
         self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
         parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
@@ -55,7 +61,7 @@ class TaskSignature:
             and not _may_be(first, "None|Optional")
         ):
             raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
-        data = encode_task_input(self._name, value, accepts_models=self._schema is not None)
+        data = encode_task_input(self._name, value, self._warn, accepts_models=self._schema is not None)
         if self._schema is not None:
             self._decode_input(data)
         return data
@@ -67,12 +73,18 @@ class TaskSignature:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
 
     def dump_result(self, value: Any) -> Any:
+        """The job has succeeded, so the worker reports a result that cannot be stored only as missing."""
+        adapter = self._result_adapter
         try:
-            if self._result_adapter is None:
-                return _dump_model(value)
-            return self._result_adapter.dump_python(value, **_DUMP_OPTIONS)
-        except ValueError:  # the job has succeeded, so the worker only reports its result as missing
+            dumped = _dump_model(value) if adapter is None else adapter.dump_python(value, **_DUMP_OPTIONS)
+        except ValueError:
             return value
+        try:
+            if dumped is not value:
+                _check_losses(f"the result of the task {self._name}", value, dumped, self._warn)
+        except (TypeError, ValueError) as error:
+            return missing_result(f"the result is not JSON: {error}")
+        return dumped
 
     def decode_result(self, value: Any) -> Any:
         return (
@@ -129,7 +141,16 @@ def _dump_model(value: Any) -> Any:
     return value
 
 
-def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes | None:
+def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
+    """An excluded field causes only a warning, because working programs rely on its removal."""
+    masked, excluded = find_losses(value, dumped)
+    if masked is not None:
+        raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
+    for name in excluded:
+        warn(f"{what} contains the excluded field {name}, which is not stored; the field gets its default")
+
+
+def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:
     """A task without a schema accepts no models, because its function would receive dicts instead."""
 
     def convert(item: Any) -> Any:
@@ -139,6 +160,8 @@ def encode_task_input(task: str, value: object, accepts_models: bool) -> bytes |
             raise TypeError(f"it contains a value of type {type(item).__name__}")
         if not accepts_models:
             raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
+        if not is_dataclass:  # `asdict` keeps all fields, and the encoder passes their models here
+            _check_losses(f"the input of the task {task}", item, converted, warn)
         return converted
 
     try:

@@ -20,7 +20,7 @@ from .._core.job import Job
 from .._core.request import T
 from .._core.wire import Duration, milliseconds
 from .format import TASK_GROUP, check_name, task_record
-from .job import AsyncTaskJob, JobOrigin, TaskJob
+from .job import AsyncTaskJob, BaseTaskJob, JobOrigin, TaskJob
 from .setup import DeclaredCron
 from .signature import NO_INPUT, TaskSignature
 
@@ -48,7 +48,8 @@ class BaseTask(Generic[InputT, ResultT]):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
         self.name = check_name("a task's name", options.get("name", getattr(function, "__name__", "")))
         self.function, self.__doc__ = function, function.__doc__
-        self._queue, self._signature = owner, TaskSignature(self.name, function, options.get("schema"))
+        self._queue = owner
+        self._signature = TaskSignature(self.name, function, options.get("schema"), owner._warn_once)
 
     if not TYPE_CHECKING:  # type checkers report the call themselves
 
@@ -88,7 +89,24 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            return self._signature.dump_result(await job._run(self.function, arguments))
+            try:
+                result = await job._run(self.function, arguments)
+            except BaseException as error:
+                self._warn_of_swallowed_failure(job, error)
+                raise
+            self._warn_of_swallowed_failure(job, None)
+            return self._signature.dump_result(result)
+
+    def _warn_of_swallowed_failure(self, job: BaseTaskJob, thrown: BaseException | None) -> None:
+        found = job._steps.failures.swallowed(thrown) if job._steps.failures.count else None
+        if found is not None:
+            failed, stored = found
+            self._queue._warn_once(
+                f'the task {self.name} caught the failure of the step "{failed}" and then stored the step '
+                f'"{stored}". A failure is not stored, so a retry runs "{failed}" again and may take another '
+                "path. Catch the exception inside the step's function, and return a value such as None",
+                key=self.name,
+            )
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:

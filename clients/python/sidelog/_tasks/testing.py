@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import math
 import threading
@@ -23,13 +24,14 @@ from .._work.dispatcher import Warn
 from .format import decode_json
 from .ids import JobRef, decode_job_id, foreign_job
 from .job import JobOrigin, run_inline
-from .journal import NOT_STORED, StepNames
+from .memory_journal import MemoryJournal, MemoryStore
 from .setup import QueueSetup
 from .values import Enqueued, OutputEvent, Submission, bare_status
 
 _UNFINISHED = ("scheduled", "waiting", "retrying")
 _DEFAULT_MAX_ATTEMPTS = 10
 _RESULT_SIZE_MAX = 256 << 10
+_FOLLOW_UPS_MAX = 10_000  # jobs that were enqueued during a run, and have enqueued further jobs
 
 
 @dataclass
@@ -53,36 +55,10 @@ class RecordedJob:
 
 
 class _MemoryJob:
-    """A recorded job with its journal."""
-
     def __init__(self, record: Record, recorded: RecordedJob):
         self.record, self.recorded = record, recorded
         self.claim: Job | None = None
-        self._steps: dict[str, tuple[bytes, list[bytes]]] = {}
-        self._emitted: list[tuple[bytes, StepNames]] = []
-
-    def open_journal(self) -> _MemoryJob:
-        self._emitted, self.recorded.output = [], []
-        return self
-
-    async def replay(self, name: str, enclosing: StepNames) -> Any:
-        if name not in self._steps:
-            return NOT_STORED
-        value, output = self._steps[name]
-        for each in output:
-            await self.emit(each, enclosing)
-        return decode_json(value)
-
-    async def store(self, name: str, value: bytes) -> None:
-        self._steps[name] = value, [each for each, names in self._emitted if name in names]
-        self.recorded.steps[name] = decode_json(value)
-
-    async def emit(self, value: bytes, enclosing: StepNames) -> None:
-        self._emitted.append((value, enclosing))
-        self.recorded.output.append(decode_json(value))
-
-    async def flush(self) -> None:
-        """Every write has already taken effect."""
+        self.store = MemoryStore(recorded)
 
 
 class MemoryQueue:
@@ -193,9 +169,18 @@ class QueueTester:
         await self._run(job_id, lambda coroutine: coroutine)
 
     async def _run(self, job_id: str | None, resolve: Callable[[Any], Awaitable[Any]]) -> None:
-        for job in self._memory.jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+        jobs = self._memory.jobs
+        initial_count, follow_ups = len(jobs), 0
+        for job in jobs if job_id is None else [self._memory.find(decode_job_id(job_id))]:
+            if follow_ups >= _FOLLOW_UPS_MAX:
+                raise RuntimeError(
+                    f"the jobs keep enqueueing more jobs, the last of the task {jobs[-1].recorded.task!r}; "
+                    "use run(job_id) to run one job"
+                )
+            count = len(jobs)
             if job.recorded.state in _UNFINISHED:
                 await self._attempt(job, resolve)
+            follow_ups += job.record.offset >= initial_count and len(jobs) > count
 
     async def _attempt(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
         recorded, state = job.recorded, "retrying"
@@ -203,8 +188,11 @@ class QueueTester:
         max_attempts = self._memory.settings.get("max_attempts") or _DEFAULT_MAX_ATTEMPTS
         fence = 1 if job.claim is None else job.claim.fence + 1
         job.claim = Job(job.record, recorded.attempts, max_attempts, fence, log=self._memory.name)
+        open_journal = functools.partial(MemoryJournal, job.store, self._memory.log_uid, job.claim)
         try:
-            value = self._handle(JobOrigin(self._memory.log_uid, None, job.open_journal), job.claim)
+            value = self._handle(
+                JobOrigin(self._memory.log_uid, None, open_journal, lambda: False), job.claim
+            )
             result = encode_result(
                 await resolve(value) if inspect.iscoroutine(value) else value, _RESULT_SIZE_MAX
             )

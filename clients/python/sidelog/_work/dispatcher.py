@@ -3,12 +3,25 @@
 from __future__ import annotations
 
 import abc
+import asyncio
+import typing
 from typing import Callable
 
 from .._core.job import Handler, Job
+from .._core.leases import Lease
 from .._io.session import Session
 
 Warn = Callable[[str], None]
+
+
+class LeaseKeeper(typing.Protocol):
+    """Lets a task learn of a cancel before the next regular extension of its lease."""
+
+    def check(self, lease: Lease) -> asyncio.Future[None]:
+        """Extends the lease now. If the server refuses, the job is lost before the future completes."""
+
+    def watch(self, lease: Lease) -> None:
+        """Extends the lease twice per second from now on."""
 
 
 class Dispatcher(abc.ABC):
@@ -19,8 +32,8 @@ class Dispatcher(abc.ABC):
         """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
 
     @abc.abstractmethod
-    def handler_for(self, session: Session, pin: bytes, job: Job) -> Handler:
-        """Returns the handler for a job that was claimed from the log with this pin."""
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        """Returns the handler for a claimed job."""
 
     @abc.abstractmethod
     def label_of(self, pin: bytes, job: Job) -> str:

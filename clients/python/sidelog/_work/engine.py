@@ -99,6 +99,8 @@ class Engine:
             if ending is not None and ending.kind == ResultKind.MISSING:
                 self._state.warn(source.label_of(lease), ending.data.decode())
             return
+        if lease.is_canceled:
+            return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
         if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
             self._state.warn(source.label_of(lease), "the job has failed", ending)

@@ -37,10 +37,11 @@ class Source:
         self._handler = handler
         self._pin = NO_EXT  # of the log that a dispatcher has prepared
         self._is_prepared = False
+        self._next_check: tuple[set[Lease], asyncio.Future[None]] | None = None
 
     def handler_for(self, lease: Lease) -> Handler:
         if isinstance(self._handler, Dispatcher):
-            return self._handler.handler_for(self._session, lease.pin, lease.job)
+            return self._handler.handler_for(self._session, self, lease)
         return self._handler
 
     def label_of(self, lease: Lease) -> str:
@@ -87,8 +88,22 @@ class Source:
         if not lease.is_lost:
             lease.is_lost = True
             lease.job.lost.set()
-            self._state.warn(self.label_of(lease), lease.timeout_error(time.monotonic()) or reason)
+            if not lease.is_canceled:
+                self._state.warn(self.label_of(lease), lease.timeout_error(time.monotonic()) or reason)
             self._on_lost(lease)
+
+    def check(self, lease: Lease) -> asyncio.Future[None]:
+        """The checks of one iteration of the event loop share a request."""
+        if self._next_check is None:
+            leases: set[Lease] = set()
+            self._next_check = leases, asyncio.Task(self._send_check(leases))  # never starts eagerly
+        self._next_check[0].add(lease)
+        return self._next_check[1]
+
+    def watch(self, lease: Lease) -> None:
+        if not lease.is_watched:
+            lease.is_watched = True
+            self._state.notify()
 
     async def keep_leases(self) -> None:
         while True:
@@ -115,6 +130,16 @@ class Source:
                 self._give_up([each.lease for each in batch], error)
             self.settlements = [each for each in self.settlements if each not in batch]
             self._state.notify()
+
+    async def _send_check(self, leases: set[Lease]) -> None:
+        self._next_check = None
+        held = [lease for lease in leases if lease in self.held and not lease.is_refused]
+        if held:
+            await self._extend(held)
+
+    def _on_refusal(self, lease: Lease, outcome: int) -> None:
+        lease.is_canceled = outcome == ALREADY_SETTLED and isinstance(self._handler, Dispatcher)
+        self.lose(lease, loss_reason(outcome))
 
     async def _prepare(self, dispatcher: Dispatcher) -> None:
         warn = functools.partial(self._state.warn_once, self._requests.label)
@@ -180,7 +205,7 @@ class Source:
         for settlement, outcome in zip(batch, outcomes):
             is_own_change = outcome == ALREADY_SETTLED and request.was_in_doubt
             if outcome != OK and not is_own_change and settlement.action != Action.RELEASE:
-                self.lose(settlement.lease, loss_reason(outcome))
+                self._on_refusal(settlement.lease, outcome)
 
     async def _extend(self, leases: list[Lease]) -> bool:
         """Returns False if the server did not respond."""
@@ -193,9 +218,9 @@ class Source:
             return False
         for lease, outcome in zip(leases, outcomes):
             if outcome == OK:
-                lease.renewed_at, lease.link = sent_at, link
+                lease.renewed_at, lease.link = max(lease.renewed_at, sent_at), link
                 continue
             lease.is_refused = True
             if lease in self.held:
-                self.lose(lease, loss_reason(outcome))
+                self._on_refusal(lease, outcome)
         return True

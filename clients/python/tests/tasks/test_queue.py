@@ -5,6 +5,7 @@ import contextlib
 import contextvars
 import dataclasses
 import json
+import re
 import threading
 from pathlib import Path
 
@@ -204,3 +205,17 @@ def test_an_async_queue_works_on_several_event_loops_in_turn(queue):
     for _ in range(2):
         jobs = asyncio.run(enqueue())
         assert asyncio.run(serve()) == list(range(0, 140, 2))
+
+
+def test_a_worker_reports_the_stored_options_that_its_code_omits(queue, client, caplog):
+    options = {"job_timeout": 1.5, "fair": False, "checkpoints": 3600, "budget_bytes": 1 << 21}
+    sidelog.Queue(queue.name, client=client, **options).work(until_empty=True)
+    queue.setup()
+    assert caplog.text == ""
+    queue.work(until_empty=True)
+    assert re.findall(r"option (\S+), .* or set (\S+) ", caplog.text) == [
+        ("job_timeout=1.5", "job_timeout=0"),
+        ("fair=False", "fair=True"),
+        ("budget_bytes=2097152", "budget_bytes=0"),
+        ("checkpoints=3600", "checkpoints=2592000"),
+    ]

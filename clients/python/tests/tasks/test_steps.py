@@ -12,6 +12,7 @@ import sidelog
 from sidelog import OutputEvent
 from sidelog._core import wire
 from sidelog._core.protocol import Protocol
+from sidelog._tasks import reading
 from sidelog._tasks.ids import decode_job_id
 
 
@@ -181,3 +182,25 @@ def test_an_attempt_from_a_replaced_log_runs_no_step(queue, client):
     charge.enqueue()
     queue.work(until_empty=True)
     assert charges == []
+
+
+@pytest.mark.parametrize("keeps_output", [True, False])
+def test_an_attempt_reads_no_more_output_because_of_earlier_attempts(queue, monkeypatch, keeps_output):
+    sizes, parse = [], reading.parse_key_page
+
+    def count_values(fields):
+        page = parse(fields)
+        sizes[-1] += sum(record.key.startswith(b"output/") for record in page.records)
+        return page
+
+    def task(_, job):
+        sizes.append(0)
+        job.step("draft", lambda: [job.emit(each) for each in range(10)])
+        if not keeps_output:
+            job.emit("waiting")
+        if len(sizes) < 6:
+            raise sidelog.Snooze(0)
+
+    monkeypatch.setattr(reading, "parse_key_page", count_values)
+    run(queue, task)
+    assert sizes == [0] * 6 if keeps_output else all(10 <= size <= 12 for size in sizes[1:])

@@ -51,3 +51,18 @@ async def test_a_lifespan_stays_idle_and_results_need_their_setting(address):
         assert [job.state for job in test.jobs] == ["done", "waiting"]
         with pytest.raises(sidelog.NoResult, match="results="):
             await task.result(first.id)
+
+
+def test_a_run_ends_if_a_task_enqueues_itself_but_allows_a_large_fan_out(address, monkeypatch):
+    monkeypatch.setattr("sidelog._tasks.testing._FOLLOW_UPS_MAX", 20)
+    queue = sidelog.Queue("q", client=sidelog.Client(address))
+    leaf = queue.task(lambda _: None, name="leaf")
+    fan_out = queue.task(lambda: len(leaf.enqueue_many(range(50))), name="fan-out")
+    poll = queue.task(lambda: poll.enqueue(after=60).id, name="poll")
+    with queue.testing() as test:
+        fan_out.enqueue()
+        test.run()
+        assert [job.state for job in test.jobs] == ["done"] * 51
+        poll.enqueue()
+        with pytest.raises(RuntimeError, match=r"'poll'.*run\(job_id\)"):
+            test.run()

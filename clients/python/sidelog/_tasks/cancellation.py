@@ -1,0 +1,47 @@
+"""Notices that asyncio has canceled a step's function, even if the function swallows the exception."""
+
+from __future__ import annotations
+
+import asyncio
+import types
+from typing import Any, Awaitable, Generator, cast
+
+from .._core.request import T
+
+
+class CancellationWatch:
+    """Must be created and used in one asyncio task."""
+
+    def __init__(self) -> None:
+        self.last: asyncio.CancelledError | None = None
+        self._requests_at_start = _cancel_requests()
+
+    def is_pending(self) -> bool:
+        """Returns False if an inner asyncio.timeout() has taken its cancellation back, and before 3.11."""
+        return _cancel_requests() > self._requests_at_start
+
+    @types.coroutine
+    def run(self, work: Awaitable[T]) -> Generator[Any, None, T]:
+        """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
+        coroutine = _awaiting(work)
+        thrown: BaseException | None = None
+        while True:
+            try:
+                awaited = coroutine.send(None) if thrown is None else coroutine.throw(thrown)
+            except StopIteration as finished:
+                return cast(T, finished.value)
+            try:
+                thrown = None
+                yield awaited
+            except asyncio.CancelledError as error:
+                thrown = self.last = error
+            except BaseException as error:
+                thrown = error
+
+
+async def _awaiting(work: Awaitable[T]) -> T:
+    return await work
+
+
+def _cancel_requests() -> int:
+    return int(getattr(asyncio.current_task(), "cancelling", int)())

@@ -1,0 +1,85 @@
+"""Finds what pydantic leaves out of a value's JSON: masked secrets and excluded fields.
+
+Models and secrets are recognized by their attributes, so that pydantic is not a dependency.
+"""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+from typing import Any, Iterable, Mapping, NamedTuple
+
+from .._core.records import encode_json
+
+_SCALARS = (str, int, float, bool, type(None))
+_SEQUENCES = (list, tuple, set, frozenset, collections.deque)
+
+
+class ValueLosses(NamedTuple):
+    masked: str | None  # describes the first secret that is stored as its mask
+    excluded: list[str]  # the excluded fields that differ from their defaults
+
+
+def find_losses(value: object, dumped: object) -> ValueLosses:
+    """Compares a value with the plain data that pydantic has made of it."""
+    secrets: list[tuple[str, Any]] = []
+    excluded: dict[str, None] = {}
+    seen: dict[int, object] = {}  # holds each item, so that its id stays unique
+    pending: list[tuple[str, Any]] = [("", value)]
+    while pending:
+        name, item = pending.pop()
+        if type(item) in _SCALARS or id(item) in seen:
+            continue
+        seen[id(item)] = item
+        if hasattr(type(item), "get_secret_value"):
+            secrets.append((name, item))
+            continue
+        fields = _fields_of(type(item))
+        for part_name, part in _parts_of(name, item, fields):
+            if not _is_excluded(fields.get(part_name), part):
+                pending.append((part_name, part))
+            elif not _is_default(fields[part_name], part):
+                excluded[part_name] = None
+    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(excluded))
+
+
+def _fields_of(kind: type) -> Mapping[str, Any]:
+    return getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
+
+
+def _parts_of(name: str, item: Any, fields: Mapping[str, Any]) -> Iterable[tuple[str, Any]]:
+    """The items of a container inherit the name of its field."""
+    if hasattr(type(item), "model_dump"):
+        stored = [(each, part) for each, part in vars(item).items() if each in fields]
+        return [*stored, *(getattr(item, "model_extra", None) or {}).items()]
+    if dataclasses.is_dataclass(type(item)):
+        return [(each.name, getattr(item, each.name, None)) for each in dataclasses.fields(item)]
+    if isinstance(item, Mapping):
+        return [(name, part) for pair in item.items() for part in pair]
+    return [(name, part) for part in item] if isinstance(item, _SEQUENCES) else ()
+
+
+def _is_excluded(field: Any, value: object) -> bool:
+    condition = getattr(field, "exclude_if", None)
+    return bool(getattr(field, "exclude", False) or (condition is not None and condition(value)))
+
+
+def _is_default(field: Any, value: object) -> bool:
+    try:
+        return bool(value == field.get_default(call_default_factory=True))
+    except Exception:  # the factory needs the other fields, or the values cannot be compared
+        return False
+
+
+def _first_masked(secrets: list[tuple[str, Any]], dumped: object) -> str | None:
+    """A serializer may reveal a secret, so only the JSON shows whether it is masked."""
+    data, absent = encode_json(dumped, str), set()
+    for name, secret in secrets:
+        mask = str(secret)
+        mask = mask[2:-1] if mask.startswith("b'") else mask  # JSON has the mask of bytes as text
+        if mask in absent or secret.get_secret_value() in (mask, mask.encode()):
+            continue
+        if encode_json(mask) in data:
+            return f"the secret field {name}" if name else "a secret"
+        absent.add(mask)
+    return None

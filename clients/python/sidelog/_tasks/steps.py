@@ -1,0 +1,147 @@
+"""The state of one attempt's steps: which are running, and which may still start or store a value."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from contextvars import ContextVar
+from typing import Any, Iterator, Tuple
+
+from .recorder import StepNames, superseded
+from .swallowed import FailureTracker
+
+
+class RunningStep:
+    def __init__(self, name: str, enclosing: StepScope):
+        self.name, self.enclosing = name, enclosing
+        self.failures_at_start = 0
+        self.reads_lost = False  # the step's own code has read `job.lost`
+        self.is_exposed = False  # this step or a nested one has read it
+        self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
+        self.nested: dict[str, bytes | None] = {}  # finished steps, with the values that this attempt stored
+
+
+StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
+_current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
+
+
+def names_of(scope: StepScope) -> StepNames:
+    return tuple(step.name for step in scope)
+
+
+def leave_scope(token: Any) -> None:
+    with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in another context
+        _current_scope.reset(token)
+
+
+class StepTracker:
+    """Threads and event loops share it. A caller holds `lock` to combine a check with a change."""
+
+    def __init__(self, lost: threading.Event):
+        self.lock = threading.RLock()
+        self.running: dict[RunningStep, None] = {}  # an ordered set
+        self.failure: Exception | None = None  # fails the attempt even if the function catches it
+        self.failures = FailureTracker()
+        self.has_function_ended = self.has_returned = self.is_closed = False
+        self._lost = lost
+        self._is_lost_read_outside = False
+        self._names: set[str] = set()
+        self._reusable: dict[str, bytes] = {}  # stored values that a failure has kept from their callers
+
+    def enter(self, scope: StepScope) -> Any:
+        """Returns the token for `leave_scope`."""
+        return _current_scope.set((self, scope))
+
+    def scope(self) -> StepScope | None:
+        """Returns None in a thread or greenlet that has not inherited the task's context."""
+        owner, scope = _current_scope.get((None, ()))
+        return scope if owner is self else None
+
+    def note_lost_read(self) -> None:
+        scope = self.scope()
+        if not scope:
+            self._is_lost_read_outside = True
+            return
+        scope[-1].reads_lost = True
+        for step in scope:
+            step.is_exposed = True
+
+    def admit(self, scope: StepScope) -> None:
+        """Raises the reason why no step or emit may start in this scope."""
+        if self.has_function_ended and (self.is_closed or not any(step in self.running for step in scope)):
+            raise self._refuse(scope, RuntimeError("the job's function has already ended"))
+        if self.failure is not None:
+            raise self._refuse(scope, self.failure)
+        if self._lost.is_set():
+            raise self._abort(scope)
+
+    def fail(self, scope: StepScope, error: Exception) -> BaseException:
+        self.failure = self.failure or error
+        return self._refuse(scope, self.failure)
+
+    @contextlib.contextmanager
+    def using_name(self, step: RunningStep) -> Iterator[bytes | None]:
+        """Yields the step's value if this attempt has already stored it. A failure frees the name."""
+        with self.lock:
+            if step.name in self._names:
+                raise ValueError(
+                    f"the step name {step.name!r} is used twice; in a loop, add the index to the name"
+                )
+            self.admit(step.enclosing)
+            self._names.add(step.name)
+        try:
+            yield self._reusable.get(step.name)
+        except BaseException:
+            with self.lock:
+                self._names.difference_update([step.name, *step.nested])
+                self._reusable.update({name: data for name, data in step.nested.items() if data})
+            raise
+        with self.lock:
+            data = self._reusable.pop(step.name, None)
+            if step.enclosing:
+                step.enclosing[-1].nested.update({**step.nested, step.name: data})
+
+    @contextlib.contextmanager
+    def running_step(self, step: RunningStep) -> Iterator[None]:
+        with self.lock:
+            self.admit(step.enclosing)
+            self.running[step], step.failures_at_start = None, self.failures.count
+        try:
+            yield
+        finally:
+            with self.lock:
+                del self.running[step]
+
+    def note_failure(self, step: RunningStep, error: BaseException) -> None:
+        with self.lock:
+            if not self._lost.is_set():
+                self.failures.note_failure(step.name, names_of(step.enclosing), error)
+
+    def has_sibling_failed(self, step: RunningStep) -> bool:
+        """Returns True if a step outside this one has failed while it was running."""
+        with self.lock:
+            return self.failures.has_failed_outside(step.name, step.failures_at_start)
+
+    def check_complete(self, step: RunningStep) -> None:
+        """Raises the reason why the value that a step's function has returned must not be stored."""
+        if self.has_returned:
+            raise RuntimeError("the job's function has already ended")
+        if step.refusal is not None:
+            raise step.refusal
+        is_exposed = step.is_exposed or any(each.reads_lost for each in step.enclosing)
+        if self._lost.is_set() and (is_exposed or self._is_lost_read_outside):
+            raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
+
+    def note_stored(self, step: RunningStep, data: bytes) -> None:
+        self._reusable[step.name] = data  # until the caller has received the value
+        self.failures.note_stored(step.name, step.failures_at_start)
+
+    def _abort(self, scope: StepScope) -> BaseException:
+        if self.has_function_ended:
+            return self._refuse(scope, superseded())
+        return self.fail(scope, superseded())
+
+    def _refuse(self, scope: StepScope, error: BaseException) -> BaseException:
+        for step in scope:
+            step.refusal = step.refusal or error
+        return error
