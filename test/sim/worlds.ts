@@ -12,6 +12,7 @@ import { KeyStreamWorld } from './key-streams/world.ts';
 import { MixWorld } from './mix/world.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
+import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
 import { World } from './world.ts';
@@ -30,6 +31,7 @@ const KINDS = {
   bucket: BucketWorld,
   rollouts: RolloutWorld,
   mix: MixWorld,
+  partial: PartialWorld,
 };
 
 export interface WorldWishes extends OptionWishes {

@@ -66,6 +66,11 @@ export class Network {
     return route;
   }
 
+  /** A second route, which the bytes for the listening port of `target` must also pass. See `blockPort`. */
+  portRoute(dialer: string, target: string): Route {
+    return this.route(dialer, `port of ${target}`);
+  }
+
   /** When something sent now arrives. */
   arrivalUs(route: Route): number {
     const { delayMinUs, delayMaxUs, delayRareUs } = this.options;
@@ -77,6 +82,14 @@ export class Network {
   /** Lets nothing through from one host to another until `open`. */
   block(from: string, to: string): void {
     this.route(from, to).blocked = true;
+  }
+
+  /**
+   * Drops what `from` sends to the listening port of `to`, as a firewall rule does. Connections that `to`
+   * opens keep working.
+   */
+  blockPort(from: string, to: string): void {
+    this.portRoute(from, to).blocked = true;
   }
 
   open(from: string, to: string): void {

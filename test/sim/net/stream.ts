@@ -33,6 +33,8 @@ class Half implements Traffic {
   lastArrivalUs = 0;
   readonly parcels: Parcel[] = [];
   readonly route: Route;
+  /** Set if the bytes go to a listening port that a firewall may block. */
+  portRoute: Route | null = null;
   readonly #network: Network;
   readonly #receiver: SimSocket;
   readonly #room: Array<() => void> = [];
@@ -76,6 +78,7 @@ class Half implements Traffic {
     const { nowUs } = this.#network.scheduler;
     while (!this.broken && this.parcels.length > 0 && this.parcels[0]!.arrivalUs <= nowUs) {
       if (this.route.blocked) return void this.route.waiting.add(this);
+      if (this.portRoute?.blocked) return void this.portRoute.waiting.add(this);
       if (this.#receiver.paused) return;
       if (!this.#receiver.host.awake) return this.#receiver.host.whenAwake(this);
       const { bytes } = this.parcels.shift()!;
@@ -129,6 +132,7 @@ export class SimSocket {
     left.peer = right;
     right.peer = left;
     const toRight = new Half(network, network.route(a.name, b.name), right);
+    toRight.portRoute = network.portRoute(a.name, b.name);
     const toLeft = new Half(network, network.route(b.name, a.name), left);
     left.#outgoing = right.#incoming = toRight;
     left.#incoming = right.#outgoing = toLeft;
@@ -205,7 +209,8 @@ export class SimSocket {
   resetLater(): void {
     const route = this.#incoming.route;
     const arrive = (): void => {
-      if (route.blocked) return void route.waiting.add({ routeOpened: () => arrive() });
+      const blocked = [route, this.#incoming.portRoute].find((one) => one?.blocked);
+      if (blocked) return void blocked.waiting.add({ routeOpened: () => arrive() });
       if (!this.host.awake) return this.host.whenAwake({ routeOpened: () => arrive() });
       this.reset();
     };

@@ -5,6 +5,7 @@
 // Invariant: `node` is set exactly while clients can be served; the disk outlives every process.
 import type { Socket } from 'node:net';
 import { DiskError } from '../../../src/index/disk.ts';
+import type { Gossip } from '../../../src/membership/gossip.ts';
 import { factsOf, Node } from '../../../src/node/node.ts';
 import type { NodeConfig } from '../../../src/node/node.ts';
 import { isMember } from '../../../src/node/cluster/belonging.ts';
@@ -41,6 +42,7 @@ import { MessagePeers } from './message-peers.ts';
 import { SimProcess } from './process.ts';
 import { addressOf, NO_CHANNEL, nodeAt, peersOf } from './sim-peers.ts';
 import type { PeerWorld } from './sim-peers.ts';
+import { gossipOf } from './sim-gossip.ts';
 import { SimClock } from './sim-clock.ts';
 
 const TICK_US = 50_000;
@@ -66,6 +68,8 @@ export interface NodePeers extends PeerWorld {
   isSingle?(node: SimNode): boolean;
   /** The nodes of its `--join`; by default all. */
   joinOf?(node: SimNode): readonly SimNode[];
+  /** The nodes run the gossip that ships, so they also know of nodes that only others can reach. */
+  readonly hasGossip?: boolean;
   /** A node sends a message. */
   sent(from: SimNode, message: Buffer): void;
 }
@@ -100,6 +104,10 @@ export class SimNode {
   stopping = false;
   /** It is to stay down. */
   held = false;
+  /** Of its last process, if the world has gossip. */
+  gossip: Gossip | null = null;
+  /** May delay a disk operation: it returns true, and calls `proceed` later. */
+  delayDisk: ((operation: DiskOperation, proceed: () => void) => boolean) | null = null;
   /** Where bits have rotted: of what has two copies only one may. */
   readonly rotted = new Set<string>();
   readonly #scheduler: Scheduler;
@@ -162,6 +170,7 @@ export class SimNode {
   /** Another node has a question. */
   answer(from: Asker, topic: number, question: Buffer): Promise<Buffer> {
     if (this.#joining !== null && topic === Topic.JOIN) return this.#joining.answer(question);
+    if (topic === Topic.GOSSIP && this.gossip !== null) return Promise.resolve(this.gossip.answer(question));
     if (topic === Topic.FORWARD && this.#service !== null) return this.#service.guests.answer(from.nodeId, question);
     return this.node?.cluster?.answer(from, topic, question) ?? Promise.reject(new Error('this node is not ready'));
   }
@@ -244,9 +253,11 @@ export class SimNode {
     const world = this.#peers;
     if (world === null) return null;
     world.messages?.attach(process, (frame) => this.node?.receive(frame));
+    const askGossip = (nodeId: string, question: Buffer): Promise<Buffer> => others.ask(nodeId, Topic.GOSSIP, question, 2_000);
+    this.gossip = world.hasGossip ? gossipOf(world, this, this.#identity, this.#prng, askGossip) : null;
     const others = world.messages !== null ? new MessagePeers(world, world.messages, this, process) : peersOf(world, {
       node: this, process, identity: this.#identity, counted, turn: this.#turn!, prng: this.#prng,
-      memoryLimitBytes: this.#options.config.memoryLimitBytes,
+      memoryLimitBytes: this.#options.config.memoryLimitBytes, liveness: this.gossip ?? undefined,
     });
     this.#others = others;
     return {
@@ -257,6 +268,7 @@ export class SimNode {
       isAlive: (nodeId) => others.isAlive(nodeId),
       startOf: (nodeId) => others.startOf(nodeId),
       stateOf: (nodeId) => others.stateOf(nodeId),
+      whyApart: (nodeId) => (others instanceof Peers ? others.whyApart(nodeId) : ''),
       list: () => others.list(),
       unheard: () => others.unheard(),
       withdraw: () => others.withdraw(),
@@ -330,6 +342,7 @@ export class SimNode {
       const nowMs = this.clock.monotonicMs();
       for (const connection of [...this.#connections]) connection.tick(nowMs);
       this.#others?.tick(nowMs);
+      this.gossip?.tick(nowMs);
       node.tick();
       this.#tick(process);
     });
@@ -547,6 +560,7 @@ export class SimNode {
     const { folder, untilUs } = this.#stall;
     const isStalled = untilUs > this.#scheduler.nowUs && operation.call === 'write' && operation.path.startsWith(folder);
     const stallUs = isStalled ? untilUs - this.#scheduler.nowUs : 0;
-    process.later(stallUs + this.pace.duration(operation.call, operation.length), end);
+    const proceed = (): void => process.later(stallUs + this.pace.duration(operation.call, operation.length), end);
+    if (this.delayDisk?.(operation, proceed) !== true) proceed();
   }
 }

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { NodeIdentity } from '../../../src/node/identity.ts';
 import type { Channel, LinkHost, PeerLink } from '../../../src/peers/link.ts';
 import { Peers } from '../../../src/peers/peers.ts';
+import type { Liveness } from '../../../src/peers/peers.ts';
 import { RAFT_DEFAULTS } from '../../../src/raft/settings.ts';
 import { Connection } from '../../../src/tls/connection.ts';
 import type { Turn } from '../../../src/tls/turn.ts';
@@ -32,6 +33,8 @@ export interface Life {
   readonly memoryLimitBytes: number;
   /** The start's id is on disk. */
   readonly counted: boolean;
+  /** Without it, a node counts only the nodes that it hears as alive. */
+  readonly liveness?: Liveness;
 }
 
 export function peersOf(world: PeerWorld, life: Life): Peers {
@@ -43,6 +46,7 @@ export function peersOf(world: PeerWorld, life: Life): Peers {
       secret: SECRET, needsCertificate: false, heartbeatMs: RAFT_DEFAULTS.heartbeatMs,
     },
     {
+      liveness: life.liveness,
       random: () => prng.next32() / 0x1_0000_0000,
       randomBytes: (size) => prng.bytes(size),
       dial: (address, _attempt, connected, failed) => dial(world, life, nodeAt(world, address), connected, failed),
@@ -79,7 +83,7 @@ function dial(
   const [there, back] = [network.route(node.name, target.name), network.route(target.name, node.name)];
   network.scheduler.at(network.arrivalUs(there), () => {
     // A lost SYN: nothing comes back before the attempt is given up.
-    if (there.blocked || back.blocked || !process.awake || (target.process !== null && !target.process.awake)) return;
+    if (there.blocked || back.blocked || network.portRoute(node.name, target.name).blocked || !process.awake || (target.process !== null && !target.process.awake)) return;
     if (!target.listening) return decide(() => failed('refused'));
     decide(() => {
       const [mine, theirs] = SimSocket.pair(network, process, target.process!);

@@ -34,8 +34,10 @@ export class Site {
   readonly roles = new Map<SimNode, Role>();
   violation: Violation | null = null;
   readonly #flags = new Map<SimNode, Flags>();
+  readonly #hasGossip: boolean;
 
-  constructor(seed: number, lines: ((line: string) => void) | null) {
+  constructor(seed: number, lines: ((line: string) => void) | null, { hasGossip = false } = {}) {
+    this.#hasGossip = hasGossip;
     this.prng = new Prng(seed ^ 0x09e7a);
     this.trace = new Trace(() => this.scheduler.nowUs, lines);
     this.network = new Network(this.scheduler, this.prng.fork(), {
@@ -206,6 +208,7 @@ export class Site {
       network: this.network,
       nodes: this.nodes,
       messages: null,
+      hasGossip: this.#hasGossip,
       sent: () => {},
       expectOf: (node) => (typeof this.#flags.get(node) === 'number' ? this.#flags.get(node) : 1),
       isSingle: (node) => this.#flags.get(node) === 'single',
