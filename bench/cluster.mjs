@@ -2,6 +2,7 @@
 // sync, and an ack once two of three have. Both in turn, in one run; the ratio is what travels. Then what a change of
 // leader costs the writer of a record every 2 ms, when the leader is killed and when each node is restarted in turn;
 // whether short stalls cause elections, how fast a wiped node comes back, and what idle logs cost.
+// `hung`, `cut` and `overload` are in support/partial-failures.mjs.
 //
 //   npm run bench:cluster -- [--quick] [--case P1,P2,…,failover,restart,…] [--node PATH] [--dir DIR]
 //
@@ -13,9 +14,10 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readOptions } from '../test/support/run-options.mjs';
 import { Cluster } from './support/nodes.mjs';
+import { cutPath, hungDisk, overloadedHost } from './support/partial-failures.mjs';
 import { here, median, PRODUCE, Processes, product } from './processes.mjs';
 
-const CASES = [...Object.keys(PRODUCE), 'C1', 'E1', 'failover', 'restart', 'stalls', 'wiped', 'idle'];
+const CASES = [...Object.keys(PRODUCE), 'C1', 'E1', 'failover', 'restart', 'stalls', 'wiped', 'idle', 'hung', 'cut', 'overload'];
 const values = readOptions({
   name: 'bench:cluster',
   usage: `usage: npm run bench:cluster -- [--quick] [--rounds N] [--case ${CASES.join(',')}]
@@ -45,7 +47,7 @@ const cluster = await Cluster.start(processes);
 let other = null;
 const admin = await connect(cluster.addresses);
 for (const name of wanted.filter((one) => one in PRODUCE)) await produceCase(name, PRODUCE[name]);
-const others = { C1: consumeCase, E1: latencyCase, failover: failoverCase, restart: restartCase, stalls: stallsCase, wiped: wipedCase, idle: idleCase };
+const others = { C1: consumeCase, E1: latencyCase, failover: failoverCase, restart: restartCase, stalls: stallsCase, wiped: wipedCase, idle: idleCase, hung: hungCase, cut: cutCase, overload: overloadCase };
 for (const name of wanted.filter((one) => one in others)) await others[name]();
 process.exit(0);
 
@@ -189,6 +191,22 @@ async function restartCase() {
     }
   }
   for (const { label, gaps } of sides) say('restart', `each node is restarted in turn${label}`, gaps);
+}
+
+async function hungCase() {
+  say('hung', "the leader's syncs hang", await hungDisk(processes, rounds));
+}
+
+async function cutCase() {
+  const pauses = await cutPath(processes, values.quick ? 1 : 3 * Math.ceil(rounds / 3));
+  if (typeof pauses === 'string') console.log(`cut       skipped: ${pauses}`);
+  else say('cut', 'the path to the leader is cut', pauses);
+}
+
+async function overloadCase() {
+  const seconds = values.quick ? 10 : 600;
+  const { moves, acks, hogs } = await overloadedHost(processes, seconds);
+  console.log(`overload  ${seconds} s beside ${hogs} busy processes: ${acks.toLocaleString('en')} acks, and ${moves} leads moved because of a disk or a path`);
 }
 
 function say(name, what, gaps) {

@@ -56,10 +56,11 @@ export class Processes {
     return { child, firstLine, done };
   }
 
-  /** Starts a server and waits for the line that says where it listens. */
-  async serve(args) {
+  /** Starts a server and waits for the line that says where it listens. `launcher` is a command that runs it. */
+  async serve(args, launcher = []) {
     const began = performance.now();
-    const child = spawn(this.#node, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    const [program, ...rest] = [...launcher, this.#node, ...args];
+    const child = spawn(program, rest, { stdio: ['ignore', 'pipe', 'inherit'] });
     this.#children.add(child);
     const line = await new Promise((resolve, reject) => {
       let text = '';

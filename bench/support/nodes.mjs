@@ -20,31 +20,41 @@ export async function startNode(processes, options = {}) {
 
 export class Cluster {
   #processes;
-  #build;
+  #program;
+  #network;
   #folder;
   #nodes = [];
   #secret;
   addresses = [];
 
-  static async start(processes, { build = product } = {}) {
+  /** With a `network` (test/chaos/hosts.mjs), each node runs in its own namespace. */
+  static async start(processes, { build = product, preload, network } = {}) {
     const cluster = new Cluster();
     cluster.#processes = processes;
-    cluster.#build = build;
+    cluster.#program = preload === undefined ? [build] : ['--require', preload, build];
+    cluster.#network = network;
     cluster.#folder = processes.newFolder();
     cluster.#secret = join(cluster.#folder, 'secret');
     writeFileSync(cluster.#secret, randomBytes(32).toString('hex'));
-    cluster.addresses = await Promise.all([0, 1, 2].map(freeAddress));
+    const addressOf = (i) => (network === undefined ? freeAddress() : `${network.address(i + 1)}:8400`);
+    cluster.addresses = await Promise.all([0, 1, 2].map(addressOf));
     await Promise.all([0, 1, 2].map((i) => cluster.begin(i)));
     await cluster.settled();
     return cluster;
   }
 
   async begin(i) {
-    this.#nodes[i] = await this.#processes.serve([
-      ...[this.#build, 'serve', '--node-name', `n${i}`, '--data-dir', join(this.#folder, `n${i}`)],
+    const args = [
+      ...[...this.#program, 'serve', '--node-name', `n${i}`, '--data-dir', this.dataDirectory(i)],
       ...['--listen', this.addresses[i], '--log-level', 'error', '--cluster-secret-file', this.#secret],
       ...['--join', this.addresses.join(), '--bootstrap-expect', '3'],
-    ]);
+      ...(this.#network === undefined ? [] : ['--allow-plaintext']),
+    ];
+    this.#nodes[i] = await this.#processes.serve(args, this.#network?.on(i + 1, []));
+  }
+
+  dataDirectory(i) {
+    return join(this.#folder, `n${i}`);
   }
 
   async stop(i) {
@@ -71,7 +81,7 @@ export class Cluster {
 
   async wipe(i) {
     await this.kill(i);
-    rmSync(join(this.#folder, `n${i}`), { recursive: true });
+    rmSync(this.dataDirectory(i), { recursive: true });
   }
 
   port(i) {

@@ -26,6 +26,16 @@ groups:
             Writes continue while a majority is left, but one more failure may stop them. Bring the node
             back; `sidelog cluster status` lists the logs at risk.
 
+      - alert: SidelogPathBroken
+        expr: sidelog_peer_path_broken == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The network path between {{ $labels.instance }} and {{ $labels.peer }} is broken"
+          description: >-
+            Writes continue on logs whose leader reaches both nodes. Check the network and the firewall in both
+            directions.
+
       # A node counts itself only if it holds replicas. A node that does not export that metric counts itself.
       - alert: SidelogNoMajority
         expr: >-
@@ -96,6 +106,24 @@ groups:
           summary: "{{ $labels.instance }} refuses records because its disk is full"
           description: >-
             Reads continue. Free some space or trim logs; writes then resume automatically.
+
+      - alert: SidelogDiskStalled
+        expr: max_over_time(sidelog_disk_oldest_operation_seconds[2m]) >= 5
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk operation on {{ $labels.instance }} has taken over 5 seconds"
+          description: >-
+            Writes wait on a single node; a cluster moves its leaders to other nodes. Check the volume.
+            `sidelog status` names the operation.
+
+      - alert: SidelogDiskFailed
+        expr: sidelog_disk_failed == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} rejects writes"
+          description: >-
+            Writes fail on a single node; a cluster continues on the other nodes. Repair or replace the volume,
+            and restart the node.
 
       - alert: SidelogDiskFillsUp
         expr: predict_linear(sidelog_disk_free_bytes[1h], 4 * 3600) < sidelog_disk_reserve_bytes

@@ -12,6 +12,8 @@ export interface NodeHealth {
   readonly isAlive: boolean;
   /** Room on its disk, in bytes. */
   readonly freeBytes: number;
+  /** Its disk has failed or is stalled, so it gets replicas only when there is no other server. */
+  readonly isDiskStuck?: boolean;
 }
 
 /** Nodes that are not in it are taken for dead. */
@@ -87,8 +89,8 @@ function bestServers(catalog: Catalog, health: Health, loads: ReadonlyMap<Id, nu
   /** The lowest is the best. */
   function rank(node: CatalogNode): readonly number[] {
     const { nodeId, zone } = node;
-    const freeBytes = health.get(nodeId)!.freeBytes;
-    return [isFull(node, loads) ? 1 : 0, freeBytes < FREE_BYTES_MIN ? 1 : 0, zone !== '' && zones.has(zone) ? 1 : 0, loads.get(nodeId) ?? 0, -freeBytes];
+    const { freeBytes, isDiskStuck } = health.get(nodeId)!;
+    return [isFull(node, loads) ? 1 : 0, isDiskStuck ? 1 : 0, freeBytes < FREE_BYTES_MIN ? 1 : 0, zone !== '' && zones.has(zone) ? 1 : 0, loads.get(nodeId) ?? 0, -freeBytes];
   }
 }
 

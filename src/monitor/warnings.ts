@@ -65,6 +65,12 @@ export const WARNINGS: readonly Warning[] = [
       'A node is down or unreachable. Writes continue on a majority. Check the node and the network.',
   },
   {
+    phrases: ['the network path between'],
+    explanation:
+      'Both nodes are alive, but cannot connect in both directions. Leaders move to a node that reaches ' +
+      'both. Check the network and the firewall.',
+  },
+  {
     phrases: ['no majority', 'too few nodes of its cluster', 'it is cut off from its cluster'],
     explanation:
       'Writes have stopped, because no majority of the voters is reachable. Restart them, or fix the network.',

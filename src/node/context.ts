@@ -4,6 +4,7 @@ import type { PeerWatch } from '../peers/watch.ts';
 import type { RaftContext, ReplicaContext } from '../replica/context.ts';
 import type { Ages } from './ages.ts';
 import type { TrustedClock } from './clock.ts';
+import type { DiskHealth } from './disk-health.ts';
 import type { DueClock } from './due-clock.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import type { Space } from './space.ts';
@@ -15,5 +16,6 @@ export interface NodeContext extends ReplicaContext {
   readonly logsMax: number;
   readonly ages: Ages;
   readonly space: Space;
+  readonly diskHealth: DiskHealth;
   readonly memoryBudget: MemoryBudget;
 }

@@ -1,20 +1,23 @@
-// A disk that measures, for metrics: how long syncs take, and how many bytes are read and written. It changes nothing
-// else.
+// A disk that measures, for metrics: how long syncs take, and how many bytes are read and written. It also reports
+// each operation to disk-health.ts. It changes nothing else.
 import type { Disk, DiskFile, DiskSpace, Mapping } from '../index/disk.ts';
 import type { Counters } from '../replica/counters.ts';
 import type { Clock } from './clock.ts';
+import type { DiskHealth } from './disk-health.ts';
 
 export class MeteredDisk implements Disk {
   readonly mapBackend: 'mmap' | 'mirror';
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #counters: Counters;
+  readonly #health: DiskHealth;
 
-  constructor(disk: Disk, clock: Clock, counters: Counters) {
+  constructor(disk: Disk, clock: Clock, counters: Counters, health: DiskHealth) {
     this.mapBackend = disk.mapBackend;
     this.#disk = disk;
     this.#clock = clock;
     this.#counters = counters;
+    this.#health = health;
   }
 
   get crowded(): boolean {
@@ -22,39 +25,41 @@ export class MeteredDisk implements Disk {
   }
 
   async open(path: string, mode: 'read' | 'write' | 'create'): Promise<DiskFile> {
-    return new MeteredFile(await this.#disk.open(path, mode), this.#clock, this.#counters);
+    const file = await this.#health.watch('open', path, this.#disk.open(path, mode));
+    return new MeteredFile(file, this.#clock, this.#counters, this.#health);
   }
 
   list(path: string): Promise<string[]> {
-    return this.#disk.list(path);
+    return this.#health.watch('list', path, this.#disk.list(path));
   }
 
   exists(path: string): Promise<boolean> {
-    return this.#disk.exists(path);
+    return this.#health.watch('exists', path, this.#disk.exists(path));
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#disk.makeDirectory(path);
+    return this.#health.watch('makeDirectory', path, this.#disk.makeDirectory(path));
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#disk.rename(from, to);
+    return this.#health.watch('rename', from, this.#disk.rename(from, to));
   }
 
   unlink(path: string): Promise<void> {
-    return this.#disk.unlink(path);
+    return this.#health.watch('unlink', path, this.#disk.unlink(path));
   }
 
+  /** It consists of many operations, so its duration says little about the disk. */
   removeTree(path: string): Promise<void> {
     return this.#disk.removeTree(path);
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#disk.syncDirectory(path);
+    return this.#health.watch('syncDirectory', path, this.#disk.syncDirectory(path));
   }
 
   space(): Promise<DiskSpace> {
-    return this.#disk.space();
+    return this.#health.watch('space', '', this.#disk.space());
   }
 }
 
@@ -63,37 +68,44 @@ class MeteredFile implements DiskFile {
   readonly #file: DiskFile;
   readonly #clock: Clock;
   readonly #counters: Counters;
+  readonly #health: DiskHealth;
 
-  constructor(file: DiskFile, clock: Clock, counters: Counters) {
+  constructor(file: DiskFile, clock: Clock, counters: Counters, health: DiskHealth) {
     this.path = file.path;
     this.#file = file;
     this.#clock = clock;
     this.#counters = counters;
+    this.#health = health;
   }
 
   read(target: Buffer, offset: number, length: number, position: number): Promise<number> {
     this.#counters.diskBytesRead += length;
-    return this.#file.read(target, offset, length, position);
+    return this.#health.watch('read', this.path, this.#file.read(target, offset, length, position));
   }
 
   write(source: Buffer, offset: number, length: number, position: number): Promise<void> {
     this.#counters.diskBytesWritten += length;
-    return this.#file.write(source, offset, length, position);
+    return this.#health.watch('write', this.path, this.#file.write(source, offset, length, position));
   }
 
   writeNow(source: Buffer, offset: number, length: number, position: number): void {
     this.#counters.diskBytesWritten += length;
-    this.#file.writeNow(source, offset, length, position);
+    try {
+      this.#file.writeNow(source, offset, length, position);
+    } catch (error) {
+      this.#health.noteError(error);
+      throw error;
+    }
   }
 
   async sync(): Promise<void> {
     const began = this.#clock.monotonicMs();
-    await this.#file.sync();
+    await this.#health.watch('sync', this.path, this.#file.sync());
     this.#counters.syncLatency.observe(this.#clock.monotonicMs() - began, 1);
   }
 
   truncate(size: number): Promise<void> {
-    return this.#file.truncate(size);
+    return this.#health.watch('truncate', this.path, this.#file.truncate(size));
   }
 
   size(): Promise<number> {

@@ -28,6 +28,7 @@ import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';
 import { TrustedClock } from './clock.ts';
 import type { Clock } from './clock.ts';
+import { DiskHealth, STUCK_MS } from './disk-health.ts';
 import { DueClock } from './due-clock.ts';
 import type { NodeContext } from './context.ts';
 import type { Cluster } from './cluster/cluster.ts';
@@ -211,7 +212,8 @@ export class Node {
   static async start(ports: NodePorts, config: NodeConfig): Promise<Node> {
     const clustering = ports.peers ? await loadCluster(ports.peers) : null;
     const counters = new Counters();
-    const disk = new MeteredDisk(ports.disk, ports.clock, counters);
+    const diskHealth = new DiskHealth(ports.logEvent);
+    const disk = new MeteredDisk(ports.disk, ports.clock, counters, diskHealth);
     const { indexBlocks, ...buffers } = memoryOf(ports, config, counters);
     const kept = await readTime(disk, ports.logEvent);
     const clock = new TrustedClock(ports.clock, ports.defer, kept?.clock, config.foundedMs);
@@ -223,6 +225,7 @@ export class Node {
       cacheBytes: config.cacheBytes ?? CACHE_BYTES_DEFAULT,
       catchUpPace: new CatchUpPace(config.catchUpRate ?? Infinity),
       disk,
+      diskHealth,
       journal: await RaftStateJournal.open(disk),
       clock,
       dueClock: new DueClock(ports.clock, ports.defer, () => clock.serverClocks()),
@@ -305,7 +308,8 @@ export class Node {
   /** What its beats say. A node that refuses records has no room, whatever it is short of, so nobody gives it a lead. */
   get load(): Load {
     const { isShort, freeBytes } = this.context.space;
-    return { freeBytes: isShort ? 0 : freeBytes, leads: this.#leads };
+    const impairments = this.context.diskHealth.impairments | (this.cluster?.paths.impairments ?? 0);
+    return { freeBytes: isShort ? 0 : freeBytes, leads: this.#leads, impairments };
   }
 
   /** Bytes that wait for the disk in the logs that this node does not lead. */
@@ -321,7 +325,8 @@ export class Node {
   /** While this is false, a tick once a second is enough. It becomes true only in a turn that reads the clock. */
   get isBusy(): boolean {
     if (this.cluster !== null || this.#stopped || this.context.space.stale || this.leaderWork.isBusy) return true;
-    return this.replicas.slots().some(needsTicks);
+    const { oldestMs, isSuspect } = this.context.diskHealth;
+    return oldestMs > 0 || isSuspect || this.replicas.slots().some(needsTicks);
   }
 
   /** Checks deadlines, retention and disk space. Called about every 50 ms while busy, after input was read. */
@@ -330,6 +335,7 @@ export class Node {
     clock.observe();
     dueClock.observe();
     const nowMs = clock.monotonicMs();
+    this.context.diskHealth.tick(nowMs);
     // Also while it stops: its last commits may need entries that wait for the pace.
     this.context.catchUpPace.tick(nowMs);
     if (this.#stopped) return this.#tickGroups(nowMs);
@@ -383,10 +389,17 @@ export class Node {
     });
   }
 
+  /** An idle disk shows neither a fault nor a recovery. The fault of another node's disk may be shared. */
+  get #needsProbe(): boolean {
+    const { isSuspect, oldestMs } = this.context.diskHealth;
+    return oldestMs < STUCK_MS && (isSuspect || this.cluster?.hasStuckPeer === true);
+  }
+
   async #tendSpace(nowMs: number, tries: boolean): Promise<void> {
     const { space, logEvent } = this.context;
     const { trash } = this.replicas;
     const { removals } = trash;
+    if (tries && this.#needsProbe) await this.context.diskHealth.probe(() => space.probe());
     try {
       await space.measure();
       // Before the trial, so that a short shortage is reported, too.

@@ -21,6 +21,7 @@ export const BALLAST_PATH = 'ballast';
 const BALLAST_INODES = ['ballast.1', 'ballast.2', 'ballast.3', 'ballast.4', 'ballast.5'];
 /** Written and removed to test whether there is room. */
 const TRIAL_PATH = 'trial';
+const PROBE_BYTES = 512;
 const ZEROS_SIZE = 256 * 1024;
 /** The disk is tight below this many times the room that the ballast needs to be made. */
 const TIGHT_FACTOR = 4;
@@ -206,6 +207,16 @@ export class Space implements Room {
       if (!(error instanceof DiskError) || !isShortage(error)) throw error;
       this.#shortage = error;
       await this.releaseBallast();
+    }
+  }
+
+  /** Writes, syncs and removes a small file. Must not overlap with `tryAgain`. Rejects with DiskError. */
+  async probe(): Promise<void> {
+    const { disk } = this.#options;
+    try {
+      await writeZeros(disk, TRIAL_PATH, PROBE_BYTES);
+    } finally {
+      await unlinkIfThere(disk, TRIAL_PATH);
     }
   }
 

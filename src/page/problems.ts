@@ -30,7 +30,8 @@ export function showProblems(snapshot: Snapshot): void {
   // The cluster's health report covers this node too, unless the node is shutting down or has lost its
   // directory.
   if (problems.size === 0) {
-    for (const what of [status.notReady, status.storageReason]) add(problems, status.node, what);
+    const { node, notReady, storageReason, diskProblem = '' } = status;
+    for (const what of [notReady, storageReason, diskProblem]) add(problems, node, what);
     for (const { log, reason } of status.stopped) add(problems, log, reason);
   }
   for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);

@@ -147,6 +147,7 @@ export interface Snapshot extends ReportRows {
     readonly notReady: string | null;
     readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
+    readonly diskProblem?: string | undefined;
     readonly bucket?: BucketView | null | undefined;
     readonly pushes: readonly PushView[];
     readonly clockSuspect: boolean;

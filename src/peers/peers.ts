@@ -70,6 +70,8 @@ export interface Load {
   readonly freeBytes: number;
   /** Logs that it leads. */
   readonly leads: number;
+  /** The flags of node/impairments.ts. Releases up to 0.6 send none. */
+  readonly impairments?: number | undefined;
 }
 
 /** What a node says of itself about ten times a second. */
@@ -287,6 +289,12 @@ export class Peers implements Transport {
     const { name } = peer.node;
     if (!peer.isDialed) return `it cannot connect to ${name}: ${peer.failure || 'there is no answer'}`;
     return `${name} does not reach it: check its advertised address and the firewall`;
+  }
+
+  /** The impairments that a node reports, or null if it is not heard or its release reports none. */
+  impairmentsOf(nodeId: NodeId): number | null {
+    const peer = this.#peers.get(nodeId);
+    return peer !== undefined && this.#isHeard(peer) ? (peer.said?.impairments ?? null) : null;
   }
 
   #isHeard({ incoming, heardMs }: Peer): boolean {
@@ -562,13 +570,14 @@ export class Peers implements Transport {
   }
 }
 
-function encodeBeat({ wallMs, monotonicMs, freeBytes, leads }: Beat): Buffer {
+function encodeBeat({ wallMs, monotonicMs, freeBytes, leads, impairments = 0 }: Beat): Buffer {
   const w = new Writer(32);
   // A wrong clock may show a time before 1970.
   w.u64(Math.max(0, wallMs));
   w.u64(monotonicMs);
   w.u64(freeBytes);
   w.u32(leads);
+  w.u8(impairments);
   return w.view();
 }
 
@@ -579,7 +588,8 @@ function decodeBeat(bytes: Buffer): Beat | null {
     const wallMs = r.u64('wall_ms');
     const monotonicMs = r.u64('monotonic_ms');
     const freeBytes = r.u64('free_bytes');
-    return { wallMs, monotonicMs, freeBytes, leads: r.u32('leads') };
+    const leads = r.u32('leads');
+    return { wallMs, monotonicMs, freeBytes, leads, impairments: r.remaining > 0 ? r.u8('impairments') : undefined };
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
     return null;

@@ -17,6 +17,9 @@ import type { RaftState } from './state.ts';
 import { MessageKind } from './types.ts';
 import type { Envelope, Message, NodeId, ReplicaId } from './types.ts';
 
+/** A disk may stall for hours, while every heartbeat adds a response. The oldest message is dropped first. */
+export const HELD_MAX = 64;
+
 /**
  * Spread it after `kind`: on Node 20 an object that begins with a spread and has more fields takes 25 times as long to make.
  * Appends and their acks name each field, because any spread calls into the runtime.
@@ -47,7 +50,15 @@ export function send(s: RaftState, message: Message): void {
   // A replica that has lost its promises makes no new ones.
   if (s.serving === 'lost') s.counters.droppedHeld++;
   else if (s.hardStateDurable) s.out.messages.push(message);
-  else s.held.push({ sequence: s.hardSequence, message });
+  else hold(s, message);
+}
+
+function hold(s: RaftState, message: Message): void {
+  if (s.held.length >= HELD_MAX) {
+    s.held.shift();
+    s.counters.droppedHeld++;
+  }
+  s.held.push({ sequence: s.hardSequence, message });
 }
 
 /** Sends the messages that waited for the hard state that is now on disk. */

@@ -139,16 +139,20 @@ export class Forwarder {
     const { condition, group } = replica;
     if (group.isBehind) return true;
     const { core } = group;
-    const isFull = condition.writes === ErrorCode.NOT_LEADER && this.#service.parts.context.space.isExhausted;
+    const isFull = condition.writes === ErrorCode.NOT_LEADER && this.#cannotWrite;
     const isBroken = core.serving === 'lost' || core.serving === 'stopped' || condition.reads !== 0;
     const isIncomplete = !core.isListed || group.awaitsLostStart;
     if (core.isSoleVoter || !(isFull || isBroken || isIncomplete)) return false;
     return this.#holders(uid).length * 2 > core.config.config.voters.length;
   }
 
+  get #cannotWrite(): boolean {
+    const { space, diskHealth } = this.#service.parts.context;
+    return space.isExhausted || diskHealth.isStuck;
+  }
+
   #hasNoRoomToOpen({ uid, replica, descriptor }: NonNullable<Place['here']>): boolean {
-    const isFull = this.#service.parts.context.space.isExhausted;
-    return isFull && replica === null && descriptor.voters !== undefined && this.#holders(uid).length > 0;
+    return this.#cannotWrite && replica === null && descriptor.voters !== undefined && this.#holders(uid).length > 0;
   }
 
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
@@ -256,9 +260,9 @@ export class Forwarder {
   };
 
   tick(nowMs: number): void {
-    const { context, directory } = this.#service.parts;
+    const { directory } = this.#service.parts;
     // Who waits at such a replica would wait in vain, and is passed on when it asks again.
-    for (const { here } of context.space.isExhausted ? directory.list('') : []) {
+    for (const { here } of this.#cannotWrite ? directory.list('') : []) {
       if (here !== null && this.#fallsBehind(here)) here.replica?.readers.end(ErrorCode.NOT_LEADER);
     }
     this.#isHurried = false;

@@ -49,6 +49,11 @@ export class Network {
   cut(host, directions) {
     const others = this.#hosts.map((_, i) => i + 1).filter((other) => other !== host);
     const pairs = others.flatMap((other) => directions.map((direction) => (direction === 'out' ? [host, other] : [other, host])));
+    return this.cutPaths(pairs);
+  }
+
+  /** Drops the packets of each pair `[from, to]`. Returns what ends it. */
+  cutPaths(pairs) {
     const route = (verb) => pairs.forEach(([from, to]) => ip('-n', this.#hosts[from - 1], 'route', verb, 'blackhole', this.address(to)));
     route('add');
     return () => route('delete');

@@ -1,17 +1,20 @@
 // Three real nodes, each on a host of its own where that is permitted, while they are killed, stopped, paused and cut off, their
-// packets are late or lost, the disk of n2 is full and that of n3 (a test build) is slow.
+// packets are late or lost, single paths break, their syncs hang, the disk of n2 is full and that of n3 (a test build) is slow.
 // Named producers write all the time, each through a node of its own, and read back what was acked. At the end each node
 // must have every acked record, once, in order.
 //
 //   npm run chaos -- [--minutes M] [--seed S] [--keep] [--operator]
 //
+// Every kind of fault occurs at least once, even if that takes longer than M minutes.
 // The seed decides about faults, not about time: a second run is another one. Ends with `N passed, N failed` (faults).
 import { execFileSync, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { cpSync, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { readOptions } from '../support/run-options.mjs';
 import { buildSlowServer, fill, mountSmall, unmount } from './disks.mjs';
 import { Network, whyNoNetwork } from './hosts.mjs';
@@ -42,6 +45,7 @@ const LOG = 'chaos';
 /** Once a fault is over, each writer gets an ack within this time. */
 const RECOVER_MS = 20_000;
 const product = join(import.meta.dirname ?? new URL('.', import.meta.url).pathname, '..', '..', 'dist', 'sidelog.cjs');
+const hungSyncs = fileURLToPath(new URL('../support/hung-syncs.cjs', import.meta.url));
 const { connect } = createRequire(import.meta.url)(product);
 const random = generator(Number(values.seed));
 const between = (low, high) => low + Math.floor(random() * (high - low));
@@ -59,7 +63,10 @@ const small = join(home, 'small');
 const noWire = reason || network.whyNoWire();
 const noSmall = mountSmall(small, 256 + 4 * Math.ceil(Number(values.minutes)));
 
-/** `begin` returns what ends the fault; `whyNot` says why it cannot be had here; `only` is the one node that can have it. */
+/**
+ * `begin` returns what ends the fault; `whyNot` says why it cannot be had here; `only` is the one node that can have it.
+ * A fault with `isPartial` strikes the leader, and lasts until every ready node accepts appends.
+ */
 const FAULTS = [
   { name: 'kill', begin: (number) => end(number, 'SIGKILL') },
   { name: 'restart', begin: (number) => end(number, 'SIGTERM') },
@@ -71,6 +78,8 @@ const FAULTS = [
   { name: 'add 200 ms to the packets of', whyNot: noWire, begin: (number) => network.spoil(number, { delayMs: 200 }) },
   { name: 'fill the disk of', whyNot: noSmall, only: SMALL_NODE, begin: () => fill(small) },
   { name: 'slow down the disk of', only: SLOW_NODE, begin: slowDown },
+  { name: 'hang the syncs of', isPartial: true, begin: hang },
+  { name: 'cut one path, in one direction, at', whyNot: reason, isPartial: true, begin: cutOneWay },
 ];
 /** No fault comes again before all others have come. */
 const due = [];
@@ -101,7 +110,8 @@ const writers = NODES.map((number) => new Writer(number));
 await Promise.all(writers.map((writer) => writer.start()));
 
 const endMs = performance.now() + Number(values.minutes) * 60_000;
-while (performance.now() < endMs) await disturb();
+const kinds = FAULTS.filter(({ whyNot }) => !whyNot).length;
+for (let done = 0; done < kinds || performance.now() < endMs; done++) await disturb();
 await Promise.all(writers.map((writer) => writer.stop()));
 for (const number of NODES) await judge(`n${number} has every acked record, once, in order`, () => checkHistory(number));
 console.log(`${writers.reduce((sum, { acked }) => sum + acked.length, 0)} records were acked`);
@@ -112,8 +122,8 @@ process.exit(totals.failed === 0 ? 0 : 1);
 
 async function start(number) {
   const command = [
-    process.execPath, number === SLOW_NODE ? slowServer : product, 'serve', '--node-name', `n${number}`, '--listen', addresses[number - 1],
-    '--data-dir', join(number === SMALL_NODE ? small : home, `n${number}`),
+    process.execPath, '--require', hungSyncs, number === SLOW_NODE ? slowServer : product, 'serve', '--node-name', `n${number}`, '--listen', addresses[number - 1],
+    '--data-dir', dataDirectory(number),
     '--tls-dir', number === 1 ? certs : join(certs, `n${number}`), '--join', addresses.join(), '--bootstrap-expect', '3',
   ];
   const [program, ...args] = network?.on(number, command) ?? command;
@@ -124,6 +134,10 @@ async function start(number) {
     node.stdout.once('data', resolve);
     node.once('exit', (code) => reject(new Error(`n${number} has ended with ${code}; see ${home}/n${number}.log`)));
   });
+}
+
+function dataDirectory(number) {
+  return join(number === SMALL_NODE ? small : home, `n${number}`);
 }
 
 async function end(number, signal) {
@@ -137,15 +151,19 @@ async function end(number, signal) {
 
 async function disturb() {
   if (due.length === 0) due.push(...FAULTS.filter(({ whyNot }) => !whyNot));
-  const [{ name, begin, only: number = between(1, 4) }] = due.splice(between(0, due.length), 1);
+  const [{ name, begin, isPartial, only: number = between(1, 4) }] = due.splice(between(0, due.length), 1);
   const seconds = between(1, 8);
   // Faults drive the lead away from a node, and they do most harm to a leader.
-  const leads = random() < 0.5 && await using(addresses, (client) => client.logs.transferLeader(LOG, `n${number}`)).then(() => true, () => false);
+  const leads = (random() < 0.5 || isPartial) && await using(addresses, (client) => client.logs.transferLeader(LOG, `n${number}`)).then(() => true, () => false);
   await judge(`${name} n${number}${leads ? ', the leader,' : ''} for ${seconds} s`, async () => {
     for (const writer of writers) writer.slowestMs = 0;
     const undo = await begin(number);
-    await delay(seconds * 1000);
-    await undo();
+    try {
+      if (isPartial) await Promise.all(NODES.map(acceptsOrIsUnready));
+      await delay(seconds * 1000);
+    } finally {
+      await undo();
+    }
     const sinceMs = performance.now();
     await Promise.all(writers.map((writer) => writer.ackAfter(sinceMs, RECOVER_MS)));
     for (const [other, node] of nodes) if ((node.exitCode ?? node.signalCode) !== null) throw new Error(`n${other} has ended; see ${home}/n${other}.log`);
@@ -164,6 +182,29 @@ function pause(number) {
 function slowDown() {
   writeFileSync(slowSwitch, '');
   return () => rmSync(slowSwitch);
+}
+
+function hang(number) {
+  const path = `${dataDirectory(number)}.hang`;
+  writeFileSync(path, '');
+  return () => rmSync(path);
+}
+
+function cutOneWay(number) {
+  const other = ((number + between(0, 2)) % 3) + 1;
+  return network.cutPaths([random() < 0.5 ? [number, other] : [other, number]]);
+}
+
+/** Unlike the writers, it cannot move to another node. */
+async function acceptsOrIsUnready(number) {
+  const address = addresses[number - 1];
+  const untilMs = performance.now() + RECOVER_MS;
+  while ((await fetch(`http://${address}/readyz`)).ok) {
+    const append = (client) => client.produce(LOG, { value: `probe ${randomUUID()}` }, { timeoutMs: 1000 });
+    if (await using([address], append).then(() => true, () => false)) return;
+    if (performance.now() > untilMs) throw new Error(`n${number} is ready, but accepts no appends`);
+    await delay(100);
+  }
 }
 
 async function judge(what, work) {

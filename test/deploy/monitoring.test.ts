@@ -28,7 +28,7 @@ type Course = Record<string, string>;
 const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
-  sidelog_cluster_logs: '0x60',
+  sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
@@ -56,6 +56,10 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_cluster_logs_unwritable: '0x55 1x5' }, 'LogUnwritable'],
   [{ sidelog_ready: '0x60' }, 'NotReady'],
   [{ sidelog_storage_full: '1x60' }, 'StorageFull'],
+  [{ sidelog_disk_oldest: '4x60' }],
+  [{ sidelog_disk_oldest: '0x59 6' }, 'DiskStalled'],
+  [{ sidelog_disk_failed: '0x59 1' }, 'DiskFailed'],
+  [{ 'sidelog_peer_path_broken{peer="n2"}': '0x55 1x5' }, 'PathBroken'],
   [{ sidelog_disk_free_bytes: '1e11-1e9x60' }, 'DiskFillsUp'],
   [{ sidelog_damage_found: '1x60' }, 'Damage'],
   [{ sidelog_position_lag: '0+100x60' }, 'ReaderFallsBehind'],

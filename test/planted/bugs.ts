@@ -7,6 +7,7 @@ import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { mixBugs } from './mix-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
+import { partialBugs } from './partial-bugs.ts';
 import { outcomeBugs } from './outcome-bugs.ts';
 import type { Patch } from './plant.ts';
 import { queueBugs } from './queue-bugs.ts';
@@ -18,6 +19,7 @@ import { keyStreamBugs } from './key-stream-bugs.ts';
 
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
+  ...partialBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

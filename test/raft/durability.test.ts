@@ -1,6 +1,7 @@
 // Completions carry (index, term, generation); nothing is promised before it is on disk (I3).
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { HELD_MAX } from '../../src/raft/send.ts';
 import { MessageKind } from '../../src/raft/types.ts';
 import { Cluster } from './support/cluster.ts';
 import { append, entriesOf, heartbeat, Lone, preVote, preVoteReply, vote, voteReply } from './support/craft.ts';
@@ -34,6 +35,14 @@ test('ABA: not even when the same entries came back: the generation differs', ()
   assert.is(lone.node.persisted(2, 1, 1), false);
   assert.is(lone.node.durableIndex, 0);
   assert.is(lone.node.persisted(2, 1, lone.node.generation), true);
+});
+
+test('the messages that wait for a stalled disk are limited', () => {
+  const lone = new Lone();
+  for (let i = 0; i < 1000; i++) lone.receive(heartbeat({ from: 2, term: 1 }));
+  assert.equal(lone.sent(), []);
+  lone.replica.persistHard();
+  assert.is(lone.sent(MessageKind.HeartbeatAck).length, HELD_MAX);
 });
 
 test('a completion counts for entries that stayed, whoever leads meanwhile', () => {

@@ -5,6 +5,7 @@ import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import type { FaultKind, WorldKind } from './options.ts';
+import { PARTIAL_MUTANTS } from './partial/mutants.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
 export function isOn(name: string): boolean {
@@ -140,6 +141,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('mix', 'result-dropped-after-4-s', 'a stall of 4 s drops the result of a successful job'),
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
+  ...PARTIAL_MUTANTS.map(([name, what]) => among('partial', name, what)),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),

@@ -43,11 +43,11 @@ export class Story {
   readonly cluster = new Cluster(this, this.#prng.fork());
 
   /** Nodes that are not started yet. The first three found the cluster. */
-  constructor(count: number, config: Partial<SimNodeOptions['config']> = {}) {
+  constructor(count: number, config: Partial<SimNodeOptions['config']> = {}, { hasGossip = false } = {}) {
     const { network, nodes, scheduler, trace } = this;
     const nothing = (): void => {};
     const events = { up: nothing, down: nothing, logged: nothing, operation: nothing, crashed: (_node: SimNode, error: unknown) => this.failed(error) };
-    const peers = { network, nodes, messages: null, sent: nothing, expectOf: (node: SimNode) => (nodes.indexOf(node) < 3 ? 3 : 0) };
+    const peers = { network, nodes, messages: null, hasGossip, sent: nothing, expectOf: (node: SimNode) => (nodes.indexOf(node) < 3 ? 3 : 0) };
     for (let i = 1; i <= count; i++) nodes.push(new SimNode(`n${i}`, scheduler, trace, this.#prng.fork(), { ...NODE, config: { ...NODE.config, ...config } }, events, peers));
   }
 

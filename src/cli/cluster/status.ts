@@ -86,8 +86,13 @@ async function fetchStatus(server: ServerOptions): Promise<Shown> {
     if (!hasStatus(error, 404)) throw error;
   }
   const status = await fetchPage<Status>(server, '/status', 'stopped');
-  const { node, notReady, storageReason, stopped, notes = [] } = status;
-  const problems = [notReady, storageReason, ...stopped.map(({ log, reason }) => `${log}: ${reason}`)];
+  const { node, notReady, storageReason, diskProblem, stopped, notes = [] } = status;
+  const problems = [
+    notReady,
+    storageReason,
+    diskProblem,
+    ...stopped.map(({ log, reason }) => `${log}: ${reason}`),
+  ];
   const problem = problems.filter(Boolean).join('; ');
   return { node, isSingleNode: true, isWell: problem === '', problem, note: notes.join('; ') };
 }

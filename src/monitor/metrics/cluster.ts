@@ -40,12 +40,25 @@ export const PEER_METRICS = metricsOf(
     peers
       .list()
       .filter(({ nodeId }) => cluster?.own.catalog.nodes.get(nodeId)?.role !== 'forwarder')
-      .map(({ node, alive }) => ({ peer: node, alive })),
+      .map(({ nodeId, node, alive }) => ({ peer: node, alive, isCut: cluster?.paths.isBroken(nodeId) })),
   )
   .gauge(
     'sidelog_peer_alive',
     '1 while another server is reachable, by peer. Nodes without replicas are not listed.',
     ({ alive }) => alive,
+  )
+  .gauge(
+    'sidelog_peer_path_broken',
+    '1 while another server is alive, but no entries have passed between it and this node for 10 s.',
+    ({ isCut }) => isCut === true,
+  );
+
+export const EVACUATION_METRICS = metricsOf(({ node }: SidecarFacts) => node.cluster?.evacuation ?? null)
+  .per(['cause'], ({ counts }) => Object.entries(counts).map(([cause, count]) => ({ cause, count })))
+  .counter(
+    'sidelog_leader_evacuations_total',
+    "Attempts to pass a log's leadership on because of this node's disk or a broken network path.",
+    ({ count }) => count,
   );
 
 export const GOSSIP_METRICS = metricsOf(

@@ -1,7 +1,7 @@
 // Builds the response of /metrics from the node's own metrics and those of the reports.
 import { REPORTS } from '../reports/all.ts';
 import type { SidecarFacts } from '../status.ts';
-import { GOSSIP_METRICS, HEALTH_METRICS, PEER_METRICS, verdictOf } from './cluster.ts';
+import { EVACUATION_METRICS, GOSSIP_METRICS, HEALTH_METRICS, PEER_METRICS, verdictOf } from './cluster.ts';
 import { LOG_METRICS } from './logs.ts';
 import { NODE_METRICS } from './node.ts';
 import type { Metric, Metrics } from './table.ts';
@@ -12,6 +12,7 @@ const TABLES: readonly Metrics<SidecarFacts>[] = [
   LOG_METRICS,
   ...REPORTS.map(({ metrics }) => metrics),
   PEER_METRICS,
+  EVACUATION_METRICS,
   GOSSIP_METRICS,
 ];
 

@@ -2,6 +2,7 @@
 import type { Report } from '../report.ts';
 import { BUCKET_REPORT, type BucketFields } from './bucket.ts';
 import { CRON_REPORT, type CronFields, type CronWork } from './cron.ts';
+import { DISK_REPORT, type DiskFields } from './disk.ts';
 import { FORWARD_REPORT, type ForwardFields, type ForwardWork } from './forwards.ts';
 import { GROUP_REPORT, type GroupFields, type GroupWork } from './groups.ts';
 import { KEY_INDEX_REPORT, type KeyIndexWork } from './key-index.ts';
@@ -13,6 +14,7 @@ import { SCHEDULE_REPORT, type ScheduleFields, type ScheduleWork } from './sched
 import { SENDER_REPORT, type SenderFields, type SenderWork } from './senders.ts';
 
 export const REPORTS: readonly Report[] = [
+  DISK_REPORT,
   MEMORY_REPORT,
   KEY_INDEX_REPORT,
   FORWARD_REPORT,
@@ -27,7 +29,8 @@ export const REPORTS: readonly Report[] = [
 ];
 
 /** The fields that the reports add to /status. */
-export type ReportFields = MemoryFields &
+export type ReportFields = DiskFields &
+  MemoryFields &
   ForwardFields &
   GroupFields &
   PushFields &

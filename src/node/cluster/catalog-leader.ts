@@ -14,6 +14,7 @@ import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
+import { Impairment } from '../impairments.ts';
 import type { Silences } from './inspector.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { CatalogRequest, ClusterPeers } from './ports.ts';
@@ -92,8 +93,11 @@ export class CatalogLeader {
     const { context, peers } = this.#options;
     // As other nodes say it in their beats.
     const freeBytes = context.space.isShort ? 0 : context.space.freeBytes;
-    const health = new Map([[context.raft.nodeId, { isAlive: true, freeBytes }]]);
-    for (const { nodeId, alive, freeBytes } of peers.list()) health.set(nodeId, { isAlive: alive, freeBytes: freeBytes ?? 0 });
+    const health = new Map([[context.raft.nodeId, { isAlive: true, freeBytes, isDiskStuck: context.diskHealth.isStuck }]]);
+    for (const { nodeId, alive, freeBytes } of peers.list()) {
+      const isDiskStuck = ((peers.impairmentsOf?.(nodeId) ?? 0) & Impairment.DISK_STUCK) !== 0;
+      health.set(nodeId, { isAlive: alive, freeBytes: freeBytes ?? 0, isDiskStuck });
+    }
     return health;
   }
 

@@ -1,5 +1,6 @@
-// A node whose disk is full cannot replicate the catalog's log. Instead it borrows a copy of the leader's
-// state and keeps it in memory, so that it can still create logs, discover new ones and forward requests.
+// A node whose disk is full, stalled or failed cannot replicate the catalog's log. Instead it borrows a copy of
+// the leader's state and keeps it in memory, so that it can still create logs, discover new ones and forward
+// requests.
 //
 // Invariant: borrowed state is committed state, and it is dropped only when the local replica has applied at
 // least as much.

@@ -19,12 +19,15 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ServerClocks } from '../clock.ts';
 import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
+import { Impairment } from '../impairments.ts';
 import { logLimitNote } from '../log-limit.ts';
 import { FIRST_REPLICA } from '../replicas.ts';
 import type { Replicas } from '../replicas.ts';
 import { ownUid } from './belonging.ts';
 import { CatalogLeader } from './catalog-leader.ts';
 import { ClusterDirectory } from './directory.ts';
+import { DiskReadiness } from './disk-readiness.ts';
+import { Evacuation } from './evacuation.ts';
 import { ClusterFacts } from './facts.ts';
 import { Filling } from './filling.ts';
 import { Inspector } from './inspector.ts';
@@ -35,6 +38,7 @@ import { MajorityWatch } from './majority-watch.ts';
 import { encodeReport } from './node-report.ts';
 import { OwnCatalog } from './own-catalog.ts';
 import type { ClusterParts } from './own-catalog.ts';
+import { Paths } from './paths.ts';
 import type { ClusterPeers, JoinAnswer, JoinQuestion } from './ports.ts';
 import { Readiness } from './readiness.ts';
 import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
@@ -73,6 +77,8 @@ export class Cluster {
   readonly directory: ClusterDirectory;
   readonly leads: Leads;
   readonly standing: Standing;
+  readonly paths: Paths;
+  readonly evacuation: Evacuation;
   readonly #options: ClusterOptions;
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
@@ -81,6 +87,7 @@ export class Cluster {
   readonly #inspector: Inspector;
   readonly #filling: Filling;
   readonly #readiness: Readiness;
+  readonly #diskReadiness: DiskReadiness;
   readonly #selfEntry: SelfEntry;
   readonly #settingsWatch: SettingsWatch;
   readonly #majorityWatch: MajorityWatch;
@@ -101,6 +108,9 @@ export class Cluster {
     const parts = { context, replicas, own: this.own, peers };
     this.#parts = parts;
     this.leads = new Leads(parts);
+    this.paths = new Paths(parts);
+    this.evacuation = new Evacuation(parts, this.paths);
+    this.#diskReadiness = new DiskReadiness(parts);
     this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status());
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
@@ -217,13 +227,19 @@ export class Cluster {
     const standing = this.own.catalog.nodes.get(this.#options.context.raft.nodeId)?.standing;
     if (standing === 'leaving') return 'it was leaving its cluster: if the others do not list it any more, start it with an empty --data-dir';
     if (this.directory.isGrowing) return 'the other nodes of its new cluster have no copies yet';
-    return this.#options.peers.doubt || (this.isReady ? this.#readiness.whyNot : 'it does not know its cluster yet');
+    return this.#options.peers.doubt || (this.isReady ? (this.#diskReadiness.whyNot ?? this.#readiness.whyNot) : 'it does not know its cluster yet');
   }
 
   /** What is worth knowing about this node, and no reason to wait. */
   get notes(): string[] {
     const logLimit = logLimitNote(this.directory, this.#options.context);
-    return [this.#selfEntry.mismatch, logLimit, ...this.#inspector.setAside].filter((note) => note !== '');
+    return [this.#selfEntry.mismatch, logLimit, ...this.paths.notes, ...this.#inspector.setAside].filter((note) => note !== '');
+  }
+
+  /** Whether another node reports a stuck disk. */
+  get hasStuckPeer(): boolean {
+    const { peers } = this.#options;
+    return peers.list().some(({ nodeId }) => (peers.impairmentsOf?.(nodeId) ?? 0) & Impairment.DISK_STUCK);
   }
 
   /** Why the directory hides a log that this node leads; '' = it does not. */
@@ -262,6 +278,9 @@ export class Cluster {
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());
     this.#keeper.tick(nowMs);
     this.leads.tick(nowMs);
+    this.paths.tick();
+    this.evacuation.tick();
+    this.#diskReadiness.tick();
     this.#inspector.tick(nowMs);
     this.#readiness.tick(nowMs);
     this.#settingsWatch.tick(nowMs);

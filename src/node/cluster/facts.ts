@@ -165,7 +165,7 @@ export class ClusterFacts {
     const message = `no such voter, only ${voters.map((one) => this.#nameOf(one.nodeId)).join(', ')}`;
     if (node !== '' && voter === undefined) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'node', message });
     if (target?.nodeId === nodeId || (node === '' && group.core.isSoleVoter)) return this.#placed(replica, nodeId);
-    const refusal = group.transferLeadership(voter?.replicaId ?? 0);
+    const refusal = group.transferLeadership(voter?.replicaId ?? this.#leads.preferredHeir(group));
     if (refusal !== null) throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the lead cannot be handed over now: ${refusal}` });
     const deadlineMs = this.#context.clock.monotonicMs() + TRANSFER_MS;
     let leader = '';

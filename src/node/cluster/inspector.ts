@@ -45,6 +45,8 @@ export interface NodeReport {
   readonly silences: Silences | null;
   readonly faults?: readonly ReplicaFault[];
   readonly disk?: FullDisk | null;
+  /** Describes a stalled or failed disk, or is '' if the disk works. */
+  readonly diskProblem?: string;
   readonly notReady?: string | null;
   readonly notes?: readonly string[];
   /** The nodes that the reporting node cannot connect to, with the reason for each. */
@@ -136,6 +138,7 @@ export class Inspector {
       silences: silences(),
       faults: this.#faults(),
       disk: full ? { reason, isExhausted } : null,
+      diskProblem: context.diskHealth.problem,
       notReady: notReady(),
       notes: notes(),
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
@@ -178,13 +181,18 @@ export class Inspector {
 
   #faults(): ReplicaFault[] {
     const { own, replicas, context } = this.#options;
+    const ofDisk = context.diskHealth.isBroken ? stopped(context.diskHealth.problem) : null;
     return [...own.catalog.logs.values()].flatMap((log) => {
       const slot = replicas.get(log.uid);
       const replicaId = slot?.descriptor.replicaId ?? memberOn(log, context.raft.nodeId)?.replicaId;
       if (log.phase !== 'live' || replicaId === undefined) return [];
-      const finding = slot === null ? this.#absence(log, replicaId) : (stopOf(slot) ?? this.damageOf(slot));
+      const finding = ofDisk ?? (slot === null ? this.#absence(log, replicaId) : this.#faultOf(slot));
       return finding === null ? [] : [{ uid: log.uid, replicaId, ...finding }];
     });
+  }
+
+  #faultOf(slot: LogSlot): Finding | null {
+    return stopOf(slot) ?? this.damageOf(slot);
   }
 
   /**

@@ -6,8 +6,9 @@ import { leadToPass } from '../../catalog/leader-steps.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { Id } from '../../catalog/types.ts';
 import { Topic } from '../../peers/topics.ts';
-import { NOBODY } from '../../raft/types.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
+import { Impairment } from '../impairments.ts';
+import { Heirs } from './heirs.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
 const LOOK_EVERY_MS = 10_000;
@@ -44,8 +45,9 @@ export class Leads {
     // A node that is short of something reports no free bytes, and any other is better than this one then.
     const roomMin = isShort ? 0 : reserveBytes + context.maxBatchBytes;
     const takers = peers.list().filter(({ nodeId, alive, freeBytes }) => alive && (freeBytes ?? 0) > roomMin && takesReplicas(catalog.nodes.get(nodeId)));
-    if (isShort) return passAll(led.values(), takers.map(({ nodeId }) => nodeId));
-    const mayPass = (uid: Id, nodeId: Id): boolean => nowMs >= this.#stays.get(led.get(uid)!)!.untilMs && heirOn(led.get(uid)!, nodeId) !== undefined;
+    const impairmentsOf = (nodeId: Id): number => peers.impairmentsOf?.(nodeId) ?? 0;
+    if (isShort) return passAll(led.values(), takers.map(({ nodeId }) => nodeId).filter((nodeId) => !(impairmentsOf(nodeId) & Impairment.DISK_STUCK)));
+    const mayPass = (uid: Id, nodeId: Id): boolean => impairmentsOf(nodeId) === 0 && nowMs >= this.#stays.get(led.get(uid)!)!.untilMs && heirOn(led.get(uid)!, nodeId) !== undefined;
     const pass = leadToPass(catalog, context.raft.nodeId, [...led.keys()], new Map(takers.map(({ nodeId, leads }) => [nodeId, leads!])), mayPass);
     if (pass === null) return;
     const group = led.get(pass.uid)!;
@@ -68,9 +70,15 @@ export class Leads {
     const mayWait = Math.floor(this.#first.count * (1 - timeUsed));
     const atOnce = Math.max(HAND_OVERS_AT_ONCE, led.length - mayWait);
     let begun = 0;
-    for (const group of led) if (group.transferLeadership(NOBODY) !== 'target_not_alive' && ++begun === atOnce) break;
+    const heirs = new Heirs(this.#parts);
+    for (const group of led) if (group.transferLeadership(heirs.preferred(group)) !== 'target_not_alive' && ++begun === atOnce) break;
     if (led.length < this.#fewest.count) this.#fewest = { count: led.length, sinceMs: clock.monotonicMs() };
     return led.length === 0 || clock.monotonicMs() - this.#fewest.sinceMs >= HAND_OVER_MS;
+  }
+
+  /** The target of a transfer for which the operator has named no node. */
+  preferredHeir(group: RaftGroup): number {
+    return new Heirs(this.#parts).preferred(group);
   }
 
   /** An operator has put the lead of a log on that node, in that term. If the node does not hear it, it is a lead like any other. */

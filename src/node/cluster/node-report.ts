@@ -52,6 +52,7 @@ const isReport = shape({
   silences: optional(mapOf(shape({ silentMs: isNumber, patienceMs: optional(isNumber) }))),
   faults: optional(listOf(isFault)),
   disk: optional(shape({ reason: isText })),
+  diskProblem: optional(isText),
   notReady: optional(isText),
   notes: optional(listOf(isText)),
   unreached: optional(mapOf(isText)),

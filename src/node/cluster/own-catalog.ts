@@ -153,7 +153,9 @@ export class OwnCatalog {
     const { replica } = this;
     this.#moved.release();
     if (this.leaderNode !== '') this.#ledMs = this.#context.clock.monotonicMs();
-    if (this.#context.space.isExhausted && replica?.condition.writes === ErrorCode.NOT_LEADER) {
+    const { space, diskHealth } = this.#context;
+    const hasDiskStopped = diskHealth.hadError && replica?.group.core.serving === 'stopped';
+    if ((space.isExhausted || diskHealth.isStuck || hasDiskStopped) && replica?.condition.writes === ErrorCode.NOT_LEADER) {
       this.#loan.renew(this.#context.clock.monotonicMs(), this.leaderNode, replica.state.appliedIndex);
     }
     if (replica === this.#pinned) return;

@@ -18,6 +18,8 @@ export interface ClusterPeers extends Transport {
   stateOf(nodeId: Id): NodeState;
   /** Why no entries have passed between this node and that one for seconds; '' = they do. */
   whyApart?(nodeId: Id): string;
+  /** The flags of ../impairments.ts; null if the node is not heard, or its release reports none. */
+  impairmentsOf?(nodeId: Id): number | null;
   list(): PeerView[];
   unheard(): PeerNode[];
   withdraw(): void;

@@ -122,6 +122,7 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   }
   if (cause) return { problem: cause, remedy: 'check its address and the network between the two' };
   if (answer === undefined) return { problem: 'it does not answer', remedy: readLog };
+  if (answer.diskProblem) return { problem: answer.diskProblem, remedy: `check or replace the disk of ${name}` };
   const disk = sight.fullDisks?.get(nodeId);
   if (disk !== undefined) return { problem: `it has no room for records: ${disk.reason}`, remedy: MAKE_ROOM };
   if (answer.notReady) return { problem: `it is not ready: ${answer.notReady}`, remedy: readLog };

@@ -335,6 +335,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.office === 'leading' ? this.#loop.input((core) => core.transferLeadership(target)) : 'not_leader';
   }
 
+  /** Steps down without waiting for an heir to catch up. */
+  resign(): void {
+    this.#loop.input((core) => core.resign());
+  }
+
   /** Asks for votes now instead of after the election timeout. Voters that hear a leader refuse. */
   campaign(): void {
     this.#loop.campaign();

@@ -32,6 +32,17 @@ export const CLUSTER_EVENTS: EventTable = {
     effect: WHILE_MAJORITY,
     remedy: 'check that node, and run "sidelog cluster status"',
   },
+  'path between nodes works again': { message: 'Entries pass between the two nodes again.' },
+  'path between nodes is broken': {
+    message: 'Another node is alive, but no entries have passed between it and this node for 10 seconds.',
+    effect: 'writes continue on logs whose leader reaches both nodes',
+    remedy: 'check the network and the firewall between the two nodes, in both directions',
+  },
+  'passing leadership to other nodes': {
+    message: "This node's disk, or one of its network paths, holds up appends.",
+    effect: 'writes continue on the new leaders',
+    remedy: 'run "sidelog cluster status", which names the disk or the path',
+  },
   'majority lost': {
     message: 'Too few replicas of these logs are reachable.',
     effect: 'writes to these logs have stopped, unless only this node is cut off from the others',

@@ -15,6 +15,17 @@ export const STORAGE_EVENTS: EventTable = {
   'budget has room again': { message: 'The log is below its disk budget.' },
   'key index enabled': { message: 'The log now indexes keys.' },
   'key index disabled': { message: 'The log no longer indexes keys.' },
+  'disk works again': { message: 'The disk completes its operations again.' },
+  'disk stalled': {
+    message: 'A disk operation has not finished for 5 seconds.',
+    effect: 'writes that need this disk wait; a cluster moves its leaders to other nodes',
+    remedy: 'check the volume of the data directory, and the system log',
+  },
+  'disk failed': {
+    message: 'The disk rejects writes.',
+    effect: 'writes that need this disk fail; a cluster continues on the other nodes',
+    remedy: 'repair or replace the volume of the data directory, and restart sidelog',
+  },
   'records are refused': {
     message: 'The node has run out of storage.',
     effect: 'writes are refused on this node; reads, trims and deletions continue',

@@ -64,6 +64,10 @@ export class MessagePeers implements Omit<ClusterPeers, 'askAt'> {
     return this.#self.clock.monotonicMs() - (this.#known.get(nodeId)?.heardMs ?? -Infinity) < ALIVE_MS;
   }
 
+  impairmentsOf(nodeId: string): number | null {
+    return this.isAlive(nodeId) ? (this.#known.get(nodeId)?.said?.impairments ?? null) : null;
+  }
+
   stateOf(nodeId: string): NodeState {
     return this.isAlive(nodeId) ? NodeState.ALIVE : NodeState.DEAD;
   }

@@ -269,6 +269,7 @@ export class SimNode {
       startOf: (nodeId) => others.startOf(nodeId),
       stateOf: (nodeId) => others.stateOf(nodeId),
       whyApart: (nodeId) => (others instanceof Peers ? others.whyApart(nodeId) : ''),
+      impairmentsOf: (nodeId) => others.impairmentsOf(nodeId),
       list: () => others.list(),
       unheard: () => others.unheard(),
       withdraw: () => others.withdraw(),

@@ -100,8 +100,9 @@ export class PartialWorld {
     const { prng } = site;
     const victims = prng.shuffle(site.members).slice(0, prng.between(1, site.members.length === 3 ? 2 : 3));
     for (const victim of victims) {
-      if (prng.chance(0.15)) this.#faults.kill(victim);
-      else if (prng.chance(0.15)) this.#faults.delaySyncs(victim, SECOND_US / 10);
+      const percent = prng.next(100);
+      if (percent < 15) this.#faults.kill(victim);
+      else if (percent < 30) this.#faults.delaySyncs(victim, SECOND_US / 10);
       else this.#breakAt(victim);
       await site.pass(prng.next(4 * SECOND_US));
     }
