@@ -44,6 +44,35 @@ func TestJobCallsRefuseARecreatedLog(t *testing.T) {
 	wantEqual(t, statusOf(t, other, "jobs", 0).Outcome, "")
 }
 
+func TestJobCallsAcceptOnlyTheNumbersThatTheNewLogReturned(t *testing.T) {
+	client := newClient(t)
+	other := connect(t, &sidelog.Client{Addresses: client.Addresses})
+	enqueue(t, other, "jobs", 0)
+	enqueue(t, client, "jobs", 5)
+	runCommand(t, client, "log", "delete", "jobs", "--yes")
+	for range 2 { // The client gets the offsets 1 and 3.
+		enqueue(t, other, "jobs", 1)
+		enqueue(t, client, "jobs", 1)
+	}
+	for _, offset := range []uint64{1, 3} {
+		must(t, client.CancelJob(ctx, "jobs", "g", offset))
+		status, err := client.WaitForJob(ctx, "jobs", "g", offset)
+		must(t, err)
+		wantEqual(t, status.Outcome, sidelog.OutcomeCanceled)
+	}
+	receipt, err := client.Append(ctx, "jobs", job, sidelog.After(time.Hour))
+	must(t, err)
+	must(t, errorOf(client.CancelScheduled(ctx, "jobs", receipt.ScheduledID)))
+	for _, offset := range []uint64{0, 2, 4} {
+		wantError(t, client.CancelJob(ctx, "jobs", "g", offset), sidelog.LogChanged)
+	}
+	wantError(t, client.TrimLog(ctx, "jobs", 3), sidelog.LogChanged)
+	must(t, client.FindJobs(ctx, "jobs", "g", sidelog.JobFilter{}, func(uint64, sidelog.JobStatus) error { return nil }))
+	for offset, want := range []sidelog.Outcome{"", sidelog.OutcomeCanceled, "", sidelog.OutcomeCanceled} {
+		wantEqual(t, statusOf(t, client, "jobs", offset).Outcome, want)
+	}
+}
+
 func TestJobCallsRefuseTheReceiptOfAScheduledRecord(t *testing.T) {
 	client := newClient(t)
 	enqueue(t, client, "jobs", 1)

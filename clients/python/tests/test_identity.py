@@ -2,10 +2,12 @@
 
 import json
 import pickle
+import random
 
 import pytest
 
 import sidelog
+from sidelog._core.identity import _NumberSet
 
 
 def replace(log):
@@ -49,6 +51,40 @@ def test_receipts_from_the_new_log_work_without_forget(client, log):
     assert json.dumps(offsets) == "[1, 2, 3]"
     assert [client.describe_job(log, "g", offset).outcome for offset in offsets] == [None] * 3
     assert client.cancel_scheduled(log, client.append(log, "job", after=3600).scheduled_id)
+
+
+def test_only_the_numbers_that_the_new_log_returned_work_as_plain_integers(client, log):
+    for _ in range(4):
+        client.append(log, "old")
+    replace(log)
+    first = int(client.append(log, "job").offset)
+    with sidelog.connect() as other:
+        other.append(log, "another job")
+    second = int(client.append(log, "job", idempotency_key="k").offset)
+    scheduled_id = int(client.append(log, "job", after=3600).scheduled_id)
+    assert [client.describe_job(log, "g", offset).outcome for offset in (first, second)] == [None, None]
+    assert client.cancel_scheduled(log, scheduled_id)
+    for offset in (0, 2, 4):
+        with pytest.raises(sidelog.Refused, match="LOG_CHANGED"):
+            client.cancel_job(log, "g", offset)
+    with pytest.raises(sidelog.Refused, match="LOG_CHANGED"):
+        client.trim_log(log, second)
+    replace(log)
+    assert client.describe_job(log, "g", int(client.append(log, "job").offset)).outcome is None
+    with pytest.raises(sidelog.Refused, match="LOG_CHANGED"):
+        client.describe_job(log, "g", second)
+
+
+def test_a_set_of_numbers_is_exact_up_to_its_limit_and_then_loses_none():
+    numbers, added = _NumberSet(), set()
+    for number in random.Random(1).choices(range(300), k=400):
+        numbers.add(number)
+        added.add(number)
+        assert {each for each in range(302) if each in numbers} == added
+    for number in range(1_000, 9_000, 2):
+        numbers.add(number)
+    assert all(number in numbers for number in [*added, *range(1_000, 9_000, 2)])
+    assert len(numbers._bounds) == 2_000 and 8_997 not in numbers
 
 
 @pytest.mark.parametrize("after", [None, 3600])

@@ -147,7 +147,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 	if err = p.client.call(ctx, r); err == nil {
 		pin = critical(tlvLogUID, uid)
 		p.learn(pin)
-		p.client.remember(p.log, pin)
+		p.client.noteReturned(p.log, pin, kindID, receipt.ScheduledID, 1)
 	}
 	return receipt, err
 }
@@ -161,7 +161,7 @@ func (p *producerPool) appendOnce(ctx context.Context, pin, body message, o appe
 	if err = p.client.call(ctx, r); err == nil {
 		pin = sameLog(ext, pin)
 		p.learn(pin)
-		p.client.remember(p.log, pin)
+		p.client.noteReturned(p.log, pin, kindOffset, receipt.Offset, 1)
 	}
 	return receipt, err
 }

@@ -54,6 +54,7 @@ type Client struct {
 	readClusters sync.Map // log name to the clusterID of its latest read
 	keyedPins    sync.Map // log name to the log_uid field of FetchKey and AppendIf
 	identities   sync.Map // log name to the log_uid field of calls that take an offset or ID
+	replacements sync.Map // log name to *replacement
 	lookups      sync.Map // log name to *identityLookup
 	warnings     sync.Map // the set of warnings that were logged
 }

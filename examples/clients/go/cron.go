@@ -81,7 +81,10 @@ func (c *Client) ListCrons(ctx context.Context, log string, options ListCronsOpt
 func (c *Client) RunCron(ctx context.Context, log, name string) (offset uint64, err error) {
 	r := namedCronRequest(opRunCron, log, name)
 	r.parse = func(answer *reader) { offset, _ = answer.u64(), answer.end() }
-	err = c.call(ctx, r)
+	pin := c.latestIdentity(log) // The response does not name its log, which is this one or a later one.
+	if err = c.call(ctx, r); err == nil {
+		c.noteReturned(log, pin, kindOffset, offset, 1)
+	}
 	return offset, err
 }
 

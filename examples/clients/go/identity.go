@@ -21,9 +21,11 @@ func checkOffset(offset uint64) error {
 // Forget makes the client accept the log that now has this name. Discard the offsets and IDs of the old log first.
 //
 // A recreated or restored log reuses offsets and scheduled IDs. The client therefore remembers the first log that
-// it sees under each name, and calls about single jobs or scheduled records fail with LogChanged in any other.
+// it sees under each name, and calls about single jobs or scheduled records fail with LogChanged in any other,
+// unless the new log has returned their offset or ID to this client.
 func (c *Client) Forget(log string) {
 	c.identities.Delete(log)
+	c.replacements.Delete(log)
 	c.keyedPins.Delete(log)
 	c.readClusters.Store(log, clusterID{})
 }

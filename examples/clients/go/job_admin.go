@@ -32,7 +32,7 @@ func (c *Client) changeJob(ctx context.Context, log, group string, offset uint64
 	if err := checkOffset(offset); err != nil {
 		return err
 	}
-	job := jobRef{log, group, offset, c.identityOf(log)}
+	job := jobRef{log, group, offset, c.identityFor(log, kindOffset, offset)}
 	r := &request{op: opChangeJob, payload: job.head().u8(action).sized(job.pin), parse: readEmpty, needs: featureJobs}
 	r.isUnsafeToRepeat = action != changeCancel // The job may have failed again in the meantime.
 	return c.callPinned(ctx, log, r)
@@ -53,7 +53,7 @@ func (c *Client) ListJobs(
 	if code == 0 {
 		return permanent(InvalidArgument, "the state must be waiting, running, retrying, dying or dead, not %q", state)
 	}
-	pin, err := c.resolveIdentity(ctx, log)
+	pin, err := c.resolveLatest(ctx, log)
 	if err != nil {
 		return err
 	}
@@ -74,6 +74,7 @@ func (c *Client) ListJobs(
 			return err
 		}
 		for i, offset := range offsets {
+			c.noteReturned(log, pin, kindOffset, offset, 1)
 			if err := each(offset, statuses[i]); err != nil {
 				return err
 			}

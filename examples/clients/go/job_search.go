@@ -20,7 +20,7 @@ func (c *Client) FindJobs(
 	if err != nil {
 		return err
 	}
-	pin, err := c.resolveIdentity(ctx, log)
+	pin, err := c.resolveLatest(ctx, log)
 	if err != nil {
 		return err
 	}
@@ -44,6 +44,7 @@ func (c *Client) FindJobs(
 			return err
 		}
 		for i, offset := range offsets {
+			c.noteReturned(log, pin, kindOffset, offset, 1)
 			if err := each(offset, statuses[i]); err != nil {
 				return err
 			}

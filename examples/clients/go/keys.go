@@ -176,6 +176,7 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 	if err := c.call(ctx, r); err != nil {
 		return BatchReceipt{}, withChangedKey(err, keys)
 	}
+	c.noteReturned(log, pin, kindOffset, first.Offset, len(records))
 	return BatchReceipt{first.Offset, first.Offset + uint64(len(records)), first.Duplicate && when.AppendID != 0}, nil
 }
 

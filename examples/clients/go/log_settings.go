@@ -80,6 +80,7 @@ func (c *Client) createLog(ctx context.Context, log string, s LogSettings) error
 	err := c.call(ctx, r)
 	if err == nil {
 		c.identities.Store(log, critical(tlvLogUID, uid))
+		c.replacements.Delete(log)
 	} else if !errors.Is(err, LogExists) {
 		return err
 	}

@@ -134,7 +134,7 @@ func (p *Producer) produce(ctx context.Context, body message, count int) (offset
 		offset = receipt.Offset
 	}
 	if err = p.client.call(ctx, r); err == nil {
-		p.client.remember(p.log, p.sameLog)
+		p.client.noteReturned(p.log, p.sameLog, kindOffset, offset, count)
 		p.next.seq++
 		p.maxBatch = r.connection.maxBatch
 	}

@@ -26,7 +26,8 @@ type ScheduledStatus struct {
 func (c *Client) DescribeScheduled(ctx context.Context, log string, id uint64) (s ScheduledStatus, err error) {
 	const pending, appended, canceled = 1, 2, 3
 	r := &request{op: opDescribeScheduled, needs: featureScheduleIDs}
-	r.payload = message{}.text(log).u64(id).sized(c.identityOf(log))
+	pin := c.identityFor(log, kindID, id)
+	r.payload = message{}.text(log).u64(id).sized(pin)
 	r.parse = func(answer *reader) {
 		switch state, offset, _ := answer.u8(), answer.u64(), answer.end(); state {
 		case pending:
@@ -39,13 +40,15 @@ func (c *Client) DescribeScheduled(ctx context.Context, log string, id uint64) (
 			s.State = ScheduledUnknown
 		}
 	}
-	err = c.callPinned(ctx, log, r)
+	if err = c.callPinned(ctx, log, r); err == nil && s.State == ScheduledAppended {
+		c.noteReturned(log, pin, kindOffset, s.Offset, 1)
+	}
 	return s, err
 }
 
 // CancelScheduled returns true if the record will never be appended, and false if it is no longer pending.
 func (c *Client) CancelScheduled(ctx context.Context, log string, id uint64) (bool, error) {
-	payload := message{}.text(log).u8(0).u16(1).u64(id).sized(c.identityOf(log))
+	payload := message{}.text(log).u8(0).u16(1).u64(id).sized(c.identityFor(log, kindID, id))
 	return c.changeScheduled(ctx, log, &request{op: opCancelScheduled, payload: payload, needs: featureSchedules})
 }
 
@@ -60,7 +63,7 @@ func (c *Client) CancelScheduledByKey(ctx context.Context, log, idempotencyKey s
 // RunScheduled appends a scheduled record without waiting for its due time. It returns false if the record is no
 // longer pending.
 func (c *Client) RunScheduled(ctx context.Context, log string, id uint64) (bool, error) {
-	payload := message{}.text(log).u16(1).u64(id).sized(c.identityOf(log))
+	payload := message{}.text(log).u16(1).u64(id).sized(c.identityFor(log, kindID, id))
 	return c.changeScheduled(ctx, log, &request{op: opRunScheduled, payload: payload, needs: featureSchedules})
 }
 
@@ -91,7 +94,7 @@ type ScheduledRecord struct {
 func (c *Client) ListScheduled(ctx context.Context, log string, each func(ScheduledRecord) error) error {
 	const flagHasMore, pageSize = 1, 1000
 	var afterDue, afterID uint64
-	for pin, hasMore := c.identityOf(log), true; hasMore; {
+	for pin, hasMore := c.latestIdentity(log), true; hasMore; {
 		var page []ScheduledRecord
 		r := &request{op: opListScheduled, needs: featureSchedules}
 		r.payload = message{}.text(log).u64(afterDue).u64(afterID).u16(pageSize).sized(pin)
@@ -109,6 +112,7 @@ func (c *Client) ListScheduled(ctx context.Context, log string, each func(Schedu
 		}
 		c.remember(log, pin)
 		for _, scheduled := range page {
+			c.noteReturned(log, pin, kindID, scheduled.ID, 1)
 			if err := each(scheduled); err != nil {
 				return err
 			}

@@ -74,6 +74,8 @@ type JobStatus struct {
 
 	// The times of the attempt that succeeded. They are zero unless the group has kept the job's result.
 	ClaimedAt, SettledAt time.Time
+
+	SnoozeReason string // why the worker snoozed the job, until the job runs again
 }
 
 // A jobRef names a job. pin is the log_uid field, or nil for whichever log has the name.
@@ -91,7 +93,7 @@ func (c *Client) DescribeJob(ctx context.Context, log, group string, offset uint
 	if err := checkOffset(offset); err != nil {
 		return JobStatus{}, err
 	}
-	job := jobRef{log, group, offset, c.identityOf(log)}
+	job := jobRef{log, group, offset, c.identityFor(log, kindOffset, offset)}
 	s, err := c.jobStatus(ctx, job, 0)
 	if !errors.Is(err, UnsupportedFeature) {
 		return s, err
@@ -106,14 +108,16 @@ func (c *Client) DescribeJob(ctx context.Context, log, group string, offset uint
 }
 
 func (c *Client) jobStatus(ctx context.Context, job jobRef, wait time.Duration) (s JobStatus, err error) {
-	const tlvCompletion = 0x10
+	const tlvCompletion, tlvSnoozeReason = 0x10, 0x11
 	r := &request{op: opJobStatus, needs: featureJobs | featureOutcomes, wait: wait, handlesWaitLimit: wait > 0}
 	r.payload = job.head().ms(wait).sized(job.pin)
 	r.parse = func(answer *reader) {
 		_, s = readJob(answer)
 		s.Outcome = jobOutcomes[min(int(answer.u8()), len(jobOutcomes)-1)]
 		s.readResult(answer)
-		completion := &reader{rest: answer.end()[tlvCompletion]}
+		ext := answer.end()
+		s.SnoozeReason = string((&reader{rest: ext[tlvSnoozeReason]}).sized())
+		completion := &reader{rest: ext[tlvCompletion]}
 		completion.u16() // attempts
 		s.ClaimedAt, s.SettledAt = completion.time(), completion.time()
 	}

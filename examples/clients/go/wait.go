@@ -45,6 +45,9 @@ func (c *Client) WaitForJob(ctx context.Context, log, group string, offset uint6
 	if err != nil {
 		return JobStatus{}, err
 	}
+	if known := c.identityFor(log, kindOffset, offset); known != nil {
+		pin = known
+	}
 	limiter.waiters.Add(1)
 	defer limiter.waiters.Add(-1)
 	longPolls, pause := limiter.longPolls, time.Duration(0)

@@ -183,7 +183,7 @@ class KeyedAppend:
         flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
         pin = pin_of_uid(log_uid)
         receipt = Receipt(
-            scheduled_id=self.known.issue(self.log, first_id, pin),
+            scheduled_id=self.known.issue(self.log, first_id, pin, is_id=True),
             due=wire.datetime_of(due_ms),
             duplicate=bool(self.key and flags & _DUPLICATE),
             canceled=bool(flags & _CANCELED),

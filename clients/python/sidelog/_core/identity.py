@@ -5,6 +5,9 @@ A pin is an ext block with a log's uid. A request that carries it fails if the n
 
 from __future__ import annotations
 
+import threading
+from bisect import bisect_right
+
 from . import wire
 from .errors import Code, Error, Refused
 from .request import Operation, Request, T, send
@@ -14,17 +17,52 @@ from .wire import NO_EXT, Fields, text
 REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.GROUP_NOT_FOUND)
 
 
+_RANGES_MAX = 1_000
+
+
 class _PinnedNumber(int):
     """An offset or scheduled id from a log other than the one that the client remembers."""
 
     pin = NO_EXT
 
 
+class _NumberSet:
+    """Numbers as sorted ranges. At the limit, the two lowest ranges are joined, so no number is ever lost."""
+
+    def __init__(self) -> None:
+        self._bounds: list[int] = []  # the first number of each range, and the one after its last
+
+    def __contains__(self, number: int) -> bool:
+        return bisect_right(self._bounds, number) % 2 == 1
+
+    def add(self, number: int) -> None:
+        bounds = self._bounds
+        at = bisect_right(bounds, number)
+        if at % 2 == 1:
+            return
+        bounds[at:at] = number, number + 1
+        for gap in (at + 1, at - 1):  # an empty gap after or before the new range
+            if 0 < gap < len(bounds) - 1 and bounds[gap] == bounds[gap + 1]:
+                del bounds[gap : gap + 2]
+        if len(bounds) > 2 * _RANGES_MAX:
+            del bounds[1:3]
+
+
+class _Replacement:
+    """A log that has replaced the remembered one, with the numbers that it has returned to this client."""
+
+    def __init__(self, pin: bytes, previous_pin: bytes) -> None:
+        self.pin, self.previous_pin = pin, previous_pin
+        self.offsets, self.ids = _NumberSet(), _NumberSet()
+
+
 class KnownLogs:
-    """The first log that a client saw under each name."""
+    """The first log that a client saw under each name, and the latest log that has replaced it."""
 
     def __init__(self) -> None:
         self._pins: dict[str, bytes] = {}
+        self._replacements: dict[str, _Replacement] = {}
+        self._lock = threading.Lock()  # for the replacements
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
 
@@ -40,18 +78,35 @@ class KnownLogs:
 
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
+        self._replacements.pop(log, None)
         self.key_pins.pop(log, None)
 
-    def issue(self, log: str, number: int, pin: bytes) -> int:
+    def issue(self, log: str, number: int, pin: bytes, *, is_id: bool = False) -> int:
         """Prepares a number for the caller. It is normally a plain int, which every serializer accepts."""
         if pin == NO_EXT or self._pins.setdefault(log, pin) == pin:
             return number
+        with self._lock:
+            latest = self._replacements.get(log)
+            # A late response from the previous replacement must not displace the latest one.
+            if latest is None or pin not in (latest.pin, latest.previous_pin):
+                latest = self._replacements[log] = _Replacement(pin, latest.pin if latest else NO_EXT)
+            if pin == latest.pin:
+                (latest.ids if is_id else latest.offsets).add(int(number))
         pinned = _PinnedNumber(number)
         pinned.pin = pin
         return pinned
 
     def pin_for(self, log: str, number: int = 0) -> bytes:
         return number.pin if isinstance(number, _PinnedNumber) else self._pins.get(log, NO_EXT)
+
+    def pin_for_job(self, log: str, number: int, *, is_id: bool = False) -> bytes:
+        """Like `pin_for`, but also recognizes a number of the new log that was serialized and read back."""
+        latest = self._replacements.get(log)
+        if latest is not None and isinstance(number, int) and not isinstance(number, _PinnedNumber):
+            with self._lock:
+                if number in (latest.ids if is_id else latest.offsets):
+                    return latest.pin
+        return self.pin_for(log, number)
 
 
 def advise_forget(error: Error) -> None:

@@ -46,7 +46,7 @@ def idempotency_key_of(key: Text) -> bytes:
 
 
 def describe_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[ScheduledStatus]:
-    pin = known.pin_for(log, scheduled_id)
+    pin = known.pin_for_job(log, scheduled_id, is_id=True)
     payload = text(log) + pack(">Q", ranged("scheduled_id", scheduled_id, 0, U64_MAX)) + pin
     request = Request(wire.DESCRIBE_SCHEDULED, payload, numbers("BQ"), Feature.SCHEDULE_IDS)
     code, offset, _ = yield from send_pinned(request)
@@ -62,7 +62,9 @@ def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[l
         rows, has_more, pin = yield Request(wire.LIST_SCHEDULED, payload, _parse_page, Feature.SCHEDULES)
         for last_id, due_ms, owner, record in rows:
             found.append(
-                ScheduledRecord(known.issue(log, last_id, pin), wire.datetime_of(due_ms), owner, record)
+                ScheduledRecord(
+                    known.issue(log, last_id, pin, is_id=True), wire.datetime_of(due_ms), owner, record
+                )
             )
     return found
 
@@ -89,7 +91,7 @@ def run_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bo
 
 def _encode_id(known: KnownLogs, log: str, scheduled_id: int) -> bytes:
     ids = pack(">HQ", 1, ranged("scheduled_id", scheduled_id, 0, U64_MAX))
-    return ids + known.pin_for(log, scheduled_id)
+    return ids + known.pin_for_job(log, scheduled_id, is_id=True)
 
 
 def cancel_scheduled_by_key(log: str, key: Text) -> Operation[bool]:

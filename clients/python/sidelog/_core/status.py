@@ -113,7 +113,7 @@ def job_target(known: KnownLogs, log: str, group: str, offset: int) -> JobTarget
             "offset must be a whole number, not None; describe_scheduled has a delayed job's offset"
         )
     head = text(log) + text(group) + pack(">QQ", ranged("offset", offset, 0, U64_MAX), NONE)
-    return JobTarget(log, head, known.pin_for(log, offset))
+    return JobTarget(log, head, known.pin_for_job(log, offset))
 
 
 def describe_job(job: JobTarget) -> Operation[JobStatus]:
