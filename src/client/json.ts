@@ -4,11 +4,59 @@ import { randomUUID } from 'node:crypto';
 
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
+/** Exists from Node 21 on. */
+const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
+
+/** True during `stringifyExactly`, which must see the BigInts that `toJSON` would convert. */
+let keepsBigInts = false;
+
 /** Like JSON.stringify, but writes a BigInt as an integer. */
 export function stringifyExactly(value: unknown): string | undefined {
   const prefix = randomUUID();
-  const json = JSON.stringify(value, (_key, part) => (typeof part === 'bigint' ? prefix + part : part));
-  return json?.replace(new RegExp(`"${prefix}(-?\\d+)"`, 'g'), '$1');
+  const before = keepsBigInts;
+  keepsBigInts = true;
+  try {
+    const json = JSON.stringify(value, (_key, part) => (typeof part === 'bigint' ? prefix + part : part));
+    return json?.replace(new RegExp(`"${prefix}(-?\\d+)"`, 'g'), '$1');
+  } finally {
+    keepsBigInts = before;
+  }
+}
+
+/**
+ * Lets JSON.stringify accept a job's status, and each part of it, although the result contains a BigInt. The objects
+ * and arrays that need it get a `toJSON` that is not enumerable.
+ */
+export function allowStringify<Status extends object | null>(status: Status): Status {
+  const containers = isContainer(status) ? [status as object] : [];
+  for (const container of containers) {
+    const parts: unknown[] = Object.values(container);
+    for (const part of parts) if (isContainer(part)) containers.push(part);
+    if (!parts.some((part) => typeof part === 'bigint')) continue;
+    // A result may have its own field `toJSON`. The method of the status then converts that object.
+    for (const owner of [container, status as object]) {
+      if (Object.hasOwn(owner, 'toJSON')) continue;
+      Object.defineProperty(owner, 'toJSON', { value: toJSON, writable: true, configurable: true });
+    }
+  }
+  return status;
+}
+
+function toJSON(this: object): unknown {
+  return keepsBigInts ? this : withoutBigInts(this);
+}
+
+/** Node 20 cannot write the exact integer, so it writes a string of the digits instead of a rounded number. */
+function withoutBigInts(value: unknown): unknown {
+  if (typeof value === 'bigint') return rawJSON?.(String(value)) ?? String(value);
+  if (!isContainer(value)) return value;
+  if (Array.isArray(value)) return value.map(withoutBigInts);
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, withoutBigInts(part)]));
+}
+
+function isContainer(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
 }
 
 /**

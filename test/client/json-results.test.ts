@@ -2,8 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { describeJob } from '../../src/cli/groups/describe.ts';
-import { exactJson } from '../../src/client/client.ts';
+import { exactJson, Queue } from '../../src/client/client.ts';
 import { resultOfBody } from '../../src/client/groups/results.ts';
+import { stringifyExactly } from '../../src/client/json.ts';
 import { withClient } from '../support/clients.ts';
 import { endAll, run, serve } from '../support/sidecar.ts';
 
@@ -36,6 +37,29 @@ test('only an integer whose digits a number would change becomes a BigInt', asyn
   assert.is(jobs[2].result, 7);
   assert.ok(jobs[3].resultJson === deep);
   assert.equal(warnings, []);
+});
+
+test('JSON.stringify keeps the digits of a status, its copy and its result', async () => {
+  const ids = '{"ids":[9007199254740993,1]}';
+  const { jobs } = await store([text(ids), text('9007199254740993'), text('{"toJSON":9007199254740993}')]);
+  const digits = JSON.rawJSON ? '9007199254740993' : '"9007199254740993"';
+  const [nested, alone, taken] = jobs;
+  for (const value of [nested, { ...nested }, nested.result, nested.result.ids])
+    assert.match(JSON.stringify(value), `[${digits},1]`);
+  assert.match(JSON.stringify(alone), `"result":${digits}}`);
+  assert.match(JSON.stringify(taken), `"result":{"toJSON":${digits}}`);
+  assert.equal([nested.result.ids[0], alone.result], [9007199254740993n, 9007199254740993n]);
+  assert.is(stringifyExactly(nested.result), ids);
+  assert.is(BigInt.prototype.toJSON, undefined);
+});
+
+test("JSON.stringify keeps the digits of a task's status", async () => {
+  const queue = new Queue('ids', { resultsMs: 600_000, connection: { address: (await serve()).address } });
+  const { id } = await queue.task('next', () => exactJson(9007199254740993n)).enqueue();
+  await queue.work({ untilEmpty: true });
+  const status = await queue.status(id).finally(() => queue.close());
+  assert.is(status.result, 9007199254740993n);
+  assert.match(JSON.stringify(status), /"result":"?9007199254740993/);
 });
 
 test('job show prints the stored numbers on one line', async () => {

@@ -10,7 +10,7 @@ import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { Op } from '../../wire/ops.ts';
 import { type ClientContext, exchange } from '../call.ts';
 import { invoke } from '../invoke.ts';
-import { withExactIntegers } from '../json.ts';
+import { allowStringify, withExactIntegers } from '../json.ts';
 import { whenAborted } from './shared-signal.ts';
 import type { JobStatus, WaitForJobOptions } from './types.ts';
 import type { JobWaits } from './waits.ts';
@@ -60,6 +60,7 @@ function statusOf(response: JobStatusResponse): JobStatus {
   if (Buffer.isBuffer(result)) return { ...facts, result };
   const json = response.result.toString();
   const status = { ...facts, result: withExactIntegers(result, json) };
+  if (status.result !== result) allowStringify(status);
   return Object.defineProperty(status, 'resultJson', { value: json });
 }
 

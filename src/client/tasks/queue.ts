@@ -5,6 +5,7 @@ import { LocalCode, LocalError } from '../errors.ts';
 import { WAIT_FOR_JOB, WORK } from '../groups/options.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import { allowStringify } from '../json.ts';
 import { callback, checkName, checkOptions } from '../options.ts';
 import { type SignLinkOptions, signJobLink } from '../sign-link.ts';
 import { onceWarner } from '../warnings.ts';
@@ -90,7 +91,7 @@ export abstract class BaseQueue {
     options?: WaitForJobOptions,
   ): Promise<types.TaskStatus<Result> | null> {
     const wait = { maxWaitMs: 0, ...checkOptions('options', options, WAIT_FOR_JOB) };
-    return (await this.#backend.status(checkId(id), wait)) as types.TaskStatus<Result> | null;
+    return allowStringify(await this.#backend.status(checkId(id), wait)) as types.TaskStatus<Result> | null;
   }
 
   /**
