@@ -9,7 +9,7 @@ import type { Command, CommandInput, ExitCode } from './command.ts';
 import { drain } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { BacklogWatch } from './run/backlog.ts';
-import { appEnvironment } from './run/environment.ts';
+import { appEnvironment, variablesCostingIdentity } from './run/environment.ts';
 import { startWatched } from './run/watchdog.ts';
 import { addressFromHere, begin, SERVER_OPTIONS } from './serve.ts';
 
@@ -62,6 +62,8 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
     });
   }
   const env = appEnvironment(process.env, settings, addressFromHere(sidecar.ready.address));
+  const withheld = variablesCostingIdentity(process.env, env, settings, args);
+  if (withheld.length > 0) logger.log('warn', 'app has no identity', { withheld: withheld.join(', ') });
   const app = startWatched(() => spawn(program!, args, { stdio: 'inherit', env }), settings.shutdownGrace);
   watchForEnd(sidecar, settings, () => {
     pausePushes();

@@ -7,6 +7,8 @@ import { isLoopback, parseAddress } from '../../text/units.ts';
 
 type ServerTls = Pick<Settings, 'tlsDir' | 'tlsCert' | 'tlsKey'>;
 
+const IDENTITY_VARIABLES = ['SIDELOG_TOKEN', 'SIDELOG_TLS_DIR', 'SIDELOG_TLS_CERT'];
+
 /** `address` is where the application reaches the server. */
 export function appEnvironment(
   inherited: NodeJS.ProcessEnv,
@@ -24,6 +26,22 @@ export function appEnvironment(
     env.SIDELOG_TLS_CA ||= findTlsFiles(resolve(tlsDir!), 'client').ca ?? undefined;
   }
   return env;
+}
+
+/**
+ * Returns the server's variables that `env` omits, if the application therefore has no identity. `command` may give
+ * it one, as in `env SIDELOG_TOKEN=… ./app`.
+ */
+export function variablesCostingIdentity(
+  inherited: NodeJS.ProcessEnv,
+  env: NodeJS.ProcessEnv,
+  { noLocalIdentity }: Pick<Settings, 'noLocalIdentity'>,
+  command: readonly string[],
+): string[] {
+  const isLocal = !noLocalIdentity && isLoopback(parseAddress(env.SIDELOG_TO!).host);
+  const isGiven = (name: string): boolean => Boolean(env[name]) || command.some((word) => word.includes(`${name}=`));
+  if (isLocal || IDENTITY_VARIABLES.some(isGiven)) return [];
+  return Object.keys(inherited).filter((name) => !(name in env));
 }
 
 function usesTls(env: NodeJS.ProcessEnv, address: string): boolean {

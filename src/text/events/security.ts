@@ -11,6 +11,13 @@ export const SECURITY_EVENTS: EventTable = {
   'tokens unchanged': { message: 'A reload found no change.' },
   'policy unchanged': { message: 'A reload found no change.' },
   'link secrets unchanged': { message: 'A reload found no change.' },
+  'app has no identity': {
+    message: "sidelog run does not pass the server's certificate and key to its app, which has no other credential.",
+    effect: 'the server rejects the app, unless it allows anonymous clients',
+    remedy:
+      'create a certificate with "sidelog certs issue client app", and start the app with ' +
+      '"sidelog run -- env SIDELOG_TLS_DIR=certs/app COMMAND"; or set SIDELOG_TOKEN',
+  },
   'certificate not renewed': {
     message: 'A reloaded file is invalid or unreadable.',
     remedy: 'correct the file',

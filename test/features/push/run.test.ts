@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { appEnvironment } from '../../../src/cli/run/environment.ts';
-import { exitOf, freePort, run, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
+import { BUILT, exitOf, freePort, run, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
 import { App, cleanUp, pushing } from './app.ts';
 
 const test = suite('push/run');
@@ -92,6 +92,20 @@ test("the application inherits a client's TLS settings, but not the server's ide
   assert.equal(inherit({ SIDELOG_TLS_DIR: 'app-certs' }), { SIDELOG_TLS_DIR: 'app-certs' });
   assert.equal(inherit({ ...pair, ...ca }, { tlsCert: 'a.pem', tlsKey: 'a-key.pem' }), ca);
   assert.equal(inherit({ ...pair, ...ca }, { tlsCert: 'b.pem', tlsKey: 'b-key.pem' }), { ...pair, ...ca });
+});
+
+test('run says what to do if the application has no identity, and that advice works', async () => {
+  const cwd = temporaryFolder();
+  await run(['certs', 'init'], { cwd });
+  const options = { cwd, env: { SIDELOG_TLS_DIR: 'certs' } };
+  const start = (flags, ...command) => run(['run', ...serverFlags(), ...flags, '--', ...command], options);
+  const { stderr } = await start(['--no-local-identity'], 'true');
+  assert.match(stderr, /app has no identity.*SIDELOG_TLS_DIR=certs\/app/);
+  await run(/sidelog (certs [\w -]+)/.exec(stderr)[1].split(' '), { cwd });
+  const app = ['env', 'SIDELOG_TLS_DIR=certs/app', process.execPath, BUILT, 'log', 'list'];
+  const advised = await start(['--no-local-identity'], ...app);
+  assert.is(advised.code, 0, advised.stderr);
+  for (const quiet of [advised, await start([], 'true')]) assert.not.match(quiet.stderr, 'no identity');
 });
 
 test.run();
