@@ -1,10 +1,11 @@
-// The budget ops and conditional appends in a cluster that still has nodes of the last release.
+// The budget ops and conditional appends in a cluster that still has nodes of release 0.5, which lacks
+// those ops.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { send } from '../http/support.ts';
 import { TestCluster, transferLeader } from '../support/cluster.ts';
 import { endAll } from '../support/sidecar.ts';
-import { current, isLatest, testEachRelease, withClient } from './release.ts';
+import { current, testEachRelease, withClient } from './release.ts';
 
 const test = suite('releases/budget');
 const MIB = 1024 * 1024;
@@ -43,7 +44,7 @@ testEachRelease(
   test,
   'budgets and append ids work whichever build leads the log',
   checkMixedCluster,
-  isLatest,
+  ({ version }) => version === '0.5.0',
 );
 
 test.run();

@@ -5,13 +5,14 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, exitOf, serve, skipUnless, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
-import { hasModules, hasVersion3, hasVersion4 } from './release.ts';
+import { hasModules, hasVersion3, hasVersion4, hasVersion5 } from './release.ts';
 
 /** Those that need no hooks into the server. */
 const PROFILES = ['core', 'idempotence', 'conditional', 'streaming', 'http'];
 const MODULE_PROFILES = ['origin', 'groups'];
 const VERSION_3_PROFILES = ['jobs', 'schedules', 'idempotency'];
 const VERSION_4_PROFILES = ['keys', 'cron', 'outcomes', 'schedule-ids'];
+const VERSION_5_PROFILES = ['budget', 'append-id-check', 'attempts', 'follow-key', 'fair', 'job-search'];
 
 /**
  * Cases of 2b9cc06 that ca5bf8f contradicts, each with the one reason it may fail for. The later release
@@ -43,6 +44,7 @@ async function passesSuiteOf(release) {
     ...(hasModules(release) ? MODULE_PROFILES : []),
     ...(hasVersion3(release) ? VERSION_3_PROFILES : []),
     ...(hasVersion4(release) ? VERSION_4_PROFILES : []),
+    ...(hasVersion5(release) ? VERSION_5_PROFILES : []),
   ];
   const { address } = await serve();
   const report = join(temporaryFolder(), 'report.json');

@@ -1,11 +1,11 @@
-// Following a key in a cluster that still has nodes of the last release.
+// Following a key in a cluster that still has nodes of release 0.5, which cannot wait for a key's records.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkRemoteFollowers, countReads } from '../features/key-index/remote-followers.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll } from '../support/sidecar.ts';
-import { current, isLatest, testEachRelease, withClient } from './release.ts';
+import { current, testEachRelease, withClient } from './release.ts';
 
 const test = suite('releases/follow-key');
 
@@ -37,7 +37,7 @@ testEachRelease(
   test,
   'keys are followed without a busy loop through either build',
   checkMixedCluster,
-  isLatest,
+  ({ version }) => version === '0.5.0',
 );
 
 test.run();

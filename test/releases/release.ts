@@ -7,6 +7,7 @@ import {
   JOBS_VERSION,
   MODULES_VERSION,
   OUTCOMES_VERSION,
+  TASKS_VERSION,
 } from '../../src/node/active-version.ts';
 import * as clients from '../support/clients.ts';
 import { BUILT, run, skipUnless, until } from '../support/sidecar.ts';
@@ -54,6 +55,9 @@ export const hasVersion3 = ({ activeVersion }) => activeVersion >= JOBS_VERSION;
 
 /** The release has crons, job outcomes and the key index. */
 export const hasVersion4 = ({ activeVersion }) => activeVersion >= OUTCOMES_VERSION;
+
+/** The release has tasks, fair groups, job search, and ops for budgets and for following a key. */
+export const hasVersion5 = ({ activeVersion }) => activeVersion >= TASKS_VERSION;
 
 /** True if `cluster upgrade` has a version to raise for data of this release. */
 export const needsUpgrade = ({ activeVersion }) => activeVersion < ACTIVE_VERSION_MAX;

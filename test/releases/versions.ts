@@ -18,7 +18,7 @@ export function upgrade(address, ...more) {
 export async function checkNotUpgraded(release, address, log, options) {
   if (!hasModules(release)) return checkRefused(address, log, options);
   assert.is(await activeVersionAt(address), release.activeVersion);
-  // No request needs version 5 yet: it only changes what groups and crons store.
+  // Versions 5 and 6 add no op that fails as a whole. tasks.test.ts and fair-settings.test.ts cover version 5.
   if (hasVersion4(release)) return;
   const useNextVersion = (client) =>
     hasVersion3(release) ? client.cron.list(log) : client.senders.list(log);
