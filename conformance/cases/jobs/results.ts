@@ -3,7 +3,7 @@ import { area } from '../../engine/case.ts';
 import type { Client } from '../../net/client.ts';
 import { u16, u32 } from '../../wire/codec.ts';
 import { FEATURE_BITS } from '../../wire/layouts.ts';
-import { JOB_OUTCOME, RESULT_KIND } from '../../wire/names.ts';
+import { JOB_ACTION, JOB_OUTCOME, RESULT_KIND } from '../../wire/names.ts';
 import { featured } from '../featured.ts';
 import { FROM } from '../help.ts';
 import { poll } from '../observe.ts';
@@ -270,4 +270,29 @@ const retention = define(
   },
 );
 
-export const resultCases = [results, kinds, setting, sizes, scope, retention];
+const failedJobs = define(
+  'no-result-of-failure',
+  'A dead or canceled job without a result adds no record to the results log.',
+  'OUTCOME-17',
+  { kills: ['srv:void-for-every-failure'] },
+  async (t) => {
+    const operator = await Operator.begin(t, ['dead', 'canceled', 'done']);
+    const { client, named } = operator;
+    await operator.keepResults();
+    const [dead, canceled, done] = await operator.gets([0, 1, 2]);
+    await operator.settles(canceled!, ACTION.again, OUTCOME.ok, BigInt(HOUR_MS));
+    await client.ok('CHANGE_JOB', { ...named, offset: canceled!.offset, action: JOB_ACTION.cancel });
+    await operator.deadLetter(dead!);
+    await t.pause(500);
+    await operator.complete(done!, 'result');
+    const stored = await poll(
+      t,
+      'the result',
+      () => storedRecords(client, operator.resultsLog),
+      (records) => records.some(({ key }) => `${key}` === '2'),
+    );
+    t.equal([...new Set(stored.map(({ key }) => `${key}`))], ['2'], 'the keys in the results log');
+  },
+);
+
+export const resultCases = [results, kinds, failedJobs, setting, sizes, scope, retention];

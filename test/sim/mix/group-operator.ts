@@ -1,16 +1,22 @@
 // Operates one group of the job log: asks for statuses, cancels jobs, and retries dead ones.
+import { parseResult, resultKey, selectResult } from '../../../src/features/groups/results/result-records.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import type { GroupChanges } from '../../../src/wire/group-settings.ts';
+import { JobOutcome, resultsLogOf } from '../../../src/wire/job-outcomes.ts';
 import { JobAction } from '../../../src/wire/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import * as ops from '../../../src/wire/operations/groups.ts';
 import { JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';
 import { From } from '../../../src/wire/ops.ts';
+import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
+import { demand } from '../core/failure.ts';
 import { fairnessOf } from '../fair/settings.ts';
 import { GroupHistory } from './group-history.ts';
 import { JOBS, type Job, type JobLog } from './job-log.ts';
 import { ignore, type Mix } from './mix.ts';
+
+const VOID_WAIT_MS = 60_000;
 
 export class GroupOperator {
   readonly history: GroupHistory;
@@ -54,7 +60,24 @@ export class GroupOperator {
     const mix = this.#mix;
     while (!(await mix.retry((logs) => this.#isDrained(logs))).value) await mix.sleepUpTo(1_000);
     for (const job of this.#log.jobs) {
-      this.history.check(job, await mix.retry((logs) => this.#status(logs, job)), true);
+      const status = await mix.retry((logs) => this.#status(logs, job));
+      this.history.check(job, status, true);
+      if (status.value.outcome === JobOutcome.CANCELED) await this.#checkVoided(job);
+    }
+  }
+
+  /** A result that remained valid would report the job as done once the group has forgotten its outcome. */
+  async #checkVoided({ id, offset }: Job): Promise<void> {
+    const mix = this.#mix;
+    const log = resultsLogOf(JOBS, this.names.group);
+    // After a rollback, the results log can have the results of jobs that the group has never handed out.
+    const isRolledBack = [log, JOBS].some((name) => mix.timeline(name).hasRollbackSince(0));
+    if (this.#changes.resultsMs === undefined || isRolledBack) return;
+    for (const untilMs = mix.nowMs + VOID_WAIT_MS; ; await mix.sleepUpTo(1_000)) {
+      const found = await mix.retry((logs) => readRetained(logs, { log }, resultKey(offset)));
+      const records = found.value.flatMap(({ record }) => parseResult(record) ?? []);
+      if (selectResult({ series: records[0]?.series ?? '', appendTime: 0 }, records) === null) return;
+      demand(mix.nowMs < untilMs, 'result not voided', () => `${id} is canceled, but has a valid result`);
     }
   }
 

@@ -102,6 +102,14 @@ export const outcomeMutants = [
       code: '1000',
     },
   ]),
+  ...mutantsIn('src/features/groups/results/needed-voids.ts', [
+    {
+      name: 'void-for-every-failure',
+      bug: 'every failed job adds a record to the results log',
+      at: '«isDone» || mayArrive(offset)',
+      code: 'true',
+    },
+  ]),
   ...mutantsIn('src/features/groups/results/results.ts', [
     {
       name: 'outcomes-in-memory',
