@@ -641,6 +641,49 @@ def _host_and_port(address: str, default_port: int) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
+# ---- _core/failover.py
+
+LEADERLESS_MAX = 1.0  # seconds that a node may report that it has no leader; an election takes less
+_STAY_FIRST, _STAY_MAX = 2.0, 16.0
+_OUTAGE_GAP = 60.0  # failures that are further apart belong to separate outages
+_NODE_FAULTS = (Code.TIMEOUT, Code.LOG_STOPPED, Code.INTERNAL)  # one of these is enough to try another node
+
+
+class Failover:
+    """Tries each address once without delay, and then stays longer at each node.
+
+    A client cannot tell a broken node from a broken cluster, and an outage must not cause a reconnect storm.
+    """
+
+    def __init__(self, address_count: int):
+        self._address_count = address_count
+        self._moves = 0  # during the current outage
+        self._moved_at = self._stays_until = self._leaderless_since = -math.inf
+
+    def connected(self) -> None:
+        """Forgets the errors of the previous connection."""
+        self._leaderless_since = -math.inf
+
+    def suspects_node(self, code: int, now: float) -> bool:
+        """Records an error response of the current node. Returns True if another node might do better."""
+        if code != Code.NO_LEADER:
+            return code in _NODE_FAULTS
+        if now - self._leaderless_since > _OUTAGE_GAP:
+            self._leaderless_since = now
+        return now - self._leaderless_since >= LEADERLESS_MAX
+
+    def try_move(self, now: float) -> bool:
+        """Returns True, and counts the move, if there is another address and the client may move again."""
+        if self._address_count < 2 or now < self._stays_until:
+            return False
+        self._moves = 1 if now - self._moved_at > _OUTAGE_GAP else self._moves + 1
+        self._moved_at = now
+        rounds = min(self._moves // self._address_count, 16)
+        stay = min(_STAY_MAX, _STAY_FIRST * 2 ** (rounds - 1)) if rounds else 0
+        self._stays_until = now + random.uniform(stay / 2, stay)
+        return True
+
+
 # ---- _core/protocol.py
 
 PREFACE = b"\xfaSLGC\x01\x01\x00"
@@ -801,6 +844,7 @@ class Router:
         self.max_batch = 64 << 10
         self.leader: str | None = None  # the next dial tries this address first
         self.refused_at = -math.inf  # when all addresses last refused connections
+        self.failover = Failover(len(self.addresses))
         self._accepts_new_cluster = False
 
     @property
@@ -818,6 +862,7 @@ class Router:
 
     def connected(self, terms: Terms) -> None:
         self.cluster, self.max_batch, self._accepts_new_cluster = terms.cluster, terms.max_batch, False
+        self.failover.connected()
 
     def connect_error(self, failures: list[Exception], now: float) -> Error:
         """Summarizes a failed dial. The error is retriable unless every server refused permanently."""
@@ -832,15 +877,15 @@ class Router:
         context = f"no connection to {','.join(self.addresses)}"
         return wrap(cause, Code.CONNECT_FAILED, context, retriable, kind)
 
-    def should_leave(self, error: Error, failing_for: float) -> bool:
+    def should_leave(self, error: Error, failing_for: float, now: float) -> bool:
         """True if the node is stopping, has named a better node, or cannot reach a leader."""
         if not isinstance(error, Refused):
             return False
         if error.kind & REDIRECT and error.leader is not None:
             self.leader = error.leader
             return True
-        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and len(self.addresses) > 1
-        return error.code == Code.SHUTTING_DOWN or (is_cut_off and failing_for >= 1)
+        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
+        return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
 
     def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
         """Runs an operation that depends on no earlier state, even if the server has lost its data."""
@@ -903,6 +948,7 @@ def _expire(response: asyncio.Future[bytes | Error | None]) -> None:
 class Connection(asyncio.Protocol):
     def __init__(self) -> None:
         self.ended_at: float | None = None
+        self.failover: Failover | None = None  # set after the handshake
         self.protocol = Protocol(self._write, time.monotonic())
         self._loop = asyncio.get_running_loop()
         self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
@@ -921,12 +967,22 @@ class Connection(asyncio.Protocol):
                 response = self._responses.pop(request_id, None)
                 if response is not None and not response.done():
                     response.set_result(outcome)
+                if isinstance(outcome, Refused):
+                    self._leave_if_broken(outcome)
         except Error as error:
             self.end(error)
         except struct.error as error:
             self.end(violation(error))
         if self.protocol.is_finished:
             self.end()
+
+    def _leave_if_broken(self, error: Refused) -> None:
+        """Sees every error response, also to a request that is not retried or whose caller has given up."""
+        failover, now = self.failover, time.monotonic()
+        if failover is None or self.protocol.is_draining:
+            return
+        if failover.suspects_node(error.code, now) and failover.try_move(now):
+            self.protocol.is_draining = True
 
     def connection_lost(self, exc: Exception | None) -> None:
         cause = exc or ConnectionError("it has closed the connection")
@@ -2201,7 +2257,8 @@ class Session:
                 now = time.monotonic()
                 delay = policy.delay_after(error, now)
                 is_current = connection is not None and not connection.protocol.is_draining
-                if connection and is_current and self.router.should_leave(error, now - policy.failing_since):
+                failing_for = now - policy.failing_since
+                if connection and is_current and self.router.should_leave(error, failing_for, now):
                     connection.drain()
                 if delay is None or await sleep_unless(cancel, delay):
                     raise
@@ -2252,6 +2309,7 @@ class Session:
             connection = await self._dialer.dial(skip_current=bool(self._connections))
         except Error as error:
             return error
+        connection.failover = self.router.failover
         self._connections = [each for each in self._connections if each.ended_at is None] + [connection]
         return connection
 

@@ -180,6 +180,13 @@ export function uidFor(context: ClientContext, log: string, given: string | unde
 
 /** How long the answer to a canceled request is waited for. */
 const CANCEL_MS = 2_000;
+/** A shorter timeout says nothing about the node's health. */
+const STALL_MS_MIN = 1_000;
+/**
+ * Writes that may be resent while the old node still has them. A late copy of another write could undo a newer one:
+ * PUT_POSITION would move a position back, and INIT_PRODUCER would fence the producer.
+ */
+const HARMLESS_WHEN_LATE: ReadonlySet<Op> = new Set([Op.PRODUCE, Op.CLAIM, Op.EXTEND, Op.SETTLE, Op.COMPLETE]);
 
 export interface CallSpec<T> {
   readonly op: Op;
@@ -194,6 +201,8 @@ export interface CallSpec<T> {
   /** 'never' does not wait for a connection either. */
   readonly retry: 'always' | 'certain' | 'never';
   readonly timeoutMs: number;
+  /** A client with several addresses leaves a node that has not responded after this time. The default is `timeoutMs`. */
+  readonly stallMs?: number | undefined;
   /** What the server must have. */
   readonly feature?: Feature | undefined;
   /** Asks the server to cancel the request. It then fails with CANCELED, unless its answer was on the way. */
@@ -220,6 +229,7 @@ class Call<T> implements AnswerSink, LinkListener {
   #retry: Retry | null = null;
   #cancelTimer: NodeJS.Timeout | null = null;
   #retryTimer: NodeJS.Timeout | null = null;
+  #stallTimer: NodeJS.Timeout | null = null;
   /** Where the request is open, and under which id. */
   #machine: ClientMachine | null = null;
   #id = 0;
@@ -244,6 +254,13 @@ class Call<T> implements AnswerSink, LinkListener {
     link.add(this);
     spec.signal?.addEventListener('abort', this.#cancel);
     this.#attempt();
+  }
+
+  get resends(): boolean {
+    // A response that arrives after the call has ended is of no use.
+    if (this.#isDone) return true;
+    const { op, retry } = this.#spec;
+    return retry === 'always' && (traitsOf(op).effect === 'none' || HARMLESS_WHEN_LATE.has(op));
   }
 
   linkReady(): void {
@@ -310,9 +327,21 @@ class Call<T> implements AnswerSink, LinkListener {
     try {
       this.#id = machine.request(op, this, 0, (w) => this.#spec.write(w, machine.grease(), server.features), tail);
       this.#machine = machine;
+      if (this.#spec.stallMs !== undefined && this.#link.hasOtherNodes) this.#watchForStall(this.#spec.stallMs);
     } catch (error) {
       this.#fail(error as ProtocolError);
     }
+  }
+
+  #watchForStall(stallMs: number): void {
+    if (this.#stallTimer !== null) clearTimeout(this.#stallTimer);
+    this.#stallTimer = setTimeout(() => this.#reportStall(stallMs), stallMs);
+  }
+
+  #reportStall(afterMs: number): void {
+    if (this.#machine === null) return;
+    const message = `${opName(this.#spec.op)} got no response in ${afterMs} ms`;
+    this.#link.suspect(this.#machine, () => new LocalError(LocalCode.TIMED_OUT, message, 'unknown'));
   }
 
   #refused(error: ProtocolError): void {
@@ -346,6 +375,8 @@ class Call<T> implements AnswerSink, LinkListener {
     const mayHaveArrived = machine !== null || this.#isInDoubt;
     const isUnknown = mayHaveArrived && traitsOf(spec.op).effect !== 'none';
     this.#fail(new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why));
+    // After an earlier failure, the last attempt may have had only a part of the time.
+    if (lastError === null && spec.timeoutMs >= STALL_MS_MIN) this.#reportStall(spec.timeoutMs);
   }
 
   #fail(last: ProtocolError): void {
@@ -361,6 +392,7 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#onDone?.(error);
     clearTimeout(this.#deadline);
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
+    if (this.#stallTimer !== null) clearTimeout(this.#stallTimer);
     if (this.#cancelTimer !== null) clearTimeout(this.#cancelTimer);
     this.#spec.signal?.removeEventListener('abort', this.#cancel);
     this.#link.remove(this);

@@ -17,6 +17,7 @@ const LINGER_MS = 2_000;
 export interface ConnectionEvents {
   ready(connection: Connection, server: ServerInfo): void;
   draining(connection: Connection, reason: GoAway): void;
+  refused(connection: Connection, status: number, error: () => ProtocolError): void;
   /** Called once; `wasReady` tells a lost connection from a failed attempt. */
   ended(connection: Connection, error: ProtocolError, wasReady: boolean): void;
 }
@@ -42,6 +43,7 @@ export class Connection {
           events.ready(this, server);
         },
         draining: (reason) => events.draining(this, reason),
+        refused: (status, error) => events.refused(this, status, error),
         ended: (error) => this.#machineEnded(error),
       },
       performance.now(),

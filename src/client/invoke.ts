@@ -42,6 +42,7 @@ export interface InvokeOptions<Fields, Response, Result> {
   readonly map?: (response: Response) => Result;
   /** The default is the client's request timeout. */
   readonly timeoutMs?: number;
+  readonly stallMs?: CallSpec<Result>['stallMs'];
   readonly signal?: AbortSignal | undefined;
   /** The last bytes of the payload, sent without a copy. They must not change until the promise settles. */
   readonly tail?: Buffer | undefined;
@@ -77,6 +78,7 @@ export async function invoke<Fields extends object, Response, Result = Response>
     },
     retry: mayRetry ? evaluate(operation.retry, fields) : 'never',
     timeoutMs,
+    stallMs: options.stallMs,
     feature: FEATURE_NAMES[operation.feature?.(fields) ?? traitsOf(op).feature],
     signal,
     followLog: options.followLog,

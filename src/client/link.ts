@@ -8,11 +8,12 @@ import type { Target } from './address.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEvents } from './connection.ts';
 import { callBack, ErrorCode, LocalCode, LocalError } from './errors.ts';
+import { Failover } from './failover.ts';
 import type { ClientMachine, MachineConfig } from './machine.ts';
 import { Backoff } from './retry.ts';
 import type { TlsSource } from './tls-files.ts';
 import type { ConnectionState, ServerInfo } from './types.ts';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from './timers.ts';
+import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from './timers.ts';
 
 const TICK_MS = 1_000;
 /** With other addresses to try, a host that does not answer is given up after so long; twice as long in the next round. */
@@ -57,6 +58,8 @@ export interface LinkListener {
   linkLost?(): void;
   /** A better connection is there, and the old one may stay open: who has a request without end there should cancel it. */
   linkMoved?(): void;
+  /** The link is about to leave its node, which responds but cannot serve. */
+  linkUnserved?(): void;
   /** An attempt has failed, and at every address the last one was refused: no server listens there. */
   linkRefused?(): void;
   /** Connecting cannot succeed, or the client was closed. */
@@ -83,6 +86,8 @@ export class Link {
   readonly #options: LinkOptions;
   readonly #listeners = new TransientSet<LinkListener>();
   readonly #backoff: Backoff;
+  /** Null if the client has no other node to try. */
+  readonly #failover: Failover | null;
   #current: Connection | null = null;
   readonly #living = new Set<Connection>();
   /** The cluster of the last HELLO: the servers at all other addresses must be of it. Zeros before. */
@@ -103,11 +108,17 @@ export class Link {
     this.random = options.random;
     this.#clusterId = options.machine.clusterId;
     this.#backoff = new Backoff(options.backoffMinMs, options.backoffMaxMs, options.random);
+    const { targets, isSpare } = options;
+    this.#failover = targets.length > 1 || isSpare ? new Failover(targets.length, options.random) : null;
     this.#ticker = setInterval(() => {
       for (const connection of this.#living) connection.tick();
     }, TICK_MS);
     this.#ticker.unref();
     this.#connect();
+  }
+
+  get hasOtherNodes(): boolean {
+    return this.#failover !== null;
   }
 
   /** From now on, the link's sockets and timers do not keep the process alive. */
@@ -185,12 +196,21 @@ export class Link {
 
   /** `machine` is at a node that cannot serve this client: another one is tried, if an address is left. */
   leave(machine: ClientMachine, why: ProtocolError): void {
-    const current = this.#current;
-    if (this.machine !== machine || current === null) return;
+    if (this.machine !== machine) return;
+    if (this.#failover?.tryMove(performance.now())) this.#moveOn(machine, why);
+    else this.#tellState({ event: 'unserved', address: addressOf(this.#target), error: why });
+  }
+
+  /** Like `leave`, but reports nothing if the client stays. For failures that the caller sees anyway. */
+  suspect(machine: ClientMachine, why: () => ProtocolError): void {
+    if (this.machine === machine && this.#failover?.tryMove(performance.now())) this.#moveOn(machine, why());
+  }
+
+  #moveOn(machine: ClientMachine, why: ProtocolError): void {
     this.#tellState({ event: 'unserved', address: addressOf(this.#target), error: why });
-    if (this.#options.targets.length === 1) return;
+    for (const listener of [...this.#listeners]) listener.linkUnserved?.();
     this.#release();
-    void current.leave();
+    machine.retire(performance.now());
     this.#retry(why);
   }
 
@@ -230,6 +250,7 @@ export class Link {
       if (this.#current !== connection) return;
       this.#clearAttempt();
       this.#backoff.reset();
+      this.#failover?.connected();
       this.#failures = 0;
       this.#lastErrors.clear();
       this.server = server;
@@ -247,6 +268,11 @@ export class Link {
       // The old connection answers its open requests; new requests need a new one.
       this.#release();
       this.#retry(new ProtocolError(reason.code, { ...reason.detail, class: reason.class, message: reason.message }));
+    },
+    // This also sees responses to requests that are not retried, or whose callers have given up.
+    refused: (connection, status, error) => {
+      if (this.#current !== connection) return;
+      if (this.#failover?.suspectsNode(status, performance.now())) this.suspect(connection.machine, error);
     },
     ended: (connection, error, wasReady) => {
       this.#living.delete(connection);

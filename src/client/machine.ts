@@ -11,7 +11,7 @@ import { FEATURES_KNOWN, FEATURES_MINOR } from '../wire/features.ts';
 import { beginFrame, endFrame, FrameReader } from '../wire/frame.ts';
 import { greaseType } from '../wire/layout.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX, FRAME_SIZE_MAX, ID_SIZE, IDLE_NEVER, PREFACE_SIZE } from '../wire/limits.ts';
-import { authRequest, authResponse, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../wire/messages.ts';
+import { authRequest, authResponse, cancelRequest, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../wire/messages.ts';
 import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../wire/ops.ts';
 import { LocalCode, LocalError } from './errors.ts';
 import { missingTokenError } from './missing-token.ts';
@@ -27,6 +27,8 @@ const TLS_ALERT = 0x15;
 const ANY_CLUSTER = Buffer.alloc(ID_SIZE);
 /** One request in so many carries a GREASE TLV. */
 const GREASE_RATE = 16;
+/** How long a retired connection waits for the response to a request that can be resent elsewhere. */
+const RESEND_AFTER_MS = 1_000;
 
 export interface MachineConfig {
   readonly name: string;
@@ -45,6 +47,8 @@ export interface MachineEvents {
   ready(server: ServerInfo): void;
   /** The server answers the open requests and accepts no new ones. */
   draining(reason: GoAway): void;
+  /** A request got an error response, which its sink has already seen. `error` decodes it, during this call only. */
+  refused?(status: number, error: () => ProtocolError): void;
   /** The connection is over; its open requests are told next. Called once. */
   ended(error: ProtocolError): void;
 }
@@ -69,6 +73,8 @@ export class ClientMachine {
   #lastTickMs: number;
   #isPinging = false;
   #isSentAway = false;
+  /** Set by retire(): when it was called, and the ids of the requests that still need a response. */
+  #retired: { readonly atMs: number; readonly awaited: Set<number> } | null = null;
 
   /** Sends preface and HELLO together: there is one major version, so nothing depends on the preface's answer. */
   constructor(config: MachineConfig, events: MachineEvents, nowMs: number) {
@@ -141,6 +147,21 @@ export class ClientMachine {
     this.finish(at);
   }
 
+  /**
+   * Winds the connection down because the client continues at another node. Requests that can be resent are canceled,
+   * which ends long polls and subscriptions. All other requests get their response, however long that takes. A GOAWAY
+   * would not do, because the server then closes the connection after its shutdown grace period.
+   */
+  retire(nowMs: number): void {
+    const { pending } = this;
+    const awaited = new Set(pending.openIds().filter((id) => pending.sink(pending.find(id)) !== IGNORE));
+    this.#retired = { atMs: nowMs, awaited };
+    for (const id of awaited) {
+      if (pending.sink(pending.find(id)).resends) this.about(Op.CANCEL, id, (w) => cancelRequest.write(w, {}));
+    }
+    this.#endWhenDrained();
+  }
+
   /** Takes received bytes. The chunk may be kept, so it must not change. */
   receive(chunk: Buffer, nowMs: number): void {
     if (this.phase === 'ended') return;
@@ -162,6 +183,7 @@ export class ClientMachine {
     const lateMs = nowMs - this.#lastTickMs - 2_000;
     if (lateMs > 0) this.#lastReceivedMs += lateMs;
     this.#lastTickMs = nowMs;
+    if (this.#retired !== null && nowMs - this.#retired.atMs >= RESEND_AFTER_MS) this.#giveUpResendable(this.#retired.awaited);
     if (this.phase !== 'ready' || this.#idleMs === IDLE_NEVER) return;
     const silentMs = nowMs - this.#lastReceivedMs;
     if (silentMs > this.#idleMs) {
@@ -183,6 +205,20 @@ export class ClientMachine {
     // Before the requests are told, so that one that is sent again does not use this machine.
     this.#events.ended(error);
     this.pending.loseAll(lost);
+  }
+
+  #giveUpResendable(awaited: Set<number>): void {
+    const { pending } = this;
+    for (const id of awaited) {
+      if (this.#hasEnded()) return;
+      const slot = pending.find(id);
+      const sink = pending.sink(slot);
+      if (!sink.resends) continue;
+      awaited.delete(id);
+      pending.redirect(slot, IGNORE);
+      sink.lost(pending.tag(slot), leftNode());
+    }
+    this.#endWhenDrained();
   }
 
   /** A method, so that the compiler does not narrow `phase` over calls that change it. */
@@ -301,6 +337,10 @@ export class ClientMachine {
     const tag = pending.tag(slot);
     const more = (frames.flags & FLAG_MORE) !== 0;
     if (!more) pending.close(slot);
+    if (!more && this.#retired !== null) {
+      this.#retired.awaited.delete(frames.id);
+      if (sink.resends && frames.status === ErrorCode.CANCELED) return sink.lost(tag, leftNode());
+    }
     try {
       sink.answer(tag, frames, more);
     } catch (error) {
@@ -308,6 +348,12 @@ export class ClientMachine {
       if (error instanceof FieldError && !more) sink.lost(tag, brokenAnswer(error));
       throw error;
     }
+    if (frames.status !== 0) this.#reportRefusal();
+  }
+
+  /** A separate method, so that a successful response allocates no closure. */
+  #reportRefusal(): void {
+    if (this.phase === 'ready') this.#events.refused?.(this.#frames.status, () => this.#errorOf(this.#frames));
   }
 
   #takeRequest(): void {
@@ -337,6 +383,7 @@ export class ClientMachine {
 
   /** After the server's GOAWAY and the last answer the connection has no use, and the server waits for its end. */
   #endWhenDrained(): void {
+    if (this.#retired?.awaited.size === 0) return this.end(leftNode());
     if (!this.#isSentAway || this.pending.count > 0) return;
     this.end(new LocalError(LocalCode.CONNECTION_LOST, 'the server went away', 'none'));
   }
@@ -352,6 +399,10 @@ export class ClientMachine {
   #violation(what: string): void {
     this.end(new LocalError(LocalCode.PROTOCOL_VIOLATION, `the server sent ${what}`, 'unknown'));
   }
+}
+
+function leftNode(): ProtocolError {
+  return new LocalError(LocalCode.CONNECTION_LOST, 'the client left a node that could not serve it', 'unknown');
 }
 
 function brokenAnswer(cause: FieldError): ProtocolError {

@@ -15,6 +15,8 @@ export interface AnswerSink {
   answer(tag: number, frame: FrameReader, more: boolean): void;
   /** The connection ended before the last answer. Must not throw. */
   lost(tag: number, error: ProtocolError): void;
+  /** True if the sink resends a lost request. When the client leaves a node, it waits only for other requests. */
+  readonly resends?: boolean;
 }
 
 const CAPACITY_FIRST = 64;
@@ -71,12 +73,21 @@ export class PendingTable {
     this.count -= 1;
   }
 
+  /** The ids of all open requests, oldest first. */
+  openIds(): number[] {
+    const ids = [...this.#ids].filter((_, slot) => this.#sinks[slot] !== null);
+    const age = (id: number): number => (this.#lastId - id) >>> 0;
+    return ids.sort((a, b) => age(b) - age(a));
+  }
+
+  /** Gives the remaining responses of an open request to another sink. */
+  redirect(slot: number, sink: AnswerSink): void {
+    this.#sinks[slot] = sink;
+  }
+
   /** Closes all, in the order of their ids, and tells each sink. */
   loseAll(error: ProtocolError): void {
-    const slots: number[] = [];
-    for (let slot = 0; slot < this.#capacity; slot++) if (this.#sinks[slot] !== null) slots.push(slot);
-    const age = (slot: number): number => (this.#lastId - this.#ids[slot]!) >>> 0;
-    slots.sort((a, b) => age(b) - age(a));
+    const slots = this.openIds().map((id) => this.find(id));
     const open = slots.map((slot) => ({ sink: this.sink(slot), tag: this.tag(slot) }));
     for (const slot of slots) this.close(slot);
     for (const { sink, tag } of open) sink.lost(tag, error);

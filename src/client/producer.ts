@@ -82,6 +82,7 @@ export class Producer {
     this.#options = options;
     this.#losses = new Losses(log);
     this.#settings = settingsOf(options);
+    this.#sink.resends = this.#settings.isIdempotent;
     this.#followsLog = !this.#settings.isIdempotent && !this.#settings.isInOrder && !options.fence && options.logUid === undefined;
     if (this.#followsLog) this.#uid = pins.forAppend(log);
     else this.#uid = options.logUid === undefined ? pins.get(log) : parseUid(options.logUid);
@@ -260,7 +261,8 @@ export class Producer {
     },
   };
 
-  readonly #sink: AnswerSink = {
+  readonly #sink: AnswerSink & { resends: boolean } = {
+    resends: false,
     answer: (ordinal, frame) => this.#answered(ordinal, frame),
     lost: (ordinal, error) => {
       this.#core.refuse(ordinal, error, now());

@@ -122,9 +122,13 @@ class Route implements Way {
     // Later, because the caller is just planning its next attempt, and a move begins one.
     queueMicrotask(() => {
       if (machine === this.#home.machine) return this.#home.leave(machine, why);
-      this.#shunsUntilMs = performance.now() + SHUN_MS;
-      this.prefer(null);
+      this.#shun();
     });
+  }
+
+  #shun(): void {
+    this.#shunsUntilMs = performance.now() + SHUN_MS;
+    this.prefer(null);
   }
 
   prefer(link: Link | null): void {
@@ -144,5 +148,10 @@ class Route implements Way {
     this.#user.linkReady(machine);
   };
 
-  readonly #atPreferred: LinkListener = { linkReady: this.#move, linkLost: this.#move, linkFailed: this.#move };
+  readonly #atPreferred: LinkListener = {
+    linkReady: this.#move,
+    linkLost: this.#move,
+    linkFailed: this.#move,
+    linkUnserved: () => this.#shun(),
+  };
 }

@@ -230,6 +230,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
   };
 
   readonly #sink: AnswerSink = {
+    resends: true,
     answer: (_tag, frame, more) => this.#answered(frame, more),
     lost: (_tag, error) => {
       this.#machine = null;

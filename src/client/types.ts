@@ -74,7 +74,8 @@ export interface CloseOptions {
 /**
  * `address`: the one that this is about. `attempt` counts from the last connection; `retryInMs`: when the next begins.
  * `unserved`: the node has refused a request for over a second because it lacks the leader or the records, and has just done so
- * again. The request goes on waiting, at the next address if there is one.
+ * again. The request goes on waiting, at the next address if there is one. A client with several addresses also reports this
+ * event when it leaves a node after a timeout or a disk failure.
  */
 export type ConnectionState =
   | { event: 'ready'; address: string; server: ServerInfo }

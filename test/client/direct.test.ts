@@ -93,6 +93,17 @@ test('a producer follows the leader, and sends nothing to the new one before the
   await until(() => [a, b].every(({ connections }) => connections.every(({ socket }) => socket.destroyed)), PATIENCE_MS);
 });
 
+test('a producer returns to the home node at the first TIMEOUT of the leader', async () => {
+  const { home, a } = await scripted();
+  const ready: string[] = [];
+  const client = await open({ address: home.address, onState: (state) => state.event === 'ready' && ready.push(state.server.node) });
+  const producer = client.producer('t', { name: 'p', deliveryTimeoutMs: 5_000 });
+  await until(() => ready.includes('a'), PATIENCE_MS);
+  a.hooks.set(Op.PRODUCE, (conn, id) => (conn.error(Op.PRODUCE, id, Status.TIMEOUT), true));
+  assert.equal([(await producer.send(value('x'))).offset, (await producer.send(value('y'))).offset], [0, 1]);
+  assert.equal([home, a].map(({ produced }) => produced.length), [2, 1]);
+});
+
 test('subscriptions are spread over the followers, and come home from one that lags or dies', async () => {
   const { home, a, b, c } = await scripted();
   const client = await open({ address: home.address });

@@ -1,9 +1,11 @@
 // A default client of three real nodes whose leaders are killed under it, one after the other.
+import { createConnection, createServer } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
+import { Op } from '../../src/wire/ops.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, until } from '../support/sidecar.ts';
+import { endAll, serve, until } from '../support/sidecar.ts';
 
 const test = suite('client/failover');
 test.after(endAll);
@@ -51,6 +53,36 @@ test('a named producer and a subscription go on when leaders are killed: nothing
   assert.equal(seen, Array.from({ length: count }, (_, i) => i));
   assert.is((await client.fetch(LOG, { from: 'next', linearizable: true })).committedEnd, count);
   await client.close();
+});
+
+test('a worker whose node stops passing requests on extends its lease at the next node', async () => {
+  const server = await serve();
+  let isCut = false;
+  // Once cut, the proxy drops everything but PINGs, as a node without a path to the leader would.
+  const proxy = createServer((socket) => {
+    const upstream = createConnection(Number(server.address.split(':')[1]), '127.0.0.1');
+    for (const end of [socket, upstream]) end.on('error', () => undefined);
+    socket.on('data', (chunk) => (!isCut || chunk[4] === Op.PING) && upstream.write(chunk));
+    socket.on('close', () => upstream.destroy());
+    upstream.pipe(socket);
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  const client = await connect([`127.0.0.1:${proxy.address().port}`, server.address]);
+  const outcomes: string[] = [];
+  try {
+    await client.groups.create(LOG, 'g', { leaseMs: 15_000 });
+    await client.produce(LOG, { value: 'job' });
+    const handler = async (_record, job) => {
+      isCut = true;
+      await new Promise((resolve) => setTimeout(resolve, 17_000));
+      outcomes.push(job.signal.aborted ? 'lost' : 'held');
+    };
+    void client.work(LOG, 'g', handler, { onError() {} }).catch(() => undefined);
+    assert.is(await until(() => outcomes[0], 30_000), 'held');
+  } finally {
+    await client.close({ timeoutMs: 2_000 }).catch(() => undefined);
+    proxy.close();
+  }
 });
 
 test.run();

@@ -46,6 +46,7 @@ type Client struct {
 	firstCluster clusterID
 	waits        *waitLimiter // nil before the first WaitForJob
 
+	failover     failover
 	present      atomic.Pointer[connection]
 	leader       atomic.Pointer[string]    // tried first, once
 	refusedAt    atomic.Pointer[time.Time] // when all addresses last refused connections

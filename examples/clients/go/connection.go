@@ -22,6 +22,8 @@ type connection struct {
 	features           uint64
 	maxFrame, maxBatch int
 
+	mayLeave func() bool // asks the client whether it moves to its next address now
+
 	socket net.Conn
 	idle   atomic.Int64  // the time.Duration after which the server ends a silent connection
 	heard  atomic.Bool   // since the last look
@@ -34,6 +36,8 @@ type connection struct {
 	output   net.Buffers
 	draining bool // it takes no new requests, and ends with its last answer
 	endedAt  time.Time
+
+	leaderlessSince time.Time // when the node first reported that it has no leader
 }
 
 // A slot is where the answer to one request arrives.
@@ -45,9 +49,10 @@ type slot struct {
 	err     error
 }
 
-func newConnection(socket net.Conn) *connection {
+func newConnection(socket net.Conn, mayLeave func() bool) *connection {
 	c := &connection{
 		maxFrame: 72 << 10,
+		mayLeave: mayLeave,
 		socket:   socket,
 		wake:     make(chan struct{}, 1),
 		ended:    make(chan struct{}),
@@ -234,6 +239,7 @@ func (c *connection) takeAnswer(op, flags uint8, status uint16, id uint32, paylo
 			return violation("an error answer: %w", body.err)
 		}
 		s.err, c.draining = refusal, c.draining || refusal.Class&classFatal != 0
+		c.draining = c.draining || c.suspectsNode(refusal) && c.mayLeave()
 	}
 	if op != opListLogs {
 		s.payload = payload

@@ -218,7 +218,7 @@ func (c *Client) dial(ctx context.Context, text string, expected clusterID) (*co
 		plain.Close()
 		return nil, err
 	}
-	made := newConnection(socket)
+	made := newConnection(socket, func() bool { return c.failover.tryMove(len(c.Addresses)) })
 	if err := c.greet(ctx, made, expected, isPrivate); err != nil {
 		made.end(err)
 		return nil, err

@@ -105,9 +105,11 @@ func (c *Client) moveOnAfter(refusal *ServerError, used *connection, failingFor 
 	if namesLeader {
 		c.leader.Store(&refusal.leader)
 	}
-	isCutOff := codeNotLeader <= refusal.Code && refusal.Code <= codeLeadershipLost && len(c.Addresses) > 1
-	if namesLeader || errors.Is(refusal, ShuttingDown) || isCutOff && failingFor >= time.Second {
+	isCutOff := codeNotLeader <= refusal.Code && refusal.Code <= codeLeadershipLost
+	if namesLeader || errors.Is(refusal, ShuttingDown) {
 		used.drain()
+	} else if isCutOff && failingFor >= leaderlessMax {
+		used.leaveIfAllowed()
 	}
 }
 

@@ -18,6 +18,8 @@ import type { ClaimOptions, TokenOutcome } from './types.ts';
 const FRAME_RESERVE_SIZE = 1_024;
 /** The size of a settlement in bytes, excluding its error text. */
 const SETTLEMENT_SIZE = wire.TOKEN_SIZE + 11;
+/** The server reports TIMEOUT after 30 s, which is too late to save a lease at another node. */
+const LEASE_STALL_MS = 5_000;
 
 export interface Claimed {
   readonly token: Buffer;
@@ -108,6 +110,7 @@ export class GroupRequests {
     const answers = this.#inParts(all, sizeOf).map((settlements) =>
       invoke(this.#context, SETTLE, this.#named({ settlements, isInterrupted }), {
         map: outcomeNames(settlements.length),
+        stallMs: LEASE_STALL_MS,
       }),
     );
     return joined(answers);
@@ -118,7 +121,12 @@ export class GroupRequests {
     const withJobs = { workerName: this.#workerName };
     const request = this.#named({ leaseMs });
     const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
-      invoke(this.#context, EXTEND, { ...request, tokens }, { map: outcomeNames(tokens.length), withJobs }),
+      invoke(
+        this.#context,
+        EXTEND,
+        { ...request, tokens },
+        { map: outcomeNames(tokens.length), withJobs, stallMs: LEASE_STALL_MS },
+      ),
     );
     return joined(answers);
   }

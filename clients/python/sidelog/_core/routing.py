@@ -9,6 +9,7 @@ from typing import Any, Callable, Sequence
 
 from .address import Address, parse_addresses
 from .errors import Code, ConnectionRefused, Error, Refused, Unavailable, wrap
+from .failover import LEADERLESS_MAX, Failover
 from .protocol import ANY_CLUSTER, Terms
 from .request import Operation, Request, T
 from .wire import REDIRECT
@@ -26,6 +27,7 @@ class Router:
         self.max_batch = 64 << 10
         self.leader: str | None = None  # the next dial tries this address first
         self.refused_at = -math.inf  # when all addresses last refused connections
+        self.failover = Failover(len(self.addresses))
         self._accepts_new_cluster = False
 
     @property
@@ -43,6 +45,7 @@ class Router:
 
     def connected(self, terms: Terms) -> None:
         self.cluster, self.max_batch, self._accepts_new_cluster = terms.cluster, terms.max_batch, False
+        self.failover.connected()
 
     def connect_error(self, failures: list[Exception], now: float) -> Error:
         """Summarizes a failed dial. The error is retriable unless every server refused permanently."""
@@ -57,15 +60,15 @@ class Router:
         context = f"no connection to {','.join(self.addresses)}"
         return wrap(cause, Code.CONNECT_FAILED, context, retriable, kind)
 
-    def should_leave(self, error: Error, failing_for: float) -> bool:
+    def should_leave(self, error: Error, failing_for: float, now: float) -> bool:
         """True if the node is stopping, has named a better node, or cannot reach a leader."""
         if not isinstance(error, Refused):
             return False
         if error.kind & REDIRECT and error.leader is not None:
             self.leader = error.leader
             return True
-        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and len(self.addresses) > 1
-        return error.code == Code.SHUTTING_DOWN or (is_cut_off and failing_for >= 1)
+        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
+        return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
 
     def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
         """Runs an operation that depends on no earlier state, even if the server has lost its data."""

@@ -7,7 +7,8 @@ import struct
 import time
 from typing import Any, cast
 
-from .._core.errors import Code, Error, TimedOut, Unavailable, clone, violation, wrap
+from .._core.errors import Code, Error, Refused, TimedOut, Unavailable, clone, violation, wrap
+from .._core.failover import Failover
 from .._core.protocol import PREFACE, SILENCE, Protocol
 from .._core.request import Request, T
 from .._core.wire import Fields
@@ -21,6 +22,7 @@ def _expire(response: asyncio.Future[bytes | Error | None]) -> None:
 class Connection(asyncio.Protocol):
     def __init__(self) -> None:
         self.ended_at: float | None = None
+        self.failover: Failover | None = None  # set after the handshake
         self.protocol = Protocol(self._write, time.monotonic())
         self._loop = asyncio.get_running_loop()
         self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
@@ -39,12 +41,22 @@ class Connection(asyncio.Protocol):
                 response = self._responses.pop(request_id, None)
                 if response is not None and not response.done():
                     response.set_result(outcome)
+                if isinstance(outcome, Refused):
+                    self._leave_if_broken(outcome)
         except Error as error:
             self.end(error)
         except struct.error as error:
             self.end(violation(error))
         if self.protocol.is_finished:
             self.end()
+
+    def _leave_if_broken(self, error: Refused) -> None:
+        """Sees every error response, also to a request that is not retried or whose caller has given up."""
+        failover, now = self.failover, time.monotonic()
+        if failover is None or self.protocol.is_draining:
+            return
+        if failover.suspects_node(error.code, now) and failover.try_move(now):
+            self.protocol.is_draining = True
 
     def connection_lost(self, exc: Exception | None) -> None:
         cause = exc or ConnectionError("it has closed the connection")

@@ -104,7 +104,8 @@ class Session:
                 now = time.monotonic()
                 delay = policy.delay_after(error, now)
                 is_current = connection is not None and not connection.protocol.is_draining
-                if connection and is_current and self.router.should_leave(error, now - policy.failing_since):
+                failing_for = now - policy.failing_since
+                if connection and is_current and self.router.should_leave(error, failing_for, now):
                     connection.drain()
                 if delay is None or await sleep_unless(cancel, delay):
                     raise
@@ -155,6 +156,7 @@ class Session:
             connection = await self._dialer.dial(skip_current=bool(self._connections))
         except Error as error:
             return error
+        connection.failover = self.router.failover
         self._connections = [each for each in self._connections if each.ended_at is None] + [connection]
         return connection
 
