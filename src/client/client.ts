@@ -8,7 +8,9 @@
 //   await client.produce('orders', { value: 'hello' });
 //   for await (const record of client.subscribe('orders')) console.log(record.offset, String(record.value));
 import { randomInt } from 'node:crypto';
-import { buildBatch } from '../wire/batch.ts';
+import { BatchBuilder, buildBatch } from '../wire/batch.ts';
+import { ProtocolError } from '../wire/errors.ts';
+import { JobIdError } from '../wire/job-id.ts';
 import type { Reader } from '../wire/bytes.ts';
 import { BATCH_RECORDS_MAX, ID_SIZE, NONE, PING_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX } from '../wire/limits.ts';
 import {
@@ -17,6 +19,7 @@ import {
 } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
 import { bytesOf, checkNumber } from '../wire/record.ts';
+import { recognizeAcrossBuilds } from './across-builds.ts';
 import { addressOf, isLocal } from './address.ts';
 import { call, exchange, logFollower, LogPins, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
@@ -27,6 +30,7 @@ import { fetchRecords } from './fetch.ts';
 import { GroupAdmin } from './groups/admin.ts';
 import { claim, extend, settle } from './groups/claims.ts';
 import { ensureGroup } from './groups/ensure.ts';
+import { JobError } from './groups/job-error.ts';
 import { GroupRequests } from './groups/requests.ts';
 import type {
   Claim, ClaimOptions, EnsureGroupResult, ExtendOptions, GroupOptions, JobHandler, Settlement, TokenOutcome, WorkOptions,
@@ -54,7 +58,7 @@ import { Crons } from './cron/crons.ts';
 import { Schedules } from './schedules/schedules.ts';
 import type { ScheduleOptions, ScheduleReceipt } from './schedules/types.ts';
 import { Subscription } from './subscription.ts';
-import { BaseQueue } from './tasks/queue.ts';
+import { BaseQueue, JobFailedError } from './tasks/queue.ts';
 import type { QueueOptions } from './tasks/types.ts';
 import type {
   AppendOptions, CloseOptions, ClusterDescription, ConnectOptions, FetchOptions, FetchResult, ProducerOptions, Receipt,
@@ -479,6 +483,10 @@ function isList(records: RecordInput | readonly RecordInput[]): records is reado
 function isAddress(given: string | readonly string[] | ConnectOptions | undefined): given is string | readonly string[] {
   return typeof given === 'string' || Array.isArray(given);
 }
+
+recognizeAcrossBuilds({
+  BatchBuilder, Client, JobError, JobFailedError, JobIdError, Producer, Queue, RawProducer, SidelogError: ProtocolError, Subscription,
+});
 
 const STATE_NAMES = {
   [NodeState.ALIVE]: 'alive',

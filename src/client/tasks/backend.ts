@@ -2,11 +2,19 @@
 import type { Client } from '../client.ts';
 import type { CronOptions } from '../cron/types.ts';
 import type { GroupChanges, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type { DefinitionSite } from './definition-site.ts';
 import type * as types from './types.ts';
 
 export interface TaskDefinition {
   readonly schema: types.TaskSchema | undefined;
   readonly handler: types.TaskHandler<unknown, unknown>;
+  readonly site: DefinitionSite;
+}
+
+export interface CronDefinition {
+  readonly record: TaskRecord;
+  readonly options: CronOptions;
+  readonly site: DefinitionSite;
 }
 
 export interface TaskRecord {
@@ -23,9 +31,10 @@ export interface QueueDefinition {
   readonly checkpointsMs: number | undefined;
   readonly hooks: types.QueueHooks;
   readonly tasks: Map<string, TaskDefinition>;
-  readonly crons: Map<string, { readonly record: TaskRecord; readonly options: CronOptions }>;
+  readonly crons: Map<string, CronDefinition>;
   connect(connection: types.QueueOptions['connection']): Client;
-  warnOnce(message: string): void;
+  /** Emits only the first warning with each `topic`, which is the message by default. */
+  warnOnce(message: string, topic?: string): void;
 }
 
 export interface Backend {

@@ -10,6 +10,7 @@ import { callback, checkName, checkOptions } from '../options.ts';
 import { type SignLinkOptions, signJobLink } from '../sign-link.ts';
 import { onceWarner } from '../warnings.ts';
 import { type Backend, hasEnded, type QueueDefinition, type TaskDefinition } from './backend.ts';
+import { DefinitionSite } from './definition-site.ts';
 import { HOOKS, QUEUE, TASK } from './options.ts';
 import { ServerBackend } from './server-backend.ts';
 import { Task, type Write } from './task.ts';
@@ -79,9 +80,11 @@ export abstract class BaseQueue {
     const { schema } = checkOptions<{ schema?: types.TaskSchema }>('options', rest.at(-2) as object, TASK);
     const handler = rest.at(-1) as TaskDefinition['handler'];
     callback('handler', handler);
-    if (tasks.has(checkName('name', name)))
+    const site = new DefinitionSite(BaseQueue.prototype.task);
+    const earlier = tasks.get(checkName('name', name));
+    if (earlier !== undefined && !site.isReloadOf(earlier.site))
       throw new TypeError(`the queue ${this.name} already has the task ${name}`);
-    tasks.set(name, { schema, handler });
+    tasks.set(name, { schema, handler, site });
     return new Task(name, this, this.#definition, this.#write);
   }
 

@@ -4,6 +4,7 @@ import { TASK_GROUP } from '../../wire/task-format.ts';
 import type { WaitForJobOptions } from '../groups/types.ts';
 import { checkOptions } from '../options.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
+import { DefinitionSite } from './definition-site.ts';
 import { ENQUEUE, ENQUEUE_MANY, TASK_CRON } from './options.ts';
 import type { Queue } from '../client.ts';
 import { withHook } from './runner.ts';
@@ -70,10 +71,14 @@ export class Task<Input, Result> {
     const { crons } = this.#definition;
     if ((schedule.expression === undefined) === (schedule.everyMs === undefined))
       throw new TypeError('options must have either expression or everyMs');
-    if (crons.has(name)) throw new TypeError(`the queue already has the cron ${name}; set the option name`);
+    const site = new DefinitionSite(Task.prototype.cron);
+    const earlier = crons.get(name);
+    if (earlier !== undefined && !site.isReloadOf(earlier.site))
+      throw new TypeError(`the queue already has the cron ${name}; set the option name`);
     crons.set(name, {
       record: { value: this.#encode(input), key, headers: [['task', this.name]] },
       options: { ...schedule, skipWhile: skipIfRunning ? TASK_GROUP : undefined },
+      site,
     });
     return this;
   }
