@@ -6,13 +6,13 @@ export function warn(message: string): void {
 
 const REMEMBERED_MAX = 1_000;
 
-/** Returns a function that emits each distinct warning once. */
-export function onceWarner(): (message: string) => void {
+/** Returns a function that emits each distinct warning once. Warnings with the same `topic` count as one. */
+export function onceWarner(): (message: string, topic?: string) => void {
   const emitted = new Set<string>();
-  return (message) => {
-    if (emitted.has(message)) return;
+  return (message, topic = message) => {
+    if (emitted.has(topic)) return;
     if (emitted.size === REMEMBERED_MAX) emitted.clear();
-    emitted.add(message);
+    emitted.add(topic);
     warn(message);
   };
 }

@@ -70,6 +70,15 @@ test('job show prints the stored numbers on one line', async () => {
   assert.match(describeJob('default', 'g', jobs[0]), ` ${compact}\n`);
 });
 
+test('a result that JSON changes is still stored, with one warning for each kind of loss', async () => {
+  const { jobs, warnings } = await store([{ tags: new Set([1]) }, [new Set()], exactJson([1n, Number.NaN])]);
+  assert.equal(
+    jobs.map(({ result }) => result),
+    [{ tags: {} }, [{}], [1, null]],
+  );
+  assert.match(warnings.join('\n'), /^.*job 0 of the log default: it contains a Set\n.*job 2 .*NaN$/);
+});
+
 test('each dropped result causes a warning with its reason', async () => {
   const values = [{ id: 1n }, 'x'.repeat(300_000), 'x'.repeat(200_000)];
   const { jobs, warnings } = await store(values, ['--max-frame', '128KiB', '--max-batch', '64KiB']);

@@ -2,13 +2,16 @@
 import type { Patch } from './plant.ts';
 
 const JOURNAL = 'src/client/tasks/journal.ts';
+const WRITER = 'src/client/tasks/journal-writer.ts';
+const LEDGER = 'src/client/tasks/output-ledger.ts';
+const STEP_RUN = 'src/client/tasks/step-run.ts';
 const HISTORY = 'src/client/tasks/history.ts';
 const OUTPUT = 'src/client/tasks/output.ts';
 const FORMAT = 'src/wire/task-format.ts';
 
 export const taskBugs: readonly (Patch & { check: string })[] = [
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'progress',
     find: 'if (history.isSuperseded)',
     replace: "if (history.isSuperseded && !MUT('higher-fence-ignored'))",
@@ -20,26 +23,26 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
     replace: "(MUT('fence-compared-across-restore') || checkpoint.logUid === job.logUid) &&",
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'rerun',
     find: '{ [key]: history.nextOffset }',
     replace: "{ [key]: MUT('mark-is-unconditional') ? Infinity : history.nextOffset }",
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'value',
     find: 'if (!(await this.#tryAppend(records, conditions)))',
     replace: `if (MUT('write-is-unconditional')) for (const key in conditions) conditions[key] = Infinity;
       if (!(await this.#tryAppend(records, conditions)))`,
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'rerun',
-    find: '#mayBeStale(): boolean {',
-    replace: "#mayBeStale(): boolean { if (MUT('frozen-attempt-starts-step')) return false;",
+    find: 'this.#isStale(this.#confirmedAtMs)',
+    replace: "!MUT('frozen-attempt-starts-step') && this.#isStale(this.#confirmedAtMs)",
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'rerun',
     find: 'this.#confirmedAtMs = sentMs; return true;',
     replace:
@@ -48,9 +51,15 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
   {
     file: JOURNAL,
     check: 'value',
-    find: 'await this.#written; return fromJson(json);',
-    replace: `if (!MUT('step-returns-before-stored')) await this.#written;
-      return MUT('first-value-not-decoded') ? value : fromJson(json);`,
+    find: 'chain.length > 1); await this.#writer.written;',
+    replace: "chain.length > 1); if (!MUT('step-returns-before-stored')) await this.#writer.written;",
+  },
+  {
+    file: JOURNAL,
+    check: 'value',
+    find: '(fromJson(await call.record) as StepCheckpoint).value',
+    replace: `((value) => MUT('value-not-decoded') ? { ...value, date: new Date(0) } : value)(
+      fromJson(await call.record).value)`,
   },
   {
     file: HISTORY,
@@ -65,7 +74,7 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
     replace: "!MUT('empty-journal-trusted') && records.length === 0 &&",
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'rerun',
     find: 'seq: history.nextSeq,',
     replace: "seq: MUT('mark-hides-expiry') && !history.isComplete ? 0 : history.nextSeq,",
@@ -79,8 +88,11 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
   {
     file: HISTORY,
     check: 'output',
-    find: 'if (logStart > firstOffset)',
-    replace: "if (logStart > firstOffset && !MUT('trimmed-output-replayed'))",
+    find: 'await store.read(mark.outputKey, from, Math.min(pageSize, U16_MAX));',
+    replace: `await store.read(mark.outputKey, from, Math.min(pageSize, U16_MAX)).catch((error) => {
+      if (!MUT('trimmed-output-replayed') || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      return { records: [], nextOffset: Infinity };
+    });`,
   },
   {
     file: FORMAT,
@@ -97,22 +109,23 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
       if (MUT('key-ignores-append-time')) job.appendTime = 0;`,
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'output',
-    find: 'of stored.output)',
-    replace: "of MUT('step-output-not-replayed') ? [] : stored.output)",
+    find: 'if (step.emitted !== 0)',
+    replace: "if (step.emitted !== 0 && !MUT('step-output-not-replayed'))",
   },
   {
     file: JOURNAL,
     check: 'output',
-    find: 'this.#queueOutput(json, outer)',
-    replace: "this.#queueOutput(json, MUT('replay-forgets-outer-step') ? [] : outer)",
+    find: 'queueReplay(stored, namesOf(scope))',
+    replace: "queueReplay(stored, MUT('replay-forgets-outer-step') ? [] : namesOf(scope))",
   },
   {
     file: HISTORY,
     check: 'output',
-    find: 'offset > step.markOffset',
-    replace: "(MUT('interrupted-output-replayed') || offset > step.markOffset)",
+    find: 'const step = { name, record, offset, mark, emitted, from, isNested };',
+    replace: `const step = { name, record, offset, mark, emitted, from, isNested };
+      if (MUT('interrupted-output-replayed')) step.from = records[0].offset;`,
   },
   {
     file: HISTORY,
@@ -121,24 +134,23 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
     replace: "outputKeyOf(MUT('restore-loses-step-output') ? job.logUid : checkpoint.logUid,",
   },
   {
-    file: JOURNAL,
+    file: WRITER,
     check: 'output',
-    find: 'if (history.nextSeq > 0)',
-    replace: `if (history.nextSeq > 0 && MUT('retry-without-reset')) this.#hasReset = true;
+    find: 'else if (history.nextSeq > 0)',
+    replace: `else if (history.nextSeq > 0 && MUT('retry-without-reset')) this.#ledger.reset();
       else if (history.nextSeq > 0)`,
   },
   {
     file: JOURNAL,
     check: 'output',
-    find: 'if (this.#failure !== null) throw this.#failure; const json',
-    replace: `if (this.#failure !== null && !MUT('step-stored-after-failed-emit')) throw this.#failure;
-      const json`,
+    find: 'this.#writer.failure ?? step.refusal;',
+    replace: "MUT('step-stored-after-failed-emit') ? null : (this.#writer.failure ?? step.refusal);",
   },
   {
     file: JOURNAL,
     check: 'output',
-    find: 'await this.#written; if (failure !== null)',
-    replace: `if (!MUT('done-before-output-stored')) await this.#written;
+    find: 'await this.#writer.written; if (failure !== null)',
+    replace: `if (!MUT('done-before-output-stored')) await this.#writer.written;
       if (failure !== null && !MUT('caught-failure-is-done'))`,
   },
   {
@@ -152,5 +164,84 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
     check: 'output',
     find: '#hasReset = false;',
     replace: "#hasReset = MUT('reader-accepts-trimmed-output');",
+  },
+  {
+    file: JOURNAL,
+    check: 'overlap',
+    find: 'thrown !== null && this.#runningSteps > 0',
+    replace: "thrown !== null && this.#runningSteps > 0 && !MUT('failed-attempt-does-not-wait')",
+  },
+  {
+    file: JOURNAL,
+    check: 'overlap',
+    find: "if (this.#phase === 'waiting' &&",
+    replace: "if (!MUT('awaited-step-cannot-emit') && this.#phase === 'waiting' &&",
+  },
+  {
+    file: JOURNAL,
+    check: 'cut-off',
+    find: '(this.#hasReadSignalOutsideSteps || step.mayUseSignal)',
+    replace: `((this.#hasReadSignalOutsideSteps && !MUT('signal-outside-steps-ignored')) ||
+      (step.mayUseSignal && !MUT('signal-inside-step-ignored')))`,
+  },
+  {
+    file: STEP_RUN,
+    check: 'cut-off',
+    find: 'this.chain.some((step) => step.#hasReadSignal)',
+    replace: "(!MUT('signal-of-outer-step-ignored') && this.chain.some((step) => step.#hasReadSignal))",
+  },
+  {
+    file: WRITER,
+    check: 'cancel',
+    find: 'this.#isStale(this.#leaseCheckedAtMs)',
+    replace: "!MUT('old-cancel-check-trusted') && this.#isStale(this.#leaseCheckedAtMs)",
+  },
+  {
+    file: WRITER,
+    check: 'cancel',
+    find: 'if (this.#leaseCheck !== null)',
+    replace: "if (this.#leaseCheck !== null && !MUT('cancel-check-not-awaited'))",
+  },
+  {
+    file: WRITER,
+    check: 'output',
+    find: 'if (records.length > 0) return false;',
+    replace: "if (records.length > 0) return MUT('later-output-kept');",
+  },
+  {
+    file: HISTORY,
+    check: 'output',
+    find: '&& mark.outputKey === outputKey',
+    replace: "&& (MUT('output-kept-across-restore') || mark.outputKey === outputKey)",
+  },
+  {
+    file: LEDGER,
+    check: 'output',
+    find: '&& this.#unaccounted.size === 0',
+    replace: "&& (MUT('partial-output-called-complete') || this.#unaccounted.size === 0)",
+  },
+  {
+    file: LEDGER,
+    check: 'output',
+    find: '&& hasEarlierSteps',
+    replace: "&& (MUT('missing-output-called-complete') || hasEarlierSteps)",
+  },
+  {
+    file: LEDGER,
+    check: 'output',
+    find: 'this.#hasReset ? await this.dropUnreplayed()',
+    replace: "this.#hasReset ? (MUT('new-value-follows-unreplayed-step') ? [] : await this.dropUnreplayed())",
+  },
+  {
+    file: JOURNAL,
+    check: 'output',
+    find: 'thrown === null && failure === null',
+    replace: "thrown === null && failure === null && !MUT('skipped-step-stays-in-output')",
+  },
+  {
+    file: HISTORY,
+    check: 'cost',
+    find: 'unread + 1;',
+    replace: "MUT('retry-reads-all-later-output') ? Infinity : unread + 1;",
   },
 ];

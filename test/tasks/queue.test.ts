@@ -1,6 +1,5 @@
 // Jobs, steps and output on a real server.
 import { AsyncResource } from 'node:async_hooks';
-import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { drain, failureOf, finalOutput, gate, start, stopAll, warningsOf } from './queues.ts';
@@ -156,12 +155,14 @@ test('an oversized input fails alone, and close waits for the other enqueues', a
 
 test('a shutdown stores the running step, and the next worker continues without using an attempt', async () => {
   const queue = app.queue('shutdown', { maxAttempts: 1 });
-  const started = gate();
+  const [started, aborted] = [gate(), gate()];
   const runs: string[] = [];
   const task = queue.task('t', async (_, job) => {
+    // The signal is read in a step of its own, so that it cannot have cut the next one short.
+    await job.step('listen', () => job.signal.addEventListener('abort', aborted.open));
     await job.step('first', async () => {
       started.open();
-      await once(job.signal, 'abort');
+      await aborted.opened;
       runs.push('first');
     });
     await job.step('second', () => runs.push('second'));

@@ -82,7 +82,7 @@ test('a repeated step name and unbounded unawaited output fail the attempt', asy
   }
 });
 
-test('a step that outlives its failed attempt is stored only if none of its output was refused', async () => {
+test('a step that outlives its handler is stored only if none of its output was refused', async () => {
   for (const emits of [false, true]) {
     const ended = gate();
     let slow: Promise<unknown>;
@@ -90,17 +90,15 @@ test('a step that outlives its failed attempt is stored only if none of its outp
       slow = job.step('slow', async () => {
         await ended.opened;
         if (emits) void job.emit('late');
-        return job.attempt;
+        return 'stored';
       });
-      await job.step('fast', () => assert.is(job.attempt, 2));
-      return slow;
+      await job.step('fast', () => {});
     });
     await task.enqueue();
-    await failureOf(mode.run());
-    ended.open();
-    await Promise.allSettled([slow]);
     await mode.run();
-    assert.equal([mode.jobs[0].result, mode.jobs[0].output], emits ? [2, ['late']] : [1, []]);
+    ended.open();
+    assert.match(await slow.catch(String), emits ? 'must start before its handler ends' : 'stored');
+    assert.equal([mode.jobs[0].state, mode.jobs[0].output], ['done', []]);
   }
 });
 

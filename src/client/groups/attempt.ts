@@ -1,10 +1,10 @@
 // Runs one attempt: calls the handler on a record and decides how to settle the record.
-import { ACTIONS } from '../../wire/described-groups.ts';
+import { ACTIONS, shortError } from '../../wire/described-groups.ts';
 import type { Settlement } from '../../wire/groups.ts';
 import { Settle } from '../../wire/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { LocalCode } from '../errors.ts';
-import { failureText } from './error-text.ts';
+import { errorText, failureText } from './error-text.ts';
 import { JobError } from './job-error.ts';
 import type { Lease } from './leases.ts';
 import { encodeResult } from './results.ts';
@@ -36,7 +36,8 @@ export function attempt(handler: JobHandler, lease: Lease): AttemptResult | Prom
 /** The value is not touched unless the group keeps results, because a handler may return anything. */
 function done(value: unknown, lease: Lease): AttemptResult {
   if (!lease.keepsResult || value === undefined) return DONE;
-  const result = encodeResult(value, () => `job ${lease.record.offset} of the log ${lease.job.log}`);
+  const jobName = (): string => `job ${lease.record.offset} of the log ${lease.job.log}`;
+  const result = encodeResult(value, jobName, lease.hasStrictResult);
   return { settlement: { ...DONE.settlement, result } };
 }
 
@@ -62,12 +63,17 @@ function resultOfFailure(thrown: unknown, { loss, interruption }: Lease): Attemp
   const isLate = loss?.code === LocalCode.TIMED_OUT && !isDead;
   const error = isLate ? loss : thrown;
   const { action, delayMs = NONE } = error instanceof JobError ? error : { action: 'again' as const };
-  const hasFailed = action === 'again' || action === 'dead';
-  const text = !hasFailed ? '' : isLate ? loss.message : failureText(error);
+  const text = isLate ? loss.message : reasonOf(action, error);
   // A lost lease has been reported already.
   const isNews = action !== 'snooze' && (loss === null || loss.code === LocalCode.TIMED_OUT);
   return {
     settlement: { action: ACTIONS[action], delayMs, error: text },
     failure: isNews ? { error } : undefined,
   };
+}
+
+/** A snooze is no failure, so its reason has no stack trace. */
+function reasonOf(action: JobError['action'], error: unknown): string {
+  if (action === 'release') return '';
+  return action === 'snooze' ? shortError(errorText(error)) : failureText(error);
 }

@@ -11,8 +11,9 @@ import { LocalCode, LocalError } from '../errors.ts';
 import type { LogRecord } from '../types.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
 import { scheduler } from './scheduler.ts';
+import { waitAtMost } from './timeout.ts';
 import type { Job } from './types.ts';
-import { clearInterval, performance, setInterval } from '../timers.ts';
+import { clearInterval, nextTick, performance, setInterval } from '../timers.ts';
 
 /** With three extensions per lease, two in a row may be late. */
 const EXTENSIONS_PER_LEASE = 3;
@@ -22,11 +23,23 @@ const EXTENSIONS_PER_LEASE = 3;
  */
 const EXTEND_AFTER_MS_MAX = LEASE_MS_AFTER_DISCONNECT / EXTENSIONS_PER_LEASE;
 const TICKS_PER_EXTENSION = 3;
+/** The interval between extensions of a watched lease, whose job must notice a cancel within a second. */
+const WATCH_MS = 500;
 
 const WHY_LOST = { ...OUTCOME_SENTENCES, 'already-settled': 'the job was canceled, or is finished already' };
 
+/** What the steps of a task need from the lease of their job. */
+export interface LeaseControl {
+  /** Asks the server whether the job is still held, and aborts the job's signal if it is not. Never rejects. */
+  check(): Promise<void>;
+  /** Makes the job's signal follow a cancel within a second, for the rest of the attempt. */
+  watch(): void;
+  /** Resolves when `work` does, after `maxMs`, at the attempt's timeout, or at the shutdown's deadline. */
+  waitFor(work: Promise<void>, maxMs: number): Promise<void>;
+}
+
 /** One record that the worker holds. */
-export class Lease {
+export class Lease implements LeaseControl {
   readonly token: Buffer;
   readonly record: LogRecord;
   readonly job: Job;
@@ -44,14 +57,22 @@ export class Lease {
   loss: ProtocolError | null = null;
   /** Set when the worker's shutdown timeout has passed. The lease is still held and extended. */
   interruption: ProtocolError | null = null;
+  /** True if the lease was lost because the job was canceled. */
+  isCanceled = false;
+  /** Set for a task, whose result is dropped if JSON would lose a part of it. */
+  hasStrictResult = false;
+  readonly #owner: Leases;
+  #isWatched = false;
   #controller: AbortController | null = null;
 
   constructor(
+    owner: Leases,
     log: string,
     { token, record, attempt }: Claimed,
     { leaseMs, maxAttempts, timeoutMs, keepsResults }: ClaimAnswer,
     nowMs: number,
   ) {
+    this.#owner = owner;
     this.token = token;
     this.record = record;
     this.job = new LeasedJob(this, log, attempt, maxAttempts);
@@ -71,8 +92,35 @@ export class Lease {
   }
 
   renew(sinceMs: number): void {
-    this.extendAtMs = sinceMs + extendAfterMs(this.leaseMs);
+    this.extendAtMs = sinceMs + Math.min(extendAfterMs(this.leaseMs), this.#isWatched ? WATCH_MS : Infinity);
     this.endsAtMs = sinceMs + this.leaseMs;
+  }
+
+  check(): Promise<void> {
+    return this.#owner.extendNow(this);
+  }
+
+  watch(): void {
+    if (this.#isWatched) return;
+    this.#isWatched = true;
+    this.extendAtMs = Math.min(this.extendAtMs, performance.now() + WATCH_MS);
+    this.#owner.tickEvery(WATCH_MS / TICKS_PER_EXTENSION);
+  }
+
+  async waitFor(work: Promise<void>, maxMs: number): Promise<void> {
+    const leftMs = Math.max(0, (this.timeoutAtMs ?? Infinity) - performance.now());
+    let isOver = false;
+    const over = this.#owner.untilShutdown(work).then(() => {
+      isOver = true;
+    });
+    await waitAtMost(over, Math.min(maxMs, leftMs));
+    // This timer may fire before the attempt's own, and the code that is still running must get the signal.
+    if (!isOver && leftMs <= maxMs) this.timeOut();
+  }
+
+  /** Returns true if the error only says that the job was canceled. */
+  isCancellation(error: unknown): boolean {
+    return this.isCanceled && error === this.loss;
   }
 
   interrupt(reason: ProtocolError): void {
@@ -120,7 +168,14 @@ class LeasedJob implements Job {
   get signal(): AbortSignal {
     return this.#lease.signal;
   }
+
+  static leaseOf(job: Omit<Job, 'token'>): Lease {
+    return (job as LeasedJob).#lease;
+  }
 }
+
+/** Returns the lease of a job that a worker has passed to its handler. */
+export const leaseOf: (job: Omit<Job, 'token'>) => Lease = LeasedJob.leaseOf;
 
 function extendAfterMs(leaseMs: number): number {
   return Math.min(EXTEND_AFTER_MS_MAX, leaseMs / EXTENSIONS_PER_LEASE);
@@ -140,6 +195,10 @@ export class Leases {
   #ticker: NodeJS.Timeout | null = null;
   #tickMs = 0;
   #extension: Promise<void> | null = null;
+  /** The leases that `extendNow` has collected for its next request. */
+  #urgent: { readonly leases: Set<Lease>; readonly extended: Promise<void> } | null = null;
+  /** The callbacks of `untilShutdown`, or null once the shutdown's deadline has passed. */
+  #shutdownWaiters: Set<() => void> | null = new Set();
   #isConnected = true;
   /**
    * True from a reconnect until the next extension. The server ties a lease to the connection that last
@@ -160,13 +219,13 @@ export class Leases {
     // in the socket while the process was blocked or frozen.
     const extendAtMs = Math.max(sentMs, scheduler.polledSinceMs) + extendAfterMs(answer.leaseMs);
     const leases = answer.claimed.map((claimed) => {
-      const lease = new Lease(this.#requests.log, claimed, answer, nowMs);
+      const lease = new Lease(this, this.#requests.log, claimed, answer, nowMs);
       lease.extendAtMs = extendAtMs;
       if (!this.#isConnected) lease.cutAtMs = nowMs + LEASE_MS_AFTER_DISCONNECT;
       this.#held.add(lease);
       return lease;
     });
-    if (leases.length > 0) this.#startTicking(extendAfterMs(answer.leaseMs) / TICKS_PER_EXTENSION);
+    if (leases.length > 0) this.tickEvery(extendAfterMs(answer.leaseMs) / TICKS_PER_EXTENSION);
     return leases;
   }
 
@@ -190,9 +249,41 @@ export class Leases {
     return this.#extension;
   }
 
+  /** Extends the lease even if no extension is due. The calls of one tick share a request. */
+  extendNow(lease: Lease): Promise<void> {
+    if (this.#urgent === null) {
+      const leases = new Set<Lease>();
+      const extended = new Promise<void>((resolve) => nextTick(resolve)).then(() => {
+        this.#urgent = null;
+        return this.#extend([...leases], performance.now());
+      });
+      this.#urgent = { leases, extended };
+    }
+    this.#urgent.leases.add(lease);
+    return this.#urgent.extended;
+  }
+
+  /** Resolves when `work` does, or when the worker stops waiting for its handlers. */
+  untilShutdown(work: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#shutdownWaiters === null) return resolve();
+      this.#shutdownWaiters.add(resolve);
+      void work.then(() => {
+        this.#shutdownWaiters?.delete(resolve);
+        resolve();
+      });
+    });
+  }
+
   /** Tells the running handlers to stop. */
   interruptAll(reason: ProtocolError): void {
     for (const lease of this.#held) lease.interrupt(reason);
+    this.#endWaits();
+  }
+
+  #endWaits(): void {
+    for (const resolve of this.#shutdownWaiters ?? []) resolve();
+    this.#shutdownWaiters = null;
   }
 
   /** Records the disconnect, after which the server shortens every lease. */
@@ -232,6 +323,7 @@ export class Leases {
 
   close(): void {
     this.#stopTicking();
+    this.#endWaits();
     scheduler.remove(this);
   }
 
@@ -244,7 +336,7 @@ export class Leases {
    * Starts or speeds up the timer. The group's lease length can be altered, so a later claim may need a
    * shorter interval.
    */
-  #startTicking(tickMs: number): void {
+  tickEvery(tickMs: number): void {
     if (this.#ticker !== null && this.#tickMs <= tickMs) return;
     this.#stopTicking();
     this.#tickMs = tickMs;
@@ -264,7 +356,13 @@ export class Leases {
       this.#loseIfOver(lease, nowMs);
       if (nowMs >= lease.extendAtMs || this.#isUntied) due.push(lease);
     }
-    if (due.length > 0) this.#extension ??= this.#extend(due, nowMs);
+    if (due.length > 0) this.#extension ??= this.#extendOnSchedule(due, nowMs);
+  }
+
+  async #extendOnSchedule(due: readonly Lease[], sentMs: number): Promise<void> {
+    this.#isUntied = false;
+    await this.#extend(due, sentMs);
+    this.#extension = null;
   }
 
   #loseIfOver(lease: Lease, nowMs: number): void {
@@ -273,7 +371,6 @@ export class Leases {
   }
 
   async #extend(due: readonly Lease[], sentMs: number): Promise<void> {
-    this.#isUntied = false;
     try {
       const outcomes = await this.#requests.extend(due.map(({ token }) => token));
       for (const [i, outcome] of outcomes.entries()) {
@@ -286,6 +383,7 @@ export class Leases {
           // a little before the worker's.
           const isLate =
             outcome === 'expired' && performance.now() + this.#tickMs >= (lease.timeoutAtMs ?? Infinity);
+          lease.isCanceled ||= outcome === 'already-settled' && lease.loss === null;
           if (isLate) lease.timeOut();
           else this.lose(lease, WHY_LOST[outcome]);
         }
@@ -293,6 +391,5 @@ export class Leases {
     } catch (error) {
       this.#events.failed(error as ProtocolError);
     }
-    this.#extension = null;
   }
 }

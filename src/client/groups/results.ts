@@ -8,10 +8,12 @@ import {
   ResultKind,
 } from '../../wire/job-outcomes.ts';
 import { stringifyExactly } from '../json.ts';
-import { warn } from '../warnings.ts';
+import { findLoss } from '../json-loss.ts';
+import { onceWarner, warn } from '../warnings.ts';
 
 const JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
 const EXACT = Symbol.for('sidelog.exactJson');
+const warnOnce = onceWarner();
 
 /** A result that is already encoded. */
 class EncodedResult {
@@ -39,17 +41,23 @@ export function exactJson(value: unknown): unknown {
   return { [EXACT]: value, toJSON: () => value };
 }
 
-/** Never throws. A value that cannot be stored becomes a missing result, and causes a warning that names the job. */
-export function encodeResult(value: unknown, jobName: () => string): JobResult {
+/**
+ * Never throws. A value that cannot be stored becomes a missing result, and causes a warning that names the job.
+ * If JSON loses a part of the value, a strict result is missing too, and any other is stored with a warning.
+ */
+export function encodeResult(value: unknown, jobName: () => string, isStrict = false): JobResult {
   if (value === undefined) return EMPTY_RESULT;
   if (value instanceof EncodedResult) return limitedResult(value.encoded);
-  const encoded = encodeValue(value);
+  const encoded = encodeValue(value, (loss) => {
+    if (isStrict) throw new TypeError(loss);
+    warnOnce(`JSON loses a part of the result of ${jobName()}: ${loss}`, loss);
+  });
   if (encoded.resultKind === ResultKind.MISSING)
     warn(`the result of ${jobName()} was dropped: ${encoded.result}`);
   return encoded;
 }
 
-function encodeValue(value: unknown): JobResult {
+function encodeValue(value: unknown, onLoss?: (loss: string) => void): JobResult {
   // In Jest, a Buffer can come from another realm, where `instanceof` does not recognize it.
   if (types.isUint8Array(value))
     return limitedResult({ resultKind: ResultKind.BYTES, result: Buffer.from(value) });
@@ -57,6 +65,8 @@ function encodeValue(value: unknown): JobResult {
     const isExact = typeof value === 'object' && value !== null && EXACT in value;
     const json = isExact ? stringifyExactly(value[EXACT]) : JSON.stringify(value);
     if (json === undefined) return missingResult(`the result is not JSON: it is a ${typeof value}`);
+    const loss = findLoss(isExact ? value[EXACT] : value, json);
+    if (loss !== null) onLoss?.(loss);
     return limitedResult({ resultKind: ResultKind.JSON, result: Buffer.from(json) });
   } catch (error) {
     const reason = error instanceof Error ? error.message : 'it cannot be serialized';

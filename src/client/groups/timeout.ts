@@ -28,3 +28,13 @@ export async function withTimeout(work: unknown, { afterMs, graceMs, expire }: T
     clearTimeout(timer);
   }
 }
+
+/** Resolves when `work` does, or after `maxMs`. */
+export async function waitAtMost(work: Promise<void>, maxMs: number): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  await new Promise<void>((resolve) => {
+    timer = setTimeout(resolve, maxMs);
+    void work.then(resolve);
+  });
+  clearTimeout(timer);
+}

@@ -1,7 +1,11 @@
 // Reads what the earlier attempts of a job have stored. docs/reference/tasks.md describes the records.
+import { U16_MAX } from '../../wire/limits.ts';
 import { checkpointKeyOf, headerText, outputKeyOf } from '../../wire/task-format.ts';
+import type { LeaseControl } from '../groups/leases.ts';
 import type { LogRecord } from '../types.ts';
-import { fromJson } from './values.ts';
+
+/** The size of the first page of output whose steps have no count. */
+const UNCOUNTED_PAGE_SIZE = 64;
 
 export type StoredRecord = Pick<LogRecord, 'offset' | 'value' | 'headers'>;
 
@@ -19,8 +23,10 @@ export interface JournalPage {
 
 /** The port to the log that stores checkpoints and output. */
 export interface JournalStore {
-  /** Reads a key linearizably, by default from the log's start. */
-  read(key: string, from?: number): Promise<JournalPage>;
+  /** Reads a key linearizably, by default from the log's start. With `maxRecords`, returns only one page. */
+  read(key: string, from?: number, maxRecords?: number): Promise<JournalPage>;
+  /** Returns a key's newest record, if any. Unlike `read`, it never creates the log. */
+  readLast(key: string): Promise<StoredRecord | null>;
   /** Appends atomically. Rejects with the code KEY_CHANGED if a key has a record at its offset or later. */
   append(records: JournalRecord[], unchangedSince: Record<string, number>): Promise<{ nextOffset: number }>;
   /** Returns true if retention may have deleted records that were appended at this time. */
@@ -31,6 +37,7 @@ export interface JournalStore {
 
 export interface JournalJob {
   readonly queue: string;
+  readonly task: string;
   /** The uid of the queue's log. Fences are comparable only under one uid, because a restore lowers them. */
   readonly logUid: string;
   readonly offset: number;
@@ -41,20 +48,45 @@ export interface JournalJob {
   /** Replaces the offset and append time in the idempotency keys of a delayed job. */
   readonly nonce?: string | null;
   readonly fence: number;
-  readonly signal?: AbortSignal | undefined;
+  readonly signal: AbortSignal;
+  readonly lease: LeaseControl;
+  /** Emits only the first warning with each `topic`. */
+  warnOnce(message: string, topic: string): void;
+}
+
+export interface StepCheckpoint {
+  readonly seq: number;
+  readonly step: string;
+  readonly value?: unknown;
+  /** The number of output values that name the step. Release 0.6 writes neither this nor the next fields. */
+  readonly emitted?: number;
+  /** An offset at or before the first of those values. */
+  readonly from?: number;
+  readonly nested?: boolean;
+  /** True if the output consisted exactly of the values of all stored top-level steps. */
+  readonly outputComplete?: boolean;
 }
 
 export type Checkpoint =
-  | { readonly seq: number; readonly fence: number; readonly logUid: string }
-  | { readonly seq: number; readonly step: string; readonly value?: unknown };
+  { readonly seq: number; readonly fence: number; readonly logUid: string } | StepCheckpoint;
 
-interface StoredStep {
-  readonly value: unknown;
-  /** The JSON texts that the step emitted in the attempt that stored it. */
-  readonly output: string[];
-  readonly outputKey: string;
-  readonly markOffset: number;
+/** An earlier attempt, with the steps that it stored. */
+export interface Mark {
   readonly offset: number;
+  readonly outputKey: string;
+  readonly steps: StoredStep[];
+}
+
+export interface StoredStep {
+  readonly name: string;
+  /** The JSON text of the step's record. */
+  readonly record: string;
+  readonly offset: number;
+  readonly mark: Mark;
+  /** Null if the record has no count. */
+  readonly emitted: number | null;
+  readonly from: number;
+  readonly isNested: boolean;
 }
 
 export interface History {
@@ -63,47 +95,65 @@ export interface History {
   readonly isComplete: boolean;
   /** True if a later attempt has marked the job. */
   readonly isSuperseded: boolean;
+  /** The offset of the last step's record, if the job's current output key was complete at that point. */
+  readonly outputCompleteAt: number | null;
   readonly nextSeq: number;
   readonly nextOffset: number;
 }
 
 export async function readHistory(store: JournalStore, job: JournalJob): Promise<History> {
   const { records, nextOffset, logStart } = await store.read(checkpointKeyOf(job.offset, job.appendTime));
+  const outputKey = outputKeyOf(job.logUid, job.offset);
   const steps = new Map<string, StoredStep>();
-  let mark = { outputKey: '', markOffset: 0 };
+  let mark: Mark = { offset: 0, outputKey: '', steps: [] };
+  let outputCompleteAt: number | null = null;
   let isSuperseded = false;
   let nextSeq = 0;
   for (const { offset, value } of records) {
-    const checkpoint = fromJson(value) as Checkpoint;
+    const record = String(value);
+    const checkpoint = JSON.parse(record) as Checkpoint;
     nextSeq = checkpoint.seq + 1;
     if ('step' in checkpoint) {
-      steps.set(checkpoint.step, { value: checkpoint.value, output: [], offset, ...mark });
+      const { step: name, emitted = null, from = mark.offset, nested: isNested = false } = checkpoint;
+      const step = { name, record, offset, mark, emitted, from, isNested };
+      steps.set(name, step);
+      mark.steps.push(step);
+      outputCompleteAt = checkpoint.outputComplete && mark.outputKey === outputKey ? offset : null;
     } else {
       isSuperseded ||= checkpoint.logUid === job.logUid && checkpoint.fence > job.fence;
-      mark = { outputKey: outputKeyOf(checkpoint.logUid, job.offset), markOffset: offset };
+      mark = { offset, outputKey: outputKeyOf(checkpoint.logUid, job.offset), steps: [] };
     }
   }
   // The skipped number records the gap. Otherwise this attempt's mark would look like a complete history.
   if (records.length === 0 && logStart > 0 && (await store.hasExpired(job.appendTime))) nextSeq = 1;
-  const isComplete = nextSeq === records.length && (await addOutput(store, steps, records[0]?.offset ?? 0));
-  return { steps, isComplete, isSuperseded, nextSeq, nextOffset };
+  const isComplete = nextSeq === records.length;
+  if (!isComplete) outputCompleteAt = null;
+  return { steps, isComplete, isSuperseded, outputCompleteAt, nextSeq, nextOffset };
 }
 
-/** Returns false if the log has been trimmed past `firstOffset` since the checkpoints were read. */
-async function addOutput(
-  store: JournalStore,
-  steps: History['steps'],
-  firstOffset: number,
-): Promise<boolean> {
-  for (const key of new Set(Array.from(steps.values(), (step) => step.outputKey))) {
-    const { records, logStart } = await store.read(key);
-    if (logStart > firstOffset) return false;
-    for (const { offset, value, headers } of records) {
+/**
+ * Returns the JSON texts that each step of one attempt emitted. The pages start small and end at the last of these
+ * values, so the cost does not depend on the output of other attempts. A trim makes the read fail.
+ */
+export async function readStepOutput(store: JournalStore, mark: Mark): Promise<Map<string, string[]>> {
+  const steps = mark.steps.filter(({ emitted }) => emitted !== 0);
+  const ends = new Map(steps.map(({ name, offset }) => [name, offset]));
+  const output = new Map(steps.map(({ name }) => [name, [] as string[]]));
+  let from = steps.reduce((lowest, step) => Math.min(lowest, step.from), Infinity);
+  let unread = steps.reduce((sum, { emitted }) => sum + (emitted ?? Infinity), 0);
+  // The extra record is the reset that may precede the first value.
+  let pageSize = unread === Infinity ? UNCOUNTED_PAGE_SIZE : unread + 1;
+  while (unread > 0 && from < steps.at(-1)!.offset) {
+    const page = await store.read(mark.outputKey, from, Math.min(pageSize, U16_MAX));
+    for (const { offset, value, headers } of page.records) {
       for (const name of JSON.parse(headerText(headers, 'steps') ?? '[]') as string[]) {
-        const step = steps.get(name);
-        if (step && offset > step.markOffset && offset < step.offset) step.output.push(String(value));
+        if (offset >= (ends.get(name) ?? 0)) continue;
+        output.get(name)!.push(String(value));
+        unread -= 1;
       }
     }
+    from = page.nextOffset;
+    if (page.records.length === pageSize) pageSize *= 2;
   }
-  return true;
+  return output;
 }

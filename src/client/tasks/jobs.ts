@@ -112,7 +112,7 @@ export async function cancelJob(session: Session, id: string): Promise<boolean> 
   const outcome = ref.kind === 'delayed' && (await client.schedules.cancel(queue.name, ref.scheduleId));
   if (outcome === 'ok') return true;
   if (outcome === 'not-yours') {
-    const message = 'canceling a delayed job of another identity needs the permission admin';
+    const message = 'canceling a delayed job of another identity needs the permission jobs or admin';
     throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
   }
   const place = await locate(session, id, performance.now() + TRANSIT_WAIT_MS);

@@ -1,266 +1,244 @@
-// The steps and output of one attempt. All I/O and time come from a JournalStore.
+// The steps and output of one attempt. All I/O and time come from a JournalStore and the job's lease.
 //
-// Invariants: one append is in flight at a time, and each is conditional on the job's checkpoint key, so nothing
-// is stored after a later attempt's mark. After a failed append, the attempt stores nothing more and cannot succeed.
+// Invariants: a step whose value or output may have been cut short is never stored. A failed attempt ends only
+// after its running steps, unless a deadline passes first.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
-import { checkpointKeyOf, outputKeyOf } from '../../wire/task-format.ts';
-import { LocalCode, LocalError } from '../errors.ts';
 import { JobError } from '../groups/job-error.ts';
 import { callback, text } from '../options.ts';
-import {
-  type Checkpoint,
-  type History,
-  type JournalJob,
-  type JournalRecord,
-  type JournalStore,
-  readHistory,
-} from './history.ts';
+import type { JournalJob, JournalStore, StepCheckpoint } from './history.ts';
+import { JournalWriter } from './journal-writer.ts';
+import { StepFailures, StepRun } from './step-run.ts';
 import type { StepContext } from './types.ts';
 import { fromJson, toJson } from './values.ts';
-
-export type { JournalJob, JournalStore };
 
 const STEP_NAME_SIZE_MAX = 200;
 const VALUE_SIZE_MAX = 256 * 1024;
 const UNWRITTEN_BYTES_MAX = 32 * 1024 * 1024;
-/** Every server accepts a batch of this size. A larger record is sent alone. */
-const BATCH_BYTES = 60 * 1024;
-/** An upper bound for a record's key, framing and fixed headers. */
-const RECORD_OVERHEAD = 128;
-/** For this long after it sent a successful request, an attempt assumes that it has no successor. */
-const CONFIRMED_FOR_MS = 100;
+/** How long a failed attempt waits for its running steps. */
+const STEP_WAIT_MS_MAX = 60_000;
 
-/** The steps that enclose the running code. */
-const scopes = new AsyncLocalStorage<{ journal: Journal; steps: readonly string[] }>();
+/** The steps that enclose the running code, outermost first. */
+type Scope = readonly StepRun[];
+type StepFunction = (step: StepContext) => unknown;
 
-interface Batch {
-  /** Each record is built when it is sent, because its number is unknown until the history has been read. */
-  readonly records: (() => JournalRecord)[];
-  bytes: number;
+const scopes = new AsyncLocalStorage<{ journal: Journal; steps: Scope }>();
+
+interface Call {
+  scope: Scope;
+  /** A JSON object whose field `value` is the step's value. */
+  readonly record: Promise<string>;
 }
 
 export class Journal {
-  readonly #store: JournalStore;
   readonly #job: JournalJob;
-  readonly #checkpointKey: string;
-  readonly #outputKey: string;
-  readonly #names = new Set<string>();
-  #history: Promise<History> | null = null;
-  /** Resolves when all queued records are stored. Once it has rejected, so do all later writes. */
-  #written: Promise<void> = Promise.resolve();
-  #openBatch: Batch | null = null;
-  #unwrittenBytes = 0;
-  #nextSeq = 0;
-  #nextOffset = 0;
-  #confirmedAtMs = 0;
-  #hasReset = false;
-  #isFinished = false;
-  #failure: Error | null = null;
+  readonly #writer: JournalWriter;
+  /** The calls of `step` that have not failed, by name. */
+  readonly #calls = new Map<string, Call>();
+  readonly #failures = new StepFailures();
+  #startedSteps = 0;
+  #runningSteps = 0;
+  #onIdle: (() => void) | null = null;
+  /** While the attempt is `waiting`, its handler has thrown, and only running steps may continue. */
+  #phase: 'running' | 'waiting' | 'ended' = 'running';
+  #hasReadSignalOutsideSteps = false;
+  /** Set if the abort has refused or cut short a part of the handler's work. */
+  #interruption: Error | null = null;
 
   constructor(store: JournalStore, job: JournalJob) {
-    this.#store = store;
     this.#job = job;
-    this.#checkpointKey = checkpointKeyOf(job.offset, job.appendTime);
-    this.#outputKey = outputKeyOf(job.logUid, job.offset);
+    this.#writer = new JournalWriter(store, job);
   }
 
-  async step(name: string, run: (step: StepContext) => unknown): Promise<unknown> {
+  async step(name: string, run: StepFunction): Promise<unknown> {
     text(STEP_NAME_SIZE_MAX)('the name of a step', name);
     callback('the function of a step', run);
     if (name === '') throw new TypeError('the name of a step must not be empty');
-    if (this.#names.has(name))
-      throw new TypeError(`each step of a job must have its own name, but "${name}" is used twice`);
-    this.#names.add(name);
-    const outer = this.#enclosingSteps();
-    const history = await this.#open();
-    if (!history.isComplete) {
-      const message = `the job's checkpoints have expired or were trimmed, so the step "${name}" may have run before`;
-      throw this.#fail(
-        new JobError(`${message}; check its effects, and enqueue a new job`, { action: 'dead' }),
-      );
+    const scope = this.#scope();
+    let call = this.#calls.get(name);
+    // A failed step may run again, and then gets the values of the nested steps that did not fail.
+    if (call?.scope.some(({ state }) => state === 'failed')) call.scope = scope;
+    else if (call === undefined) call = { scope, record: this.#replayOrRun(name, run, scope) };
+    else throw new TypeError(`each step of a job must have its own name, but "${name}" is used twice`);
+    this.#calls.set(name, call);
+    try {
+      return (fromJson(await call.record) as StepCheckpoint).value;
+    } catch (error) {
+      if (this.#calls.get(name) === call) this.#calls.delete(name);
+      throw error;
     }
-    const stored = history.steps.get(name);
-    if (stored === undefined) return this.#runStep(name, run, [...outer, name]);
-    this.#demandActive();
-    for (const json of stored.output) this.#queueOutput(json, outer);
-    await this.#written;
-    return stored.value;
   }
 
-  emit(value: unknown, steps: readonly string[] = this.#enclosingSteps()): Promise<void> {
+  emit(value: unknown, scope: Scope = this.#scope()): Promise<void> {
+    const writer = this.#writer;
     try {
-      void this.#open();
-      if (this.#unwrittenBytes > UNWRITTEN_BYTES_MAX)
-        throw new RangeError(
-          `over ${UNWRITTEN_BYTES_MAX} bytes of output are not stored yet; await job.emit()`,
-        );
-      this.#queueOutput(this.#encode('an emitted value', value) ?? 'null', steps);
-      return this.#written;
+      this.#demandActive(scope);
+      void writer.open();
+      if (writer.unwrittenBytes > UNWRITTEN_BYTES_MAX) {
+        const message = `over ${UNWRITTEN_BYTES_MAX} bytes of output are not stored yet; await job.emit()`;
+        throw writer.fail(new RangeError(message));
+      }
+      writer.queueValue(this.#encode('an emitted value', value) ?? 'null', namesOf(scope));
+      this.#job.lease.watch();
+      return writer.written;
     } catch (error) {
-      const refusal = Promise.reject(this.#fail(error));
-      // The caller need not await the promise, because `finish` reports the failure.
+      const refusal = Promise.reject(error);
+      // The caller need not await the promise, because `finish` or the enclosing step reports the failure.
       refusal.catch(() => undefined);
       return refusal;
     }
   }
 
-  /** Waits for the queued records, and refuses new steps and output. A running step may still store its value. */
-  async finish(): Promise<void> {
-    this.#isFinished = true;
-    const failure = this.#failure;
-    await this.#written;
+  /** Notes that the running code has got the job's signal, so an abort can cut its work short. */
+  noteSignalRead(): void {
+    const step = this.#scope().at(-1);
+    if (step === undefined) this.#hasReadSignalOutsideSteps = true;
+    else step.noteSignalRead();
+  }
+
+  /**
+   * Ends the attempt and waits for its queued records. If the handler has thrown, it first waits for the running
+   * steps. A step that outlives the attempt may still store its value, but cannot emit.
+   */
+  async finish(thrown: { error: unknown } | null): Promise<void> {
+    const interruption = this.#interruption;
+    if (thrown !== null && this.#runningSteps > 0) {
+      this.#phase = 'waiting';
+      const idle = new Promise<void>((resolve) => {
+        this.#onIdle = resolve;
+      });
+      await this.#job.lease.waitFor(idle, STEP_WAIT_MS_MAX);
+    }
+    this.#phase = 'ended';
+    const failure = this.#writer.failure ?? interruption;
+    if (thrown === null && failure === null) this.#writer.queueEnd();
+    this.#warnOfSwallowedFailure(thrown);
+    await this.#writer.written;
     if (failure !== null) throw failure;
   }
 
-  async #runStep(name: string, run: (step: StepContext) => unknown, steps: string[]): Promise<unknown> {
-    // The second read covers a process that was frozen during the first.
-    if (this.#mayBeStale()) await this.#confirm();
-    if (this.#mayBeStale()) await this.#confirm();
-    this.#demandActive();
+  /** Called instead of `finish` for a retry that had no step or emit. It never changes the attempt's outcome. */
+  async removePartialOutput(): Promise<void> {
+    try {
+      if (!this.#job.signal.aborted && (await this.#writer.hasPartialOutput())) await this.#writer.open();
+    } catch {
+      // The worker may lack the permission, and failing the attempt would repeat the handler's side effects.
+    }
+  }
+
+  async #replayOrRun(name: string, run: StepFunction, scope: Scope): Promise<string> {
+    this.#demandActive(scope);
+    const history = await this.#writer.open();
+    if (!history.isComplete) {
+      const message = `the job's checkpoints have expired or were trimmed, so the step "${name}" may have run before`;
+      throw this.#writer.fail(
+        new JobError(`${message}; check its effects, and enqueue a new job`, { action: 'dead' }),
+      );
+    }
+    const stored = history.steps.get(name);
+    if (stored === undefined) await this.#writer.confirm();
+    this.#demandActive(scope);
+    if (stored === undefined) return this.#track(new StepRun(name, scope, this.#startedSteps++), run);
+    this.#writer.queueReplay(stored, namesOf(scope));
+    await this.#writer.written;
+    return stored.record;
+  }
+
+  async #track(step: StepRun, run: StepFunction): Promise<string> {
+    this.#runningSteps += 1;
+    try {
+      const record = await this.#runAndStore(step, run);
+      step.state = 'stored';
+      this.#failures.noteStored(step);
+      return record;
+    } catch (error) {
+      step.state = 'failed';
+      if (!this.#job.signal.aborted) this.#failures.noteFailed(step, error, this.#startedSteps);
+      throw error;
+    } finally {
+      if (--this.#runningSteps === 0) this.#onIdle?.();
+    }
+  }
+
+  async #runAndStore(step: StepRun, run: StepFunction): Promise<string> {
+    const { name, chain } = step;
     const job = this.#job;
-    const value = await scopes.run({ journal: this, steps }, run, {
+    const value = await scopes.run({ journal: this, steps: chain }, run, {
       get idempotencyKey() {
         return idempotencyKeyOf(job, name);
       },
-      emit: (output: unknown) => this.emit(output, steps),
+      emit: (output: unknown) => this.emit(output, chain),
     });
     // The step's output may be incomplete, and the next attempt would replay it.
-    if (this.#failure !== null) throw this.#failure;
+    const failure = this.#writer.failure ?? step.refusal;
+    if (failure !== null) throw failure;
+    // A stream often ends without an error when its signal is aborted, and the value is then only a part.
+    if (job.signal.aborted && (this.#hasReadSignalOutsideSteps || step.mayUseSignal))
+      throw this.#interrupt(chain);
     const json = this.#encode(`the value of the step "${name}"`, value);
     const fields = `"step":${JSON.stringify(name)}${json === undefined ? '' : `,"value":${json}`}`;
-    this.#queue(fields, () => ({ key: this.#checkpointKey, value: `{"seq":${this.#nextSeq++},${fields}}` }));
-    await this.#written;
-    return fromJson(json);
-  }
-
-  #open(): Promise<History> {
-    this.#demandActive();
-    if (this.#history === null) {
-      const history = this.#mark();
-      this.#afterWrites(() => history);
-      this.#history = this.#written.then(() => history);
-      this.#history.catch(() => undefined);
-    }
-    return this.#history;
-  }
-
-  /** The mark has no condition on the output key, so an earlier attempt that keeps emitting cannot delay it. */
-  async #mark(): Promise<History> {
-    const { fence, logUid } = this.#job;
-    const key = this.#checkpointKey;
-    for (;;) {
-      const history = await readHistory(this.#store, this.#job);
-      if (history.isSuperseded) throw superseded();
-      this.#job.signal?.throwIfAborted();
-      const value = JSON.stringify({ seq: history.nextSeq, fence, logUid });
-      if (!(await this.#tryAppend([{ key, value }], { [key]: history.nextOffset }))) continue;
-      this.#nextSeq = history.nextSeq + 1;
-      if (history.nextSeq > 0) await this.#append([this.#reset()]);
-      return history;
-    }
-  }
-
-  #mayBeStale(): boolean {
-    return this.#store.nowMs() - this.#confirmedAtMs > CONFIRMED_FOR_MS;
-  }
-
-  /** Keeps an attempt that was frozen from starting a step that its successor may have stored. */
-  async #confirm(): Promise<void> {
-    const sentMs = this.#store.nowMs();
-    try {
-      const { records } = await this.#store.read(this.#checkpointKey, this.#nextOffset);
-      if (records.some(({ value }) => 'fence' in (fromJson(value) as Checkpoint))) throw superseded();
-      this.#confirmedAtMs = sentMs;
-    } catch (error) {
-      throw this.#fail(error);
-    }
-  }
-
-  #queueOutput(value: string, steps: readonly string[]): void {
-    const names = JSON.stringify(steps);
-    const headers: [string, string][] = [['type', 'value']];
-    if (steps.length > 0) headers.push(['steps', names]);
-    this.#queue(value + names, () => ({ key: this.#outputKey, value, headers }));
-  }
-
-  #queue(content: string, record: () => JournalRecord): void {
-    const bytes = Buffer.byteLength(content) + RECORD_OVERHEAD;
-    if (this.#openBatch === null || this.#openBatch.bytes + bytes > BATCH_BYTES) {
-      const batch: Batch = { records: [], bytes: 0 };
-      this.#openBatch = batch;
-      this.#afterWrites(() => this.#send(batch));
-    }
-    this.#openBatch.records.push(record);
-    this.#openBatch.bytes += bytes;
-    this.#unwrittenBytes += bytes;
-  }
-
-  #afterWrites(write: () => Promise<unknown>): void {
-    this.#written = this.#written.then(write).then(() => undefined);
-    this.#written.catch((error) => this.#fail(error));
-  }
-
-  async #send(batch: Batch): Promise<void> {
-    if (this.#openBatch === batch) this.#openBatch = null;
-    const records = batch.records.map((build) => build());
-    if (!this.#hasReset && records.some(({ key }) => key === this.#outputKey)) records.unshift(this.#reset());
-    await this.#append(records);
-    this.#unwrittenBytes -= batch.bytes;
-  }
-
-  #reset(): JournalRecord {
-    this.#hasReset = true;
-    return { key: this.#outputKey, value: 'null', headers: [['type', 'reset']] };
-  }
-
-  async #append(records: JournalRecord[]): Promise<void> {
-    const conditions = { [this.#checkpointKey]: this.#nextOffset, [this.#outputKey]: this.#nextOffset };
-    if (!(await this.#tryAppend(records, conditions))) throw superseded();
-  }
-
-  /** Returns false if a condition does not hold. */
-  async #tryAppend(records: JournalRecord[], conditions: Record<string, number>): Promise<boolean> {
-    const sentMs = this.#store.nowMs();
-    try {
-      this.#nextOffset = (await this.#store.append(records, conditions)).nextOffset;
-      this.#confirmedAtMs = sentMs;
-      return true;
-    } catch (error) {
-      const { code, message } = error as LocalError;
-      if (code === 'KEY_CHANGED') return false;
-      throw code === 'BATCH_TOO_LARGE' ? new JobError(message, { action: 'dead' }) : error;
-    }
+    this.#writer.queueStep(name, fields, chain.length > 1);
+    await this.#writer.written;
+    return `{${fields}}`;
   }
 
   /** A value that cannot be stored makes the job dead, because each retry would repeat the step's side effects. */
   #encode(what: string, value: unknown): string | undefined {
+    const { task, warnOnce } = this.#job;
     try {
-      const json = toJson(what, value);
+      const json = toJson(what, value, (kind) => {
+        const problem = `${what} of the task ${task} contains ${kind}, which is stored as {}`;
+        warnOnce(`${problem}; use plain data instead`, `emptied/${task}/${kind}`);
+      });
       const size = Buffer.byteLength(json ?? '');
       if (size > VALUE_SIZE_MAX)
         throw new RangeError(`${what} must have at most ${VALUE_SIZE_MAX} bytes, not ${size}`);
       return json;
     } catch (error) {
-      throw this.#fail(new JobError((error as Error).message, { action: 'dead' }));
+      throw this.#writer.fail(new JobError((error as Error).message, { action: 'dead' }));
     }
   }
 
-  #enclosingSteps(): readonly string[] {
+  #warnOfSwallowedFailure(thrown: { error: unknown } | null): void {
+    const found = this.#failures.findSwallowed(thrown);
+    if (found === null) return;
+    const { task, warnOnce } = this.#job;
+    const [failed, later] = [JSON.stringify(found.failed), JSON.stringify(found.later)];
+    const sentences = [
+      `the task ${task} caught the failure of the step ${failed} and then stored the step ${later}.`,
+      `A failure is not stored, so a retry runs ${failed} again and may take another path.`,
+      `Catch the error inside the step and return a value: job.step(${failed}, () => run().catch(() => null))`,
+    ];
+    warnOnce(sentences.join(' '), `swallowed/${task}`);
+  }
+
+  #scope(): Scope {
     const scope = scopes.getStore();
     return scope?.journal === this ? scope.steps : [];
   }
 
-  #demandActive(): void {
-    if (this.#failure !== null) throw this.#failure;
-    if (this.#job.signal?.aborted) throw this.#fail(this.#job.signal.reason);
-    if (this.#isFinished) throw this.#fail(new Error('a step or emit must start before its handler ends'));
+  /** A refusal affects only the steps in `scope`, so that the other running steps can still store their values. */
+  #demandActive(scope: Scope): void {
+    if (this.#writer.failure !== null) throw this.#writer.failure;
+    if (this.#job.signal.aborted) throw this.#interrupt(scope);
+    if (this.#phase === 'running') return;
+    if (this.#phase === 'waiting' && scope.some(({ state }) => state === 'running')) return;
+    throw refuse(scope, new Error('a step or emit must start before its handler ends'));
   }
 
-  #fail(error: unknown): Error {
-    this.#failure ??= error as Error;
-    return this.#failure;
+  #interrupt(scope: Scope): Error {
+    this.#interruption = this.#job.signal.reason as Error;
+    return refuse(scope, this.#interruption);
   }
+}
+
+function refuse(scope: Scope, error: Error): Error {
+  for (const step of scope) step.refusal ??= error;
+  return error;
+}
+
+function namesOf(scope: Scope): string[] {
+  return scope.map(({ name }) => name);
 }
 
 /** The record's content distinguishes jobs that have the same offset and time on separate servers. */
@@ -271,8 +249,4 @@ function idempotencyKeyOf(
   const origin = nonce || `${offset}/${appendTime}`;
   const parts = [queue, origin, key?.toString('hex') ?? '', value?.toString('hex') ?? '', step];
   return createHash('sha256').update(parts.join('/')).digest('hex');
-}
-
-function superseded(): Error {
-  return new LocalError(LocalCode.LEASE_LOST, 'a later attempt has taken over the job', 'none');
 }

@@ -12,9 +12,14 @@ export class MemoryStore implements JournalStore {
     return this.#records.get(key) ?? [];
   }
 
-  async read(key: string, from = 0): Promise<JournalPage> {
+  async read(key: string, from = 0, maxRecords = Infinity): Promise<JournalPage> {
     const records = this.recordsOf(key).filter(({ offset }) => offset >= from);
-    return { records, nextOffset: this.#nextOffset, logStart: 0 };
+    const nextOffset = records[maxRecords]?.offset ?? this.#nextOffset;
+    return { records: records.slice(0, maxRecords), nextOffset, logStart: 0 };
+  }
+
+  async readLast(key: string): Promise<StoredRecord | null> {
+    return this.recordsOf(key).at(-1) ?? null;
   }
 
   async append(

@@ -2,10 +2,12 @@
 import { encodeJobId } from '../../wire/job-id.ts';
 import { headerText, NONCE_HEADER } from '../../wire/task-format.ts';
 import { JobError } from '../groups/job-error.ts';
+import type { LeaseControl } from '../groups/leases.ts';
 import type { Job } from '../groups/types.ts';
 import type { LogRecord } from '../types.ts';
 import type { QueueDefinition, TaskDefinition } from './backend.ts';
-import { Journal, type JournalStore } from './journal.ts';
+import type { JournalStore } from './history.ts';
+import { Journal } from './journal.ts';
 import type { TaskJob } from './types.ts';
 import { fromJson, validate } from './values.ts';
 
@@ -20,6 +22,7 @@ type Claim = Omit<Job, 'token'>;
 export interface JobSource {
   readonly logUid: string;
   openStore(): JournalStore;
+  leaseOf(claim: Claim): LeaseControl;
 }
 
 export function permanentId(logUid: string, offset: number): string {
@@ -41,7 +44,7 @@ export function runJob(
     queue.warnOnce(message);
     throw new JobError(message, mayWait ? { action: 'snooze', delayMs: UNKNOWN_TASK_SNOOZE_MS } : {});
   }
-  const job = new RunningJob(name, source, record, claim);
+  const job = new RunningJob(queue, name, source, record, claim);
   return withHook(queue.hooks.run, job, () => job.run(task));
 }
 
@@ -70,13 +73,16 @@ class RunningJob implements TaskJob {
   readonly attempt: number;
   readonly maxAttempts: number;
   readonly fence: number;
+  readonly #definition: QueueDefinition;
   readonly #source: JobSource;
   readonly #record: JobRecord;
   readonly #claim: Claim;
   #journal: Journal | null = null;
+  #hasReadSignal = false;
   #hasEnded = false;
 
-  constructor(task: string, source: JobSource, record: JobRecord, claim: Claim) {
+  constructor(queue: QueueDefinition, task: string, source: JobSource, record: JobRecord, claim: Claim) {
+    this.#definition = queue;
     this.queue = claim.log;
     this.task = task;
     this.attempt = claim.attempt;
@@ -101,6 +107,8 @@ class RunningJob implements TaskJob {
   }
 
   get signal(): AbortSignal {
+    this.#hasReadSignal = true;
+    this.#journal?.noteSignalRead();
     return this.#claim.signal;
   }
 
@@ -115,12 +123,17 @@ class RunningJob implements TaskJob {
   async run({ schema, handler }: TaskDefinition): Promise<unknown> {
     let input = this.#parseInput();
     if (schema !== undefined) input = await validate(schema, input, (problem) => this.#invalid(problem));
+    let thrown: { error: unknown } | null = null;
     try {
       return await handler(input, this);
+    } catch (error) {
+      thrown = { error };
+      throw error;
     } finally {
       this.#hasEnded = true;
       // A failure of the journal replaces the handler's outcome, because the handler may have caught it.
-      if (this.#journal !== null) await this.#journal.finish();
+      if (this.#journal !== null) await this.#journal.finish(thrown);
+      else if (this.attempt > 1) await this.#createJournal().removePartialOutput();
     }
   }
 
@@ -138,11 +151,19 @@ class RunningJob implements TaskJob {
 
   #openJournal(): Journal {
     if (this.#journal !== null) return this.#journal;
-    const { queue, fence, signal } = this;
+    this.#journal = this.#createJournal();
+    if (this.#hasReadSignal) this.#journal.noteSignalRead();
+    if (this.#hasEnded) void this.#journal.finish(null);
+    return this.#journal;
+  }
+
+  #createJournal(): Journal {
+    const { queue, task, fence } = this;
     const { offset, appendTime, key, value } = this.#record;
     const { logUid } = this.#source;
-    this.#journal = new Journal(this.#source.openStore(), {
+    return new Journal(this.#source.openStore(), {
       queue,
+      task,
       logUid,
       offset,
       appendTime,
@@ -150,9 +171,9 @@ class RunningJob implements TaskJob {
       value,
       nonce: headerText(this.#record.headers, NONCE_HEADER),
       fence,
-      signal,
+      signal: this.#claim.signal,
+      lease: this.#source.leaseOf(this.#claim),
+      warnOnce: this.#definition.warnOnce,
     });
-    if (this.#hasEnded) void this.#journal.finish();
-    return this.#journal;
   }
 }

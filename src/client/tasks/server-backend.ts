@@ -3,8 +3,9 @@ import { ProtocolError } from '../../wire/errors.ts';
 import { headerText, TASK_GROUP } from '../../wire/task-format.ts';
 import { callBack } from '../errors.ts';
 import { errorText } from '../groups/error-text.ts';
+import { leaseOf } from '../groups/leases.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import type { Job, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type { Job, JobHandler, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import type { LogRecord } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
@@ -12,7 +13,7 @@ import { cancelJob, locate, sleep, statusOf } from './jobs.ts';
 import { followOutput } from './output.ts';
 import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
-import { applySettings, isError, nullIf } from './setup.ts';
+import { applySettings, isError, nullIf, warnOfOmittedOptions } from './setup.ts';
 import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus } from './types.ts';
 
 const RESTART_MS = 500;
@@ -87,16 +88,25 @@ export class ServerBackend implements Backend {
     try {
       await session.prepare();
       await applySettings(client, queue);
+      await warnOfOmittedOptions(client, queue);
     } catch (error) {
       if (!options.signal.aborted) throw error;
     } finally {
       unsubscribe();
     }
     if (options.signal.aborted) return;
-    const source = { logUid: session.logUid!, openStore: () => session.openStore() };
-    await client.work(queue.name, TASK_GROUP, (record, claim) => runJob(queue, source, record, claim), {
-      onError: (error, record, claim) => warnOfError(session, error, record, claim),
+    const source = { logUid: session.logUid!, openStore: () => session.openStore(), leaseOf };
+    const { onError = warnOfError.bind(null, session) } = options;
+    const handler: JobHandler = (record, claim) => {
+      leaseOf(claim).hasStrictResult = true;
+      return runJob(queue, source, record, claim);
+    };
+    await client.work(queue.name, TASK_GROUP, handler, {
       ...options,
+      onError: (error, record, claim) =>
+        claim !== undefined && leaseOf(claim).isCancellation(error)
+          ? undefined
+          : onError(error, record, claim),
     });
   }
 

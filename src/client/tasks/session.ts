@@ -13,7 +13,7 @@ import type { Producer } from '../producer.ts';
 import { clearInterval, performance, setInterval } from '../timers.ts';
 import type { ConnectionState, ConnectOptions, LogDescription } from '../types.ts';
 import type { QueueDefinition, TaskRecord } from './backend.ts';
-import type { JournalStore } from './history.ts';
+import type { JournalStore, StoredRecord } from './history.ts';
 import { sleep } from './jobs.ts';
 import { permanentId } from './runner.ts';
 import { createJournal, createQueue, isError } from './setup.ts';
@@ -32,6 +32,7 @@ export class Session {
   logUid: string | null = null;
   #users = 0;
   #isRetired = false;
+  #isJournalForbidden = false;
   #producer: Producer | null = null;
 
   constructor(queue: QueueDefinition) {
@@ -145,9 +146,9 @@ export class Session {
     const log = journalLogOf(queue.name);
     let logUid: string | undefined;
     return {
-      read: async (key, from) => {
+      read: async (key, from, maxRecords) => {
         const read = () =>
-          client.fetchKey(log, key, { from: from ?? 'earliest', linearizable: true, logUid });
+          client.fetchKey(log, key, { from: from ?? 'earliest', maxRecords, linearizable: true, logUid });
         const page = await read().catch(async (error) => {
           if (logUid !== undefined || !isError(error, 'LOG_NOT_FOUND', 'LOG_CHANGED', 'NO_KEY_INDEX'))
             throw error;
@@ -160,6 +161,7 @@ export class Session {
         logUid = page.logUid;
         return page;
       },
+      readLast: (key) => this.#readLast(log, key),
       append: (records, unchangedSince) => client.produce(log, records, { unchangedSince, logUid }),
       hasExpired: async (appendTime) => {
         const { retainMs } = await client.logs.describe(log);
@@ -172,6 +174,19 @@ export class Session {
       },
       nowMs: () => performance.now(),
     };
+  }
+
+  /** A worker whose tasks have no steps needs no permission on the journal log, so it is refused only once. */
+  async #readLast(log: string, key: string): Promise<StoredRecord | null> {
+    if (this.#isJournalForbidden) return null;
+    try {
+      const options = { from: 'earliest', last: true, linearizable: true } as const;
+      return (await this.client.fetchKey(log, key, options)).records[0] ?? null;
+    } catch (error) {
+      this.#isJournalForbidden = isError(error, 'FORBIDDEN');
+      if (isError(error, 'LOG_CHANGED')) this.client.forget(log);
+      throw error;
+    }
   }
 }
 

@@ -3,6 +3,7 @@
 // Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
 // queue has created.
 import { ProtocolError } from '../../wire/errors.ts';
+import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/group-setting-table.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
 import type { Client } from '../client.ts';
 import type { Cron, CronOptions } from '../cron/types.ts';
@@ -91,6 +92,36 @@ export async function applySettings(client: Client, queue: QueueDefinition): Pro
   await applyRetention(client, queue).catch(warnIfForbidden('checkpointsMs'));
   await applyCrons(client, queue).catch(warnIfForbidden('crons'));
   await warnOfRetention(client, queue);
+}
+
+/** An option that the code omits keeps its stored value, so a rollback does not undo a newer release's options. */
+export async function warnOfOmittedOptions(client: Client, queue: QueueDefinition): Promise<void> {
+  const { name } = queue;
+  const group = await client.groups.describe(name, TASK_GROUP);
+  const journal = await client.logs.describe(journalLogOf(name)).catch(nullIf('LOG_NOT_FOUND', 'FORBIDDEN'));
+  const given = { ...queue.settings, checkpointsMs: queue.checkpointsMs };
+  const stored = {
+    ...group,
+    checkpointsMs: journal && isOwn(journal) ? journal.retainMs : CHECKPOINTS_MS_DEFAULT,
+  };
+  const defaults = {
+    ...mapGroupSettings((setting) => setting.default),
+    // The server adjusts an omitted delay to fit the other one.
+    delayMs: Math.min(GROUP_SETTING_TABLE.delayMs.default, given.maxDelayMs ?? Infinity),
+    maxDelayMs: Math.max(GROUP_SETTING_TABLE.maxDelayMs.default, given.delayMs ?? 0),
+    fair: true,
+    deadLog: `${name}.${TASK_GROUP}.dead`,
+    checkpointsMs: CHECKPOINTS_MS_DEFAULT,
+  };
+  for (const option of Object.keys(defaults) as (keyof typeof defaults)[]) {
+    // Pausing is an operator's action, which the code is not expected to repeat.
+    if (option === 'paused' || given[option] !== undefined || stored[option] === defaults[option]) continue;
+    const [current, byDefault] = [stored, defaults].map(
+      (from) => `${option}: ${JSON.stringify(from[option])}`,
+    );
+    const problem = `the queue ${name} has the stored option ${current}, which this worker does not set`;
+    queue.warnOnce(`${problem}; set it to keep that value, or set ${byDefault} to restore the default`);
+  }
 }
 
 async function warnOfRetention(client: Client, queue: QueueDefinition): Promise<void> {

@@ -5,8 +5,10 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { outputKeyOf } from '../../wire/task-format.ts';
 import { failureText } from '../groups/error-text.ts';
 import { JobError } from '../groups/job-error.ts';
+import type { LeaseControl } from '../groups/leases.ts';
 import { encodeResult } from '../groups/results.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
+import { waitAtMost } from '../groups/timeout.ts';
 import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import { performance } from '../timers.ts';
 import { type Backend, hasEnded, NO_RESULTS, type QueueDefinition, type TaskRecord } from './backend.ts';
@@ -21,6 +23,13 @@ const MAX_ATTEMPTS_DEFAULT = 10;
 const POLL_MS = 5;
 /** Ends a test whose jobs enqueue each other endlessly. */
 const FOLLOW_UP_JOBS_MAX = 10_000;
+
+/** A cancel aborts the signal directly, and the test mode has no timeouts. */
+const TEST_LEASE: LeaseControl = {
+  check: async () => undefined,
+  watch: () => undefined,
+  waitFor: (work, maxMs) => waitAtMost(work, maxMs),
+};
 
 interface Entry {
   readonly offset: number;
@@ -148,7 +157,7 @@ export class TestBackend implements Backend {
 
   async #attempt({ offset, appendTime, record, status, canceled: { signal } }: Entry): Promise<void> {
     const { maxAttempts = MAX_ATTEMPTS_DEFAULT } = this.#queue.settings;
-    const source = { logUid: this.#logUid, openStore: () => this.#store };
+    const source = { logUid: this.#logUid, openStore: () => this.#store, leaseOf: () => TEST_LEASE };
     const claim = {
       log: this.#queue.name,
       attempt: ++status.attempts,
@@ -161,7 +170,7 @@ export class TestBackend implements Backend {
     try {
       const value = await runJob(this.#queue, source, { ...asBytes(record), offset, appendTime }, claim);
       if (signal.aborted) return;
-      const encoded = encodeResult(value, () => status.id);
+      const encoded = encodeResult(value, () => status.id, true);
       status.state = 'done';
       status.error = null;
       status.result = valueOfResult(encoded);

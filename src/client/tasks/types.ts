@@ -127,7 +127,10 @@ export interface TaskJob {
   readonly maxAttempts: number;
   /** A fencing token that increases with every claim on the queue. */
   readonly fence: number;
-  /** Aborted when the lease is lost, the attempt times out, or the worker's `shutdownTimeoutMs` has passed. */
+  /**
+   * Aborted when the job is canceled, the lease is lost, the attempt times out, or the worker's `shutdownTimeoutMs`
+   * has passed. A step that can have used the signal stores nothing after that.
+   */
   readonly signal: AbortSignal;
   /** Calls `run` and stores its value as JSON. A later attempt gets the stored value, and does not call `run`. */
   step<T>(name: string, run: (step: StepContext) => T): Promise<Jsonified<Awaited<T>>>;

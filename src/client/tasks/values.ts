@@ -1,24 +1,18 @@
 // Encodes, decodes and validates the JSON values of tasks.
-import { types } from 'node:util';
 import { withExactIntegers } from '../json.ts';
+import { lossChecker } from '../json-loss.ts';
 import type { TaskSchema } from './types.ts';
 
-/** Returns undefined for undefined. @throws TypeError for a value whose content JSON would lose. */
-export function toJson(what: string, value: unknown): string | undefined {
+/**
+ * Returns undefined for undefined. `onEmptied` accepts an object that JSON turns into `{}`, and gets its kind.
+ * @throws TypeError for a value whose content JSON would lose.
+ */
+export function toJson(what: string, value: unknown, onEmptied?: (kind: string) => void): string | undefined {
   try {
-    return JSON.stringify(value, refuseLoss);
+    return JSON.stringify(value, lossChecker(onEmptied));
   } catch (error) {
     throw new TypeError(`${what} must be JSON: ${(error as Error).message}`);
   }
-}
-
-function refuseLoss(key: string, part: unknown): unknown {
-  const type = typeof part;
-  if (type === 'number' && !Number.isFinite(part)) throw new TypeError(`it contains ${part}`);
-  if (key === '' && (type === 'function' || type === 'symbol')) throw new TypeError(`it is a ${type}`);
-  if (type === 'object' && (types.isMap(part) || types.isSet(part) || types.isPromise(part)))
-    throw new TypeError(`it contains a ${part[Symbol.toStringTag]}`);
-  return part;
 }
 
 /** Returns undefined for an absent or empty text. @throws SyntaxError */

@@ -4,19 +4,35 @@
 
 /** No check is atomic with the call of a step, so a superseded attempt may miss a checkpoint this recent. */
 const UNNOTICED_MS_MAX = 300;
+/** An attempt trusts a check of its lease for this long. */
+const CANCEL_UNNOTICED_MS_MAX = 100;
 
 /** Returns a list of instructions. Output is ordered within a `branch`, but not between parallel branches. */
 export function randomProgram(random, path = 'task', branch = '', depth = 0) {
+  const emitsOutsideSteps = random.chance(0.5);
   return Array.from({ length: random.between(depth === 0 ? 2 : 1, 4 - depth) }, (_, i) => {
     const name = `${path}.${i}`;
-    const type = depth === 2 ? 'emit' : random.pick(['emit', 'emit', 'step', 'step', 'step', 'parallel']);
-    const common = { type, name, ignoresErrors: random.chance(0.3) };
+    const types = ['step', 'step', 'step', 'parallel', ...(emitsOutsideSteps ? ['emit', 'emit'] : [])];
+    const type =
+      depth === 2 ? 'emit' : random.pick(depth === 0 ? types : ['emit', 'emit', ...types.slice(0, 4)]);
+    // The first instruction always runs, because an attempt without steps and emits leaves complete output alone.
+    const isOptional = depth === 0 && i > 0 && random.chance(0.2);
+    const common = { type, name, isOptional, ignoresErrors: random.chance(0.3) };
     if (type === 'emit') return { ...common, branch, isAwaited: random.chance(0.5) };
-    if (type === 'step') return { ...common, body: randomProgram(random, name, branch, depth + 1) };
+    if (type === 'step') {
+      const body = randomProgram(random, name, branch, depth + 1);
+      return { ...common, body, readsSignal: random.chance(0.3), isSlow: random.chance(0.3) };
+    }
     const branches = ['a', 'b'].map((side) => randomProgram(random, name + side, name + side, depth + 1));
     return { ...common, branches };
   });
 }
+
+/** Half of the attempts skip an optional instruction, so a retry can take another path. */
+export const isExecuted = ({ isOptional }, author) => !isOptional || author % 2 === 0;
+
+/** What a step returns if its stream has ended early because of the signal. */
+export const cutOffValue = (name) => ({ text: `part of ${name}` });
 
 /** The Date shows whether a step returns its value decoded from JSON. */
 export const stepValue = (name, author) => ({ text: `value of ${name} by ${author}`, date: new Date(0) });
@@ -25,6 +41,7 @@ export const outputValue = ({ branch, name }, author) => ({ branch, text: `${nam
 
 /** Notes the step value that a stored record contains, if any. Like all checks, returns a violation or null. */
 export function noteStored(job, recordValue, nowMs) {
+  if (recordValue.includes('part of ')) return `cut-off: ${recordValue} was stored`;
   const [, name, author] = /value of (\S+) by (\d+)/.exec(recordValue) ?? [];
   if (name === undefined) return null;
   if (job.steps.has(name)) return `value: ${name} was stored twice`;
@@ -37,6 +54,35 @@ export function checkStepStart(job, name, author, nowMs) {
   if (stored === undefined) return null;
   if (stored.author > author && nowMs - stored.storedMs <= UNNOTICED_MS_MAX) return null;
   return `rerun: attempt ${author} ran ${name}, which attempt ${stored.author} had stored`;
+}
+
+export function checkCancel({ canceledMs = Infinity }, name, nowMs) {
+  if (nowMs - canceledMs <= CANCEL_UNNOTICED_MS_MAX) return null;
+  return `cancel: ${name} started ${nowMs - canceledMs} ms after the cancel`;
+}
+
+/** Checks an attempt whose only fault is that its handler threw. The retry can begin at once. */
+export function checkFailedAttempt(job, running, completed) {
+  if (running.size > 0) return `overlap: the attempt ended while ${[...running]} was running`;
+  const lost = [...completed].filter((name) => !job.steps.has(name));
+  return lost.length === 0 ? null : `overlap: the attempt ended without storing ${lost}`;
+}
+
+/**
+ * Each attempt that has stored a step has written at most one copy of the output. A retry may read these copies, and
+ * the rest of a last page, but no amount that depends on the number of the other attempts.
+ */
+export function checkReads(job, count) {
+  const authors = new Set(Array.from(job.steps.values(), ({ author }) => author));
+  const countMax = 1 + authors.size * 4 * (emitsOf(job.program) + 1);
+  return count <= countMax
+    ? null
+    : `cost: an attempt read ${count} output records, and not at most ${countMax}`;
+}
+
+function emitsOf(program) {
+  const ofOne = ({ type, body, branches }) => (type === 'emit' ? 1 : emitsOf(body ?? branches.flat()));
+  return program.reduce((sum, instruction) => sum + ofOne(instruction), 0);
 }
 
 /** `keys` maps steps to idempotency keys and back, across restores. */
@@ -69,6 +115,7 @@ export function checkOutput(job, values) {
 function outputOf(job, program, author) {
   return program.flatMap((instruction) => {
     const { type, name, body, branches } = instruction;
+    if (!isExecuted(instruction, author)) return [];
     if (type === 'emit') return outputValue(instruction, author);
     if (type === 'step') return outputOf(job, body, job.steps.get(name)?.author);
     return branches.flatMap((branch) => outputOf(job, branch, author));

@@ -31,6 +31,15 @@ export class Server {
     return { records, nextOffset: Math.max(from, end), logStart: this.logStart };
   }
 
+  /** A page ends after `maxRecords`, and sometimes earlier. */
+  readPage(key, from, maxRecords, random) {
+    const end = random.chance(0.1) ? Math.min(this.records.length, from + 2) : undefined;
+    const page = this.read(key, from, end);
+    if (page.records.length < maxRecords) return page;
+    const records = page.records.slice(0, maxRecords);
+    return { ...page, records, nextOffset: records.at(-1).offset + 1 };
+  }
+
   append(records, unchangedSince, appendTime) {
     const changes = Object.entries(unchangedSince).flatMap(([key, since]) => this.read(key, since).records);
     if (changes.length > 0) throw new ProtocolError(ErrorCode.KEY_CHANGED);

@@ -98,6 +98,9 @@ class World {
       appendTime: this.nowMs,
       dueMs: 0,
       program: randomProgram(this.random),
+      readsSignalFirst: this.random.chance(0.2),
+      snoozeRate: this.random.pick([0, 0.5, 0.95]),
+      attempts: 0,
       steps: new Map(),
       holder: null,
       outcome: null,
@@ -108,6 +111,10 @@ class World {
 
   #dispatch(job) {
     if (job.outcome === 'dead' && this.fault('retries of dead jobs', 0.03)) job.outcome = null;
+    if (job.outcome === null && job.holder !== null && this.fault('cancels', 0.01)) {
+      job.outcome = 'canceled';
+      job.canceledMs = this.nowMs;
+    }
     if (job.outcome !== null || job.holder !== null || job.dueMs > this.nowMs) return;
     if (this.fault('long delays', 0.1)) job.dueMs = this.nowMs + this.random.between(1000, 3000);
     else void new Attempt(this, job).run();
