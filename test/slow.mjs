@@ -209,6 +209,7 @@ export const LONG = [
   'test/tasks/faults/recovery',
   'test/tasks/faults/retention',
   'test/releases/tasks',
+  'test/releases/journals',
   'test/tls/chains',
   'test/workers/older-server',
   'test/workers/proof',
