@@ -6,10 +6,10 @@
 //   logs/restore-<uid>   being restored from the trash under that uid: finished at the next start
 //
 // Invariant: a folder named by a uid is complete; nothing is removed because a file in it is damaged.
-import { readWholeFile, replaceFile } from '../index/disk.ts';
+import { DiskError, readWholeFile, replaceFile } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { CURRENT, FIRST_GENERATION, GENERATION } from '../replica/catch-up/staging.ts';
-import { decodeDescriptor, encodeDescriptor } from '../replica/settings.ts';
+import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../replica/settings.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SharedSync } from '../segment/gates.ts';
@@ -25,6 +25,8 @@ const UID = /^[0-9a-f]{32}$/;
 
 /** log.json and CURRENT have some hundred bytes. */
 const FILE_BYTES_MAX = 64 * 1024;
+/** Up to this size, CRC-32 distinguishes every single flipped bit from all other errors of one or two bits. */
+const CORRECTED_BYTES_MAX = 8 * 1024;
 
 /** Folders read at once at start: enough to keep a disk busy, few enough for the descriptors. */
 const READS_AT_ONCE = 16;
@@ -34,6 +36,8 @@ export interface FoundLog {
   readonly uid: string;
   /** What its log.json says, or why it cannot be read. */
   readonly descriptor: LogDescriptor | string;
+  /** Its log.json is missing or fails its checksum. Unlike an I/O error, that will not change on another attempt. */
+  readonly isCorrupt?: boolean;
 }
 
 export interface FoundFolders {
@@ -96,11 +100,34 @@ export class LogFiles {
 
   async #read(folder: string, uid: string): Promise<FoundLog> {
     try {
-      const descriptor = decodeDescriptor(await readWholeFile(this.#disk, `${folder}/${DESCRIPTOR}`, FILE_BYTES_MAX));
-      return { folder, uid, descriptor };
+      const bytes = await readWholeFile(this.#disk, `${folder}/${DESCRIPTOR}`, FILE_BYTES_MAX);
+      const descriptor = decodeDescriptor(bytes);
+      return { folder, uid, descriptor, isCorrupt: typeof descriptor === 'string' && !isIntactDescriptor(bytes) };
     } catch (error) {
-      return { folder, uid, descriptor: messageOf(error) };
+      return { folder, uid, descriptor: messageOf(error), isCorrupt: isMissingOrOversized(error) };
     }
+  }
+
+  /** Reads the log.json of a folder again. Never rejects. */
+  reread({ folder, uid }: Pick<FoundLog, 'folder' | 'uid'>): Promise<FoundLog> {
+    return this.#read(folder, uid);
+  }
+
+  /**
+   * Rewrites a log.json that differs from its checksum by exactly one bit. The file is so short that CRC-32 identifies
+   * that bit. Returns false if the corruption is of another kind. Rejects with DiskError.
+   */
+  async correctDescriptor(folder: string): Promise<boolean> {
+    const path = `${folder}/${DESCRIPTOR}`;
+    const bytes = await readWholeFile(this.#disk, path, CORRECTED_BYTES_MAX);
+    for (let bit = 0; bit < 8 * bytes.length; bit++) {
+      const candidate = Buffer.from(bytes);
+      candidate[bit >> 3]! ^= 1 << (bit & 7);
+      if (!isIntactDescriptor(candidate)) continue;
+      await replaceFile(this.#disk, path, candidate);
+      return true;
+    }
+    return false;
   }
 
   /** Makes the folder of a new log, which is complete and durable when this resolves. Rejects with DiskError. */
@@ -139,7 +166,7 @@ export class LogFiles {
     if (found.length === 1) return `${folder}/${found[0]!}`;
     const text = await readWholeFile(this.#disk, `${folder}/${CURRENT}`, FILE_BYTES_MAX).then(
       (bytes) => bytes.toString('latin1').trim(),
-      () => '',
+      (error: unknown) => (isMissingOrOversized(error) ? '' : Promise.reject(error)),
     );
     if (found.includes(text)) return `${folder}/${text}`;
     throw new RestoreError(`${folder}/${CURRENT} is damaged, and ${found.length} generations are there`);
@@ -215,6 +242,10 @@ export function missingFolders(entries: readonly RaftStateRecord[], found: reado
     if (typeof descriptor !== 'string' && descriptor.formerUid !== undefined) newest.delete(descriptor.formerUid);
   }
   return [...newest].filter(([, { state }]) => state !== 'removed').map(([uid]) => uid);
+}
+
+function isMissingOrOversized(error: unknown): boolean {
+  return error instanceof DiskError && (error.code === 'ENOENT' || error.code === 'EFBIG');
 }
 
 /** Writes a file into a folder that is not in use yet. The caller syncs the folder. */

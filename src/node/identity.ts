@@ -35,6 +35,8 @@ export class IdentityError extends Error {
 /** A newer build has written to it. What this one cannot read there is no damage, and must not be mended. */
 export class NewerDirectoryError extends IdentityError {}
 
+class CorruptIdentityError extends IdentityError {}
+
 /** The fields of `node.json`; at run time also those that this version does not know. */
 export interface NodeIdentity {
   /** 32 hex digits, random. */
@@ -113,7 +115,14 @@ export async function startupIdentity(disk: Disk, names: readonly string[]): Pro
     }
     return null;
   }
-  const stored = await readIdentity(disk);
+  const stored = await readIdentity(disk).catch((error: unknown) => {
+    // The other nodes would reject an older copy of the file, because it lacks the latest startup.
+    if (!(error instanceof CorruptIdentityError) || !names.includes('peers.json')) throw error;
+    throw new IdentityError(
+      `${PATH} is damaged: if the rest of its cluster is running, keep this directory and start the node with an empty --data-dir; ` +
+      'otherwise put the file back from a backup',
+    );
+  });
   if (stored.isRecovering === true) throw new IdentityError('"sidelog recover" was interrupted here: run it again first');
   return stored;
 }
@@ -267,5 +276,5 @@ function isKnownFormat(format: unknown): boolean {
 }
 
 function damaged(): IdentityError {
-  return new IdentityError(`${PATH} is damaged: put it back from a backup`);
+  return new CorruptIdentityError(`${PATH} is damaged: put it back from a backup`);
 }

@@ -198,7 +198,7 @@ export class Node {
     this.directory = directory;
     this.#owner = directory;
     this.#logLimit = new LogLimitWarnings(directory, context);
-    this.#scrub = new Scrub(context, config.scrubBytes);
+    this.#scrub = new Scrub(context, this.replicas, config.scrubBytes);
     this.leaderWork = new LeaderWork(() => this.replicas.slots(), this.replicas.opener);
     this.leaderWork.add(new Expiry(context, this.directory));
     const { clock, ages, disk, logEvent } = context;

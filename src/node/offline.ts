@@ -80,7 +80,8 @@ export async function giveUpMissing(disk: Disk): Promise<void> {
 /** Checks one log. */
 export async function checkLog(found: FoundLog, options: OfflineOptions): Promise<LogCheck> {
   const { disk, yieldTurn, repairIndex, progress } = options;
-  const { descriptor } = found;
+  // `acceptLossOf` may have corrected the file since it was found.
+  const { descriptor } = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
   const deleted = found.folder.startsWith(`${TRASH}/`);
   // The files of a log that is being restored get a new log_uid one by one, so they may differ. The next start finishes
   // that.
@@ -176,8 +177,13 @@ function missingSegments(directory: string, report: VerifyReport, { state }: Sta
  * DamageError.
  */
 export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string[]> {
+  const files = new LogFiles(disk);
+  if (found.isCorrupt === true && (await files.correctDescriptor(found.folder))) {
+    const corrected = `${found.folder}/log.json: one flipped bit was corrected; no record was lost`;
+    return [corrected, ...(await acceptLossOf(await files.reread(found), disk, yieldTurn))];
+  }
   if (typeof found.descriptor === 'string') return [];
-  const directory = await new LogFiles(disk).generationFolder(found.folder);
+  const directory = await files.generationFolder(found.folder);
   const given: string[] = [];
   const uid = Buffer.from(found.uid, 'hex');
   const { name } = found.descriptor;

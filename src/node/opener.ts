@@ -23,7 +23,6 @@ import type { LogSummary } from '../replica/summary.ts';
 import type { LogUpkeep } from '../replica/upkeep.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
 import { Latch, SyncGate } from '../segment/gates.ts';
-import { NO_SEGMENT } from '../segment/heads-read.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { StreamProperties } from '../wire/stream.ts';
 import type { NodeContext } from './context.ts';
@@ -33,6 +32,8 @@ import { ClosedFollower } from './sleep.ts';
 
 /** Readers that are remembered for a closed log: those furthest behind. */
 const LAGS_KEPT = 10;
+
+const CORRUPT_REMEDY = 'unless other replicas replace this one, stop the node, run "sidelog verify", and restore the files from a backup';
 
 /** Work that needs an open log. */
 export interface LogTask {
@@ -62,8 +63,8 @@ export class LogSlot {
   failure = '';
   /** Its folder was just made, and no opening has put anything into it. */
   isEmpty = false;
-  /** All its segments are gone, so nothing is lost when a new replica takes its place. */
-  lacksFiles = false;
+  /** It cannot be opened because files are corrupt or missing, so only a new replica can take its place. */
+  isCorrupt = false;
   /** Monotonic milliseconds of the last use. The log that was unused for longest is closed first. */
   lastUsedMs = 0;
   /** Monotonic milliseconds when it was last opened for its age limit; null = never. */
@@ -368,8 +369,8 @@ export class LogOpener {
     this.#context.logEvent('error', 'log cannot be opened', { log: slot.name, reason });
     // A shortage passes, so the next request tries again.
     if (isShortage(error)) return slot.failTasks(ErrorCode.OVERLOADED, reason);
-    slot.lacksFiles = error instanceof DamageError && error.reason === NO_SEGMENT;
-    slot.failure = `the log cannot be opened: ${reason}; check the disk and restart sidelog`;
+    slot.isCorrupt = error instanceof DamageError || error instanceof RestoreError;
+    slot.failure = `the log cannot be opened: ${reason}; ${slot.isCorrupt ? CORRUPT_REMEDY : 'check the disk and restart sidelog'}`;
     // The next attempt of a client is passed on to another replica.
     slot.failTasks(slot.descriptor.voters === undefined ? ErrorCode.LOG_STOPPED : ErrorCode.OVERLOADED, slot.failure);
   }

@@ -19,6 +19,8 @@ import { endReplica, endReplicas, takeBack, Trash } from './trash.ts';
 /** The replica_id of a log's only replica. */
 export const FIRST_REPLICA = 1;
 
+const DESCRIPTOR_REMEDY = 'stop the node and run "sidelog verify --accept-loss", which corrects a flipped bit, or restore the file from a backup of this node';
+
 type ReplicaName = Pick<LogDescriptor, 'uid' | 'replicaId'>;
 
 /** The state of a log_uid in `logs/`. */
@@ -29,7 +31,10 @@ type Folder =
   /** It could not be made and not be removed, so the next start would take it for a log. */
   | { readonly state: 'half-made'; readonly name: string }
   /** It is not served before a start finds it in order. The names of unreadable and missing ones are unknown. */
-  | { readonly state: 'left-out' | 'unreadable' | 'missing'; readonly folder: string; readonly reason: string };
+  | { readonly state: Unserved; readonly folder: string; readonly reason: string };
+
+/** `corrupt`: its log.json is corrupt. A cluster replaces such a replica (`retireCorrupt`). */
+type Unserved = 'left-out' | 'unreadable' | 'missing' | 'corrupt';
 
 /** Knows the names of logs, and is told which replicas are served. */
 export interface ReplicaOwner {
@@ -69,6 +74,7 @@ export class Replicas {
   #slots: LogSlot[] | null = null;
   #owner!: ReplicaOwner;
   #enteringUnknown: Promise<void> | null = null;
+  #isStopping = false;
 
   constructor(context: NodeContext, { openLogsMax: openMax, openLogsLimit: limit, unusedMs, trashKeepMs }: ReplicasOptions) {
     this.#context = context;
@@ -100,7 +106,22 @@ export class Replicas {
   /** Why this start could not read a folder of that log, which the next one may; '' = there is no such folder. */
   whyUnread(uid: string): string {
     const folder = this.#folders.get(uid);
-    return folder?.state === 'unreadable' ? folder.reason : (this.#unreadTrash.get(uid) ?? '');
+    return folder?.state === 'unreadable' || folder?.state === 'corrupt' ? folder.reason : (this.#unreadTrash.get(uid) ?? '');
+  }
+
+  /** Whether this node has a folder of that log whose log.json is corrupt. */
+  hasCorrupt(uid: string): boolean {
+    return this.#folders.get(uid)?.state === 'corrupt';
+  }
+
+  /**
+   * The lowest replica id that the folder of that log in `logs/` can have, for when its log.json cannot tell. Replica ids
+   * rise, and a replica enters the journal before it votes or acknowledges anything.
+   */
+  lowestReplicaId(uid: string): number {
+    const logUid = Buffer.from(uid, 'hex');
+    const entered = this.#context.journal.list().filter((entry) => entry.logUid.equals(logUid));
+    return Math.max((this.trash.get(uid)?.replicaId ?? 0) + 1, ...entered.map(({ replicaId }) => replicaId));
   }
 
   /** Folders that are not served, and why. */
@@ -147,17 +168,24 @@ export class Replicas {
     for (const slot of this.slots()) if (slot.descriptor.voters !== undefined) void this.opener.open(slot);
   }
 
-  #leaveOut(uid: string, folder: string, reason: string, state: 'left-out' | 'unreadable' | 'missing' = 'left-out'): void {
+  #leaveOut(uid: string, folder: string, reason: string, state: Unserved = 'left-out'): void {
     this.#note(uid, { state, folder, reason });
     this.#context.logEvent('error', 'log left out', { folder, reason });
   }
 
   #weighDoubt(): void {
-    const folders = [...this.#folders.values()].flatMap((folder) => (folder.state === 'unreadable' || (folder.state === 'missing' && !this.#owner.knowsNames) ? folder.folder : []));
-    this.doubt = folders.length === 0 ? '' : `it may be one of the ${folders.length} logs that cannot be read (${folders[0]!}); check the disk and restart sidelog`;
+    const unknown: Unserved[] = this.#owner.knowsNames ? ['unreadable'] : ['unreadable', 'missing', 'corrupt'];
+    const folders = [...this.#folders.values()].flatMap((folder) => ('reason' in folder && unknown.includes(folder.state) ? folder : []));
+    const [first] = folders;
+    const remedy = first?.state === 'corrupt' ? first.reason : 'check the disk and restart sidelog';
+    this.doubt = first === undefined ? '' : `it may be one of the ${folders.length} logs that cannot be read (${first.folder}); ${remedy}`;
   }
 
-  async #startLog({ folder, uid, descriptor }: FoundLog): Promise<void> {
+  async #startLog({ folder, uid, descriptor, isCorrupt }: FoundLog): Promise<void> {
+    if (isCorrupt === true) {
+      const unless = this.#owner.knowsNames ? 'unless a majority of the log\'s replicas replaces this one, ' : '';
+      return this.#leaveOut(uid, folder, `its log.json is corrupt or missing: ${unless}${DESCRIPTOR_REMEDY}`, 'corrupt');
+    }
     if (typeof descriptor === 'string') return this.#leaveOut(uid, folder, descriptor, 'unreadable');
     if (descriptor.uid !== uid) return this.#leaveOut(uid, folder, 'it names another log_uid');
     const { journal } = this.#context;
@@ -451,8 +479,39 @@ export class Replicas {
     });
   }
 
+  /**
+   * Moves a folder whose log.json is corrupt to the trash, with `descriptor` as its new log.json. Rejects with DiskError,
+   * or with ProtocolError if the node is stopping.
+   */
+  async retireCorrupt(descriptor: LogDescriptor): Promise<void> {
+    const { uid, name } = descriptor;
+    if (this.#isStopping) throw new ProtocolError(ErrorCode.SHUTTING_DOWN);
+    // The catalog does not record whether a log has crons. A wrong flag only opens an undeleted log at startup.
+    const retired = { ...descriptor, deletedMs: this.#context.clock.nowMs(), hasCrons: true } as const;
+    await this.#files.writeDescriptor(`${LOGS}/${uid}`, retired);
+    // The journal may be closed by now. The next startup finishes the move.
+    if (this.#isStopping) throw new ProtocolError(ErrorCode.SHUTTING_DOWN);
+    this.trash.expect(retired);
+    this.#note(uid, null);
+    this.#context.logEvent('info', 'replica ended', { log: name, uid });
+    await this.trash.bury(retired);
+  }
+
+  /**
+   * Rewrites a log.json from memory if it has become corrupt since the startup. Rejects with DiskError, or with
+   * ProtocolError if the replica has ended.
+   */
+  async repairDescriptor(slot: LogSlot): Promise<void> {
+    const { isCorrupt } = await this.#files.reread({ folder: slot.directory, uid: slot.uid });
+    if (isCorrupt !== true) return;
+    await this.opener.change(slot, () => this.#files.writeDescriptor(slot.directory, slot.descriptor));
+    this.#context.counters.damageFound++;
+    this.#context.logEvent('warn', 'metadata file is corrupt', { path: `${slot.directory}/log.json` });
+  }
+
   /** Closes all logs, each with a snapshot until that monotonic time. */
   async stop(snapshotsUntilMs: number): Promise<void> {
+    this.#isStopping = true;
     this.opener.stop(snapshotsUntilMs);
     await Promise.all([...this.#folders.values()].map((folder) => (folder.state === 'changing' ? folder.done.catch(() => {}) : null)));
     await Promise.all(this.slots().map((slot) => this.opener.close(slot)));

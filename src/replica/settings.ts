@@ -156,13 +156,18 @@ export function encodeDescriptor(descriptor: LogDescriptor): Buffer {
   return Buffer.concat([line, Buffer.from(`crc32 ${checksumOf(line)}\n`, 'latin1')]);
 }
 
+/** Whether the bytes of a `log.json` match their checksum. A file of a newer format does, although it does not decode. */
+export function isIntactDescriptor(bytes: Buffer): boolean {
+  const line = bytes.subarray(0, bytes.indexOf(0x0a) + 1);
+  return line.length > 0 && bytes.toString('latin1', line.length) === `crc32 ${checksumOf(line)}\n`;
+}
+
 /** Returns the descriptor, or why the bytes are not one. */
 export function decodeDescriptor(bytes: Buffer): LogDescriptor | string {
   const end = bytes.indexOf(0x0a);
   if (end === -1) return 'no complete line';
   const line = bytes.subarray(0, end + 1);
-  const trailer = bytes.subarray(end + 1).toString('latin1');
-  if (trailer !== `crc32 ${checksumOf(line)}\n`) return 'checksum does not hold';
+  if (!isIntactDescriptor(bytes)) return 'checksum does not hold';
   let value: unknown;
   try {
     value = JSON.parse(line.toString('utf8'));

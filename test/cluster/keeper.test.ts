@@ -26,7 +26,7 @@ test('a deleted log whose folder is missing is done with', async () => {
   const asked: unknown[] = [];
   const keeper = new Keeper({
     context: { raft: { nodeId: NODE }, journal: {}, clock: { monotonicMs: () => 0 }, logEvent: () => {} },
-    replicas: { get: () => null, hasLost: () => true, whyUnread: () => '', slots: () => [], trash: { list: () => [], get: () => null } },
+    replicas: { get: () => null, hasLost: () => true, hasCorrupt: () => false, whyUnread: () => '', slots: () => [], trash: { list: () => [], get: () => null } },
     own: { catalog, changedLogs: new Set(), ask: ({ command }: { command: Command }) => Promise.resolve(asked.push(command)) },
     peers: { list: () => [] },
     trashKeepMs: 0,

@@ -2,6 +2,7 @@
 // no longer fits fails the build of the simulator, which names it: adapt `find`, so that the bug is still the same.
 import { backupBugs } from './backup-bugs.ts';
 import { bucketBugs } from './bucket-bugs.ts';
+import { corruptionBugs } from './corruption-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
@@ -20,6 +21,7 @@ import { keyStreamBugs } from './key-stream-bugs.ts';
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...partialBugs,
+  ...corruptionBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

@@ -262,6 +262,16 @@ test('the old generation is removed only once a power cut cannot bring it back (
   assert.is(disk.crash({ mode: 'power', keep: 'none' }).contents(`${FOLDER}/CURRENT`).toString(), '00000002\n');
 });
 
+test('a power cut does not bring back a removed generation, which a flipped bit in CURRENT could select', async () => {
+  const rig = new Rig();
+  await (await rig.oldLog([1])).close();
+  const { disk } = rig;
+  await disk.makeDirectory(`${FOLDER}/00000003`);
+  await replaceFile(disk, `${FOLDER}/CURRENT`, Buffer.from('00000003\n'));
+  await removeOtherGenerations(disk, FOLDER, '00000003');
+  assert.not.ok(await disk.crash({ mode: 'power', keep: 'none' }).exists(`${FOLDER}/00000001`));
+});
+
 test('messages of catching up come back as they went, and nothing else is one', () => {
   const all: CatchUpMessage[] = [
     leader([1, 1, 2]).offer,

@@ -77,6 +77,13 @@ export const FOCUSES: readonly Focus[] = [
     changes: { ...COLD_READS, seconds: 10, growsFrom1: false },
   },
   {
+    // Corrupt replicas are replaced while their logs move, and the replacement is interrupted.
+    name: 'corruption',
+    nodeCount: 5,
+    faults: { rot: 0.3, kill: 2, powerCut: 2, move: 1 },
+    changes: { ...COLD_READS, seconds: 12, growsFrom1: false, scratchLogs: 2, thinkUs: 600_000 },
+  },
+  {
     // A deposed leader truncates its log while it is still syncing the entries that it removes.
     name: 'slow-syncs',
     nodeCount: 3,

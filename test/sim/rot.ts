@@ -1,6 +1,7 @@
 // Flips bits of what a disk holds, where a lone node can stand it: in what has a second copy, or can be
 // built again, nobody may notice; in a sealed segment the damage must be found and told. Of several nodes
 // a minority may rot everywhere: it is mended by the others.
+import { CLUSTER_LOG } from '../../src/catalog/types.ts';
 import { decodeMark, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../src/segment/head.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { readRecord, RECORD_SIZE } from '../../src/segment/journal-format.ts';
@@ -10,7 +11,8 @@ import type { SimNode } from './node/sim-node.ts';
 
 /** Rots one thing and says what; '' when there was nothing fit. */
 export function rotSomething(node: SimNode, prng: Prng, history: History, several: boolean): string {
-  const paths = node.disk.media.files().map(([path]) => path);
+  const paths = pathsAtRisk(node);
+  if (prng.chance(0.2)) return rotMetadata(node, prng, paths, several);
   if (several && prng.chance(0.2)) return rotEnd(node, prng, paths);
   if (several && prng.chance(0.6)) return rotSegment(node, prng, paths);
   switch (prng.next(5)) {
@@ -36,6 +38,28 @@ function flip(node: SimNode, prng: Prng, path: string, from: number, to: number)
   node.disk.corrupt(path, position, 1 << prng.next(8));
   node.rotted.add(path);
   return `${path} at ${position}`;
+}
+
+/** A node finds its cluster through `peers.json` or through its catalog, so only one of the two may be corrupt. */
+function pathsAtRisk(node: SimNode): string[] {
+  const paths = node.disk.media.files().map(([path]) => path);
+  const catalog = paths.find((path) => path.endsWith('/log.json') && node.disk.contents(path).includes(CLUSTER_LOG));
+  if (catalog === undefined) return paths.filter((path) => path !== 'peers.json');
+  const isOfCatalog = (path: string): boolean => path.startsWith(folderOf(catalog)) || path.startsWith('raft-state');
+  if (node.rotted.has('peers.json')) return paths.filter((path) => !isOfCatalog(path));
+  return [...node.rotted].some(isOfCatalog) ? paths.filter((path) => path !== 'peers.json') : paths;
+}
+
+/** Files that a single node can do without, and files that only a cluster can replace. `node.json` needs an operator. */
+const SPARE_METADATA = [/^logs\/\w{32}\/CURRENT$/, /^time\.json$/];
+const CLUSTER_METADATA = [...SPARE_METADATA, /^logs\/\w{32}\/log\.json$/, /^logs\/\w{32}\/log\.json$/, /^peers\.json$/];
+
+function rotMetadata(node: SimNode, prng: Prng, paths: readonly string[], several: boolean): string {
+  const kind = prng.pick(several ? CLUSTER_METADATA : SPARE_METADATA);
+  const found = paths.filter((path) => kind.test(path));
+  if (found.length === 0) return '';
+  const path = prng.pick(found);
+  return flip(node, prng, path, 0, node.disk.contents(path).length);
 }
 
 /** An index is built anew from its segment. */

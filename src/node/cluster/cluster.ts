@@ -161,14 +161,15 @@ export class Cluster {
     const founding = { ...descriptor, replicaId: FIRST_REPLICA };
     const joining = { ...descriptor, replicaId: joined?.replicaId ?? FIRST_REPLICA, voters: [] };
     await this.standing.begin();
-    this.#kept = await readNodes(context.disk, clusterId);
+    this.#kept = await readNodes(context, joined?.nodes.filter(({ nodeId }) => nodeId !== context.raft.nodeId) ?? []);
     const { journal } = context;
     const isFirst = this.#kept === null && (joined === null || !journal.mayMissReplicas) && journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
     await this.#filling.begin(isFirst && joined !== null);
-    const slot = replicas.get(uid) ?? (isFirst ? await replicas.make(joined === null ? founding : joining) : null);
+    const slot = replicas.get(uid) ?? (isFirst && !replicas.hasCorrupt(uid) ? await replicas.make(joined === null ? founding : joining) : null);
     this.own.slot = slot;
     if (slot === null) return this.#beginLost(uid);
     await replicas.opener.open(slot);
+    if (slot.isCorrupt) return this.#beginLost(uid);
     if (slot.replica === null) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `the catalog of the cluster cannot be opened: ${slot.failure}` });
     const { catalog } = this.own;
     const tooOld = faultOfBuild(this.#options.self(), catalog.activeVersion);
@@ -184,7 +185,7 @@ export class Cluster {
   #beginLost(uid: Id): void {
     this.#setNodes();
     if (this.#options.peers.list().length > 0 || this.standing.isRetired) return;
-    throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `logs/${uid} is missing or damaged, and no other node is known: put it back from a backup` });
+    throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: `logs/${uid} is missing or damaged, and no other node is known: put it back from a backup or, if the rest of its cluster is running, start this node with an empty --data-dir` });
   }
 
   async #found(logUid: Id): Promise<void> {

@@ -184,7 +184,12 @@ export class Inspector {
     const ofDisk = context.diskHealth.isBroken ? stopped(context.diskHealth.problem) : null;
     return [...own.catalog.logs.values()].flatMap((log) => {
       const slot = replicas.get(log.uid);
-      const replicaId = slot?.descriptor.replicaId ?? memberOn(log, context.raft.nodeId)?.replicaId;
+      // A replica without a slot may still be a voter, although its successor is already planned.
+      const voter = log.former.find(
+        (one) => one.nodeId === context.raft.nodeId && log.configured.voters.includes(one.replicaId),
+      );
+      const replicaId =
+        slot?.descriptor.replicaId ?? (voter ?? memberOn(log, context.raft.nodeId))?.replicaId;
       if (log.phase !== 'live' || replicaId === undefined) return [];
       const finding = ofDisk ?? (slot === null ? this.#absence(log, replicaId) : this.#faultOf(slot));
       return finding === null ? [] : [{ uid: log.uid, replicaId, ...finding }];
@@ -220,9 +225,9 @@ function stopped(detail: string): Finding {
   return { kind: 'stopped', detail, ranges: [] };
 }
 
-function stopOf({ failure, lacksFiles, replica }: LogSlot): Finding | null {
+function stopOf({ failure, replica }: LogSlot): Finding | null {
   if (failure !== '') return stopped(failure);
-  if (lacksFiles || isLost(replica)) return stopped('it has lost entries that it had acknowledged');
+  if (isLost(replica)) return stopped('it has lost entries that it had acknowledged');
   if (replica?.group.core.serving !== 'stopped') return null;
   const { writes, message } = replica.condition;
   return stopped(writes === ErrorCode.LOG_STOPPED ? message : 'it has stopped after a failure');

@@ -11,7 +11,7 @@ import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/rep
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
 import type { Command } from '../../catalog/commands.ts';
 import { sourcesOf } from '../../catalog/log-rules.ts';
-import { isChanging, memberOn } from '../../catalog/members.ts';
+import { holdersOf, isChanging, memberOn } from '../../catalog/members.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
@@ -140,10 +140,11 @@ export class Keeper {
     const slot = replicas.get(uid);
     if (slot !== null) {
       const { replicaId, settings } = slot.descriptor;
-      return { replicaId, settings, state: slot.lacksFiles || isLost(slot.replica) ? 'lost' : 'here' };
+      return { replicaId, settings, state: slot.isCorrupt || isLost(slot.replica) ? 'lost' : 'here' };
     }
     const buried = replicas.trash.get(uid);
     const log = own.catalog.logs.get(uid)!;
+    if (replicas.hasCorrupt(uid)) return { replicaId: this.#corruptReplicaId(log), settings: log.settings, state: 'lost' };
     const replicaId = memberOn(log, context.raft.nodeId)?.replicaId ?? 0;
     // Nothing is left to do for one of a deleted log.
     const isUsed = log.phase === 'live' || log.phase === 'deleting';
@@ -154,10 +155,27 @@ export class Keeper {
     return isLastHope ? { replicaId, settings: log.settings, state: 'trash' } : null;
   }
 
+  /** The ids of all replicas of a log that may have files on this node, in ascending order. */
+  #replicaIdsHere(log: CatalogLog): number[] {
+    const here = holdersOf(log).filter(({ nodeId }) => nodeId === this.#options.context.raft.nodeId);
+    return here.map(({ replicaId }) => replicaId).sort((a, b) => a - b);
+  }
+
+  /**
+   * Infers the replica id of a folder whose log.json is corrupt. If the folder belongs to a later replica, that replica is
+   * not in the journal, so it has neither voted nor acknowledged anything.
+   */
+  #corruptReplicaId(log: CatalogLog): number {
+    const lowest = this.#options.replicas.lowestReplicaId(log.uid);
+    return this.#replicaIdsHere(log).find((replicaId) => replicaId >= lowest) ?? lowest;
+  }
+
   async #enterWished(): Promise<void> {
     const { own, context, replicas } = this.#options;
     await own.refresh(context.clock.monotonicMs() + ASK_MS);
     await replicas.enterWished([...own.catalog.logs.values()].flatMap((log) => {
+      // A corrupt folder may belong to any of these replicas, and an operator may repair it.
+      if (replicas.hasCorrupt(log.uid)) return this.#replicaIdsHere(log).map((replicaId) => ({ uid: log.uid, replicaId }));
       const mine = memberOn(log, context.raft.nodeId);
       return mine === null || log.deletion !== null ? [] : { uid: log.uid, replicaId: mine.replicaId };
     }));
@@ -167,8 +185,9 @@ export class Keeper {
     const { own, context } = this.#options;
     // A limit that was raised since would trim records. The next look finds the step again if it still holds.
     if (step.kind === 'alter' && own.mayHaveGoneBack) return own.refresh(context.clock.monotonicMs() + ASK_MS);
+    const needsJournal = needsConfirmation(step) || (step.kind !== 'tell' && this.#options.replicas.hasCorrupt(step.log.uid));
+    if (needsJournal && context.journal.mayMissReplicas) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: 'it may have been here before' });
     if (!needsConfirmation(step)) return this.#carryOut(step);
-    if (context.journal.mayMissReplicas) throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: 'it may have been here before' });
     this.#confirming ??= own.refresh(context.clock.monotonicMs() + ASK_MS);
     await this.#confirming;
     const log = step.kind === 'tell' ? undefined : own.catalog.logs.get(step.log.uid);
@@ -202,26 +221,41 @@ export class Keeper {
         break;
       case 'leave':
         // The proof may take long. Asked for without a pause, it would keep other steps from beginning.
-        if (!(await this.giveUp(log, slot!, step.generation))) throw new ProtocolError(ErrorCode.TIMEOUT, { message: 'the replica here still counts' });
+        if (!(await (slot === null ? this.giveUpCorrupt(log) : this.giveUp(log, slot, step.generation)))) throw new ProtocolError(ErrorCode.TIMEOUT, { message: 'the replica here still counts' });
         break;
       case 'bury':
-        await replicas.retire(slot!, { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' });
-        break;
       case 'remove':
         if (slot !== null) await replicas.retire(slot, { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' });
-        await replicas.trash.discard(log.uid);
+        else if (replicas.hasCorrupt(log.uid)) await replicas.retireCorrupt(descriptorOf(log, step.replicaId, []));
+        if (step.kind === 'remove') await replicas.trash.discard(log.uid);
         break;
     }
   }
 
   /** Ends a replica that left the wishes with that generation, if it is proved that it does not count; else false. */
   async giveUp(log: CatalogLog, slot: LogSlot, generation: number): Promise<boolean> {
-    const { replicas, context } = this.#options;
+    const { replicas } = this.#options;
     if (!(await this.#isProvedOut(log, slot.descriptor.replicaId, generation))) return false;
     await replicas.retire(slot, { code: ErrorCode.NOT_LEADER, message: 'this node has no replica of the log any more' });
-    // Records stay until a successor here has them (`isSuperseded`).
-    if (log.name === CLUSTER_LOG || memberOn(log, context.raft.nodeId) === null) await replicas.trash.discard(slot.uid);
+    await this.#discardUnlessReplaced(log);
     return true;
+  }
+
+  /** Like `giveUp`, for a folder whose log.json is corrupt. Every former replica of this node must be proved out. */
+  async giveUpCorrupt(log: CatalogLog): Promise<boolean> {
+    const { replicas, context } = this.#options;
+    for (const { nodeId, replicaId, generation } of log.former) {
+      if (nodeId === context.raft.nodeId && !(await this.#isProvedOut(log, replicaId, generation))) return false;
+    }
+    await replicas.retireCorrupt(descriptorOf(log, this.#corruptReplicaId(log), []));
+    await this.#discardUnlessReplaced(log);
+    return true;
+  }
+
+  async #discardUnlessReplaced(log: CatalogLog): Promise<void> {
+    const { replicas, context } = this.#options;
+    // Records stay until a successor here has them (`isSuperseded`).
+    if (log.name === CLUSTER_LOG || memberOn(log, context.raft.nodeId) === null) await replicas.trash.discard(log.uid);
   }
 
   async #tell(command: Command): Promise<void> {
@@ -301,6 +335,9 @@ export class Keeper {
   /** Reads the copy that is to be the only one. Damage ends this, and is repaired from the other copies. */
   async #check({ uid, generation }: CatalogLog, replica: LogReplica): Promise<void> {
     const isWanted = (): boolean => replica.group.office === 'leading' && this.#options.own.catalog.logs.get(uid)?.generation === generation;
+    const { replicas } = this.#options;
+    await replicas.repairDescriptor(replicas.get(uid)!);
+    if (!isWanted()) return;
     replica.pin();
     if (await replica.log.check(replica.group.commitIndex, isWanted).finally(() => replica.unpin())) this.#checked.set(replica, generation);
   }

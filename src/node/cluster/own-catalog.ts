@@ -132,7 +132,7 @@ export class OwnCatalog {
 
   /** There is no replica here that could hear of changes, and there will be none under its id. */
   get isLost(): boolean {
-    return this.slot === null || isLost(this.replica);
+    return this.slot === null || this.slot.isCorrupt || isLost(this.replica);
   }
 
   get replica(): LogReplica | null {

@@ -8,6 +8,7 @@ import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { readWholeFile, replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import type { PeerNode } from '../../peers/peers.ts';
+import { crc32 } from '../../wire/checksum.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
 import type { Replicas } from '../replicas.ts';
@@ -45,7 +46,7 @@ export class Renewal {
       const former = log.former.find(({ replicaId }) => replicaId === slot.descriptor.replicaId);
       if (former === undefined || !(await keeper.giveUp(log, slot, former.generation))) return;
       own.slot = null;
-    }
+    } else if (replicas.hasCorrupt(log.uid) && !(await keeper.giveUpCorrupt(log))) return;
     // If this fails, it may have been made all the same.
     this.#renewed = null;
     const { replicaId } = memberOn(log, nodeId)!;
@@ -87,19 +88,37 @@ export function isCurrent(catalog: Catalog, index: number, self: Id, kept: Known
   return catalog.nodes.has(self) && index >= (kept?.index ?? 0);
 }
 
-/** The nodes of this cluster as this one knew them last; null = it never had a catalog of it. Rejects with DiskError. */
-export async function readNodes(disk: Disk, clusterId: Id): Promise<KnownNodes | null> {
+/**
+ * The nodes of this cluster as this one knew them last; null = it never had a catalog of it. If the file is corrupt,
+ * `fallback` applies until the catalog names the nodes. Rejects with DiskError.
+ */
+export async function readNodes({ disk, raft: { clusterId }, logEvent }: NodeContext, fallback: readonly PeerNode[]): Promise<KnownNodes | null> {
   if (!(await disk.exists(PATH))) return null;
+  const known = decodeNodes(await readWholeFile(disk, PATH, BYTES_MAX));
+  if (known !== null) return known.clusterId === clusterId ? known : null;
+  logEvent('warn', 'metadata file is corrupt', { path: PATH });
+  return { clusterId, index: 0, nodes: fallback };
+}
+
+/** Returns null if the file is corrupt. Releases before 0.7 wrote no checksum, so only the shape of their files is checked. */
+function decodeNodes(bytes: Buffer): KnownNodes | null {
   try {
-    const known = JSON.parse((await readWholeFile(disk, PATH, BYTES_MAX)).toString()) as KnownNodes;
-    return known.clusterId === clusterId ? known : null;
+    const { crc32: stored, ...known } = JSON.parse(bytes.toString()) as KnownNodes & { crc32?: number };
+    const isNode = ({ nodeId, name, address }: PeerNode): boolean => [nodeId, name, address].every((field) => typeof field === 'string');
+    const hasShape = typeof known.clusterId === 'string' && Number.isSafeInteger(known.index) && known.nodes.every(isNode);
+    return hasShape && (stored === undefined || stored === checksumOf(known)) ? known : null;
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    return { clusterId, index: 0, nodes: [] };
+    if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
+    return null;
   }
+}
+
+function checksumOf(known: KnownNodes): number {
+  const bytes = Buffer.from(JSON.stringify(known));
+  return crc32(bytes, 0, bytes.length);
 }
 
 /** Rejects with DiskError. */
 export function keepNodes(disk: Disk, known: KnownNodes): Promise<void> {
-  return replaceFile(disk, PATH, Buffer.from(JSON.stringify(known)));
+  return replaceFile(disk, PATH, Buffer.from(JSON.stringify({ ...known, crc32: checksumOf(known) })));
 }

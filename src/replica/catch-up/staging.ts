@@ -259,7 +259,20 @@ export async function removeOtherGenerations(disk: Disk, folder: string, name: s
   if (current.toString('latin1').trim() !== name) return;
   // Its last sync may have failed: then a power cut would bring back the old name.
   await replaceFile(disk, `${folder}/${CURRENT}`, current);
-  for (const other of others) {
-    if (!(await keepIfNoted(disk, folder, other))) await disk.removeTree(`${folder}/${other}`);
+  // Unfinished generations go first, because `removeGeneration` needs their names.
+  for (const other of others.sort((a, b) => b.length - a.length)) {
+    if (!(await keepIfNoted(disk, folder, other))) await removeGeneration(disk, folder, other);
   }
+}
+
+/**
+ * CURRENT has no checksum, and one flipped bit can make it name a neighboring generation. A generation therefore loses
+ * its name durably before it loses a file, and before its successor accepts entries.
+ */
+async function removeGeneration(disk: Disk, folder: string, name: string): Promise<void> {
+  const path = `${folder}/${name}`;
+  if (!GENERATION.test(name)) return disk.removeTree(path);
+  await disk.rename(path, `${path}.tmp`);
+  await disk.syncDirectory(folder);
+  await disk.removeTree(`${path}.tmp`);
 }

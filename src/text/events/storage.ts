@@ -78,7 +78,12 @@ export const STORAGE_EVENTS: EventTable = {
   'log left out': {
     message: "A log's folder is missing, unreadable or inconsistent.",
     effect: 'this replica is not served; other logs continue',
-    remedy: 'stop the node and run "sidelog verify"',
+    remedy: 'unless "sidelog cluster status" shows a repair, stop the node and run "sidelog verify"',
+  },
+  'metadata file is corrupt': {
+    message: 'A log.json or peers.json failed its checksum.',
+    effect: 'writes continue; the node rewrites the file',
+    remedy: 'check the disk',
   },
   'log closed badly': {
     message: 'Closing a replica failed.',
