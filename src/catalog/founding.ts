@@ -111,7 +111,9 @@ export class Founding {
   answer(question: FoundingQuestion, nowMs: number): FoundingAnswer {
     const { nodeId, expect, hasLogs = false } = this.#options;
     if (question.kind === 'promise' && this.#mayPromise(question.proposal, nowMs)) {
-      this.record = { ...this.record, promise: question.proposal };
+      this.#heardMs.set(question.proposal.proposer, nowMs);
+      // A repeated request changes nothing, so it does not have to wait for another write.
+      if (this.record.promise === null) this.record = { ...this.record, promise: question.proposal };
       return { kind: 'promised', nodeId, clusterId: question.proposal.clusterId };
     }
     return { kind: 'waiting', nodeId, expect, own: this.record.own, hasLogs };
@@ -148,6 +150,11 @@ export class Founding {
   /** Nodes that were heard lately and are in no cluster, for the message that says what is missing. */
   waiting(nowMs: number): readonly Id[] {
     return [...new Set(this.#recent(nowMs).map(({ nodeId }) => nodeId))];
+  }
+
+  /** For how long a node has been silent, in milliseconds, counted at most from this node's startup. */
+  silentMs(nodeId: Id, nowMs: number): number {
+    return nowMs - (this.#heardMs.get(nodeId) ?? this.#options.nowMs);
   }
 
   /** The clusters that answered lately, each once. */

@@ -24,6 +24,7 @@ import { messageOf } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
 import { HandleCache, handlesBeside } from '../segment/handles.ts';
 import { RaftStateJournal } from '../segment/journal.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';
 import { TrustedClock } from './clock.ts';
@@ -283,8 +284,23 @@ export class Node {
     directory.isGrowing = config.foundsWithOthers === true;
     await this.cluster.known();
     if (this.cluster.standing.isRetired) return;
-    await this.#createDefault(config);
-    if (directory.isGrowing) await directory.grown();
+    await this.#createClusterDefault(config, this.cluster);
+    if (directory.isGrowing && !this.cluster.standing.isRetired) await directory.grown();
+  }
+
+  /** Creating a log has a deadline that is meant for clients. A slow startup must not fail because of it. */
+  async #createClusterDefault(config: NodeConfig, { standing }: Cluster): Promise<void> {
+    while (!standing.isRetired) {
+      try {
+        return await this.#createDefault(config);
+      } catch (error) {
+        if (!(error instanceof ProtocolError)) throw error;
+        // An earlier attempt, an earlier startup or a client has created it.
+        if (error.status === ErrorCode.LOG_EXISTS) return;
+        if (this.#stopped || (error.status !== ErrorCode.TIMEOUT && error.status !== ErrorCode.NO_LEADER)) throw error;
+        this.context.logEvent('warn', 'default log not created yet', { reason: error.message });
+      }
+    }
   }
 
   async #createDefault(config: NodeConfig): Promise<void> {

@@ -3,7 +3,7 @@
 //
 // Invariant: what it promises, founds or joins is on disk before anybody hears of it.
 import { Founding, NO_RECORD } from '../../catalog/founding.ts';
-import type { FoundingAnswer, FoundingQuestion } from '../../catalog/founding.ts';
+import type { FoundingAnswer, FoundingQuestion, FoundingRecord } from '../../catalog/founding.ts';
 import type { Id, NodeFacts } from '../../catalog/types.ts';
 import type { Disk } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
@@ -23,6 +23,8 @@ const SAY_FIRST_MS = 10_000;
 const SAY_EVERY_MS = 60_000;
 const SAY_SOUGHT_MS = 1_000;
 const SAY_OBSTACLE_MS = 2_000;
+/** A founder does not respond while it opens its logs, so only a much longer silence suggests that it is lost. */
+const FOUNDER_LOST_MS = 300_000;
 
 /** What a node adds to its answers; older builds say less. */
 interface Traits {
@@ -59,6 +61,8 @@ export class Joining {
   readonly #founding: Founding;
   #identity: NodeIdentity;
   #storing: Promise<unknown> = Promise.resolve();
+  /** The last write of the founding record that another node's question caused; null if it failed. */
+  #answerWrite: { readonly record: FoundingRecord; readonly done: Promise<unknown> } | null = null;
   #saidMs: number;
   /** The last reason why an address gave no answer, by address. */
   readonly #failures = new Map<string, string>();
@@ -198,12 +202,27 @@ export class Joining {
     const asked = JSON.parse(question.toString('utf8')) as JoinQuestion;
     if (asked.kind === 'join') throw new Error('this node is in no cluster yet');
     if (asked.kind === 'call') this.sought();
-    const before = this.#founding.record;
     const answer = this.#founding.answer(asked.kind === 'call' ? { kind: 'look' } : asked, this.#options.monotonicMs());
-    if (this.#founding.record !== before) await this.#keep({ founding: this.#founding.record });
+    if (answer.kind === 'promised') await this.#keepPromise();
     const { wallMs, self } = this.#options;
     const traits: Traits = { wallMs: wallMs(), activeVersionMax: self().activeVersionMax };
     return Buffer.from(JSON.stringify({ ...answer, ...traits }));
+  }
+
+  /**
+   * Resolves when the promise is on disk. Repeated requests share one write. If each started its own, a disk that is
+   * slower than the founder's timeout would prevent the founding.
+   */
+  async #keepPromise(): Promise<void> {
+    const { record } = this.#founding;
+    if (this.#answerWrite?.record !== record) this.#answerWrite = { record, done: this.#keep({ founding: record }) };
+    const write = this.#answerWrite;
+    try {
+      await write.done;
+    } catch (error) {
+      if (this.#answerWrite === write) this.#answerWrite = null;
+      throw error;
+    }
   }
 
   /** What other nodes have, and only a person can get out of the way; '' = nothing. */
@@ -216,7 +235,8 @@ export class Joining {
         'stop the nodes of the wrong one, or leave their addresses out';
     }
     const member = clusters[0]?.address ?? founding.formerMember;
-    if (member !== undefined && clusters[0]?.hasLeader !== true) {
+    if (member !== undefined && clusters.length === 0) return `a cluster exists at ${member}, but it has stopped responding`;
+    if (clusters[0]?.hasLeader === false) {
       return `a cluster exists at ${member}, but without a leader it cannot let this node in. ` +
         'Start a majority of its nodes. If their disks are lost, do not wipe the rest: see sidelog recover';
     }
@@ -238,7 +258,13 @@ export class Joining {
     const obstacle = this.#obstacle(nowMs);
     if (obstacle !== '') return obstacle;
     if (this.#refusal !== '') return `the cluster does not let this node in: ${this.#refusal}`;
-    if (promise !== null && !others.includes(promise.proposer)) return 'the node that began to found it is silent: if it is permanently lost, stop this one and run sidelog cluster abandon';
+    const [cluster] = this.#founding.clusters(nowMs);
+    if (cluster !== undefined) return `the cluster at ${cluster.address} has not admitted this node yet`;
+    if (promise !== null && !others.includes(promise.proposer)) {
+      if (this.#founding.silentMs(promise.proposer, nowMs) < FOUNDER_LOST_MS) return 'it is waiting for the founding node to finish its startup';
+      return `the founding node has been silent for over ${FOUNDER_LOST_MS / 60_000} minutes: check whether it is still starting. ` +
+        'Only if it is permanently lost, stop this node and run sidelog cluster abandon';
+    }
     if (expect === 1 && this.#founding.isSought) return 'a cluster expects one of its nodes at this address, so no new one is begun: start this node with --join and the addresses of the others';
     // Those that could not be asked may well be in a cluster.
     if (expect === 0 && this.#failures.size > 0) return 'no node that could be asked is in a cluster';

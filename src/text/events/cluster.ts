@@ -23,6 +23,11 @@ export const CLUSTER_EVENTS: EventTable = {
     effect: 'this node serves no clients yet',
     remedy: 'start the missing nodes, or check --join and the firewall',
   },
+  'default log not created yet': {
+    message: 'Creating the first log of a new cluster is slow.',
+    effect: 'this node is not ready yet, and keeps trying',
+    remedy: 'if this repeats, check the disks and the load of the nodes',
+  },
   'node not admitted': {
     message: "A joining node's release is too old.",
     remedy: 'upgrade that node',
