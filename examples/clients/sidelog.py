@@ -4065,10 +4065,20 @@ def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[l
 
 def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
     """Returns None if the record is no longer pending."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return datetime_of(rows[0][1]) if rows else None
+
+
+def pending_record_of(log: str, pin: bytes, scheduled_id: int) -> Operation[Record | None]:
+    """Returns None if the record is no longer pending, or is corrupt."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return rows[0][3] if rows else None
+
+
+def _list_one(log: str, pin: bytes, scheduled_id: int) -> Operation[list[tuple[Any, ...]]]:
     only = critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
     payload = text(log) + pack(">QQH", 0, 0, 1) + merge_ext(pin, only)
-    rows, _, _ = yield Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)
-    return datetime_of(rows[0][1]) if rows else None
+    return (yield from send(Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)))[0]
 
 
 def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:

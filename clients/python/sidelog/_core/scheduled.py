@@ -11,7 +11,7 @@ from . import wire
 from .errors import Code, Unavailable, refusal
 from .identity import KnownLogs, pin_of_uid, send_pinned
 from .records import Record, decode_record
-from .request import Operation, Request, numbers, outcomes
+from .request import Operation, Request, numbers, outcomes, send
 from .wire import NO_EXT, U64_MAX, Feature, Fields, Text, long_bytes, ranged, text, to_bytes
 
 _STATES = {1: "pending", 2: "appended", 3: "canceled"}
@@ -71,10 +71,20 @@ def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[l
 
 def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
     """Returns None if the record is no longer pending."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return wire.datetime_of(rows[0][1]) if rows else None
+
+
+def pending_record_of(log: str, pin: bytes, scheduled_id: int) -> Operation[Record | None]:
+    """Returns None if the record is no longer pending, or is corrupt."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return rows[0][3] if rows else None
+
+
+def _list_one(log: str, pin: bytes, scheduled_id: int) -> Operation[list[tuple[Any, ...]]]:
     only = wire.critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
     payload = text(log) + pack(">QQH", 0, 0, 1) + wire.merge_ext(pin, only)
-    rows, _, _ = yield Request(wire.LIST_SCHEDULED, payload, _parse_page, Feature.SCHEDULES)
-    return wire.datetime_of(rows[0][1]) if rows else None
+    return (yield from send(Request(wire.LIST_SCHEDULED, payload, _parse_page, Feature.SCHEDULES)))[0]
 
 
 def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
