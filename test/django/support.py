@@ -40,6 +40,20 @@ def finished(result):
     return result
 
 
+def output_of(result):
+    """Returns the values that a finished task has emitted since the last reset."""
+    values = []
+    for event in result.task.get_backend().queue(result.task.queue_name).output(result.job_id):
+        values = [] if event.type == "reset" else values + [event.value] * (event.type == "value")
+    return values
+
+
+def finish_signals(result_id, *processes):
+    """Returns the status of each `task_finished` that the processes have sent for a task."""
+    output = "".join(process.output for process in processes)
+    return re.findall(rf"signal {result_id} (SUCCESSFUL|FAILED)", output)
+
+
 def create_project(folder):
     """Combines the test project with the guide's code and the contents of the wheel."""
     shutil.copytree(Path(__file__).parent / "project", folder)

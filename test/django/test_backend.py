@@ -19,7 +19,7 @@ from django.utils import timezone
 from shop.models import items
 from sidelog.django import tenant
 
-from support import finished, until
+from support import finished, output_of, until
 
 
 def test_importing_sidelog_does_not_import_django():
@@ -103,10 +103,7 @@ def test_async_steps_run_concurrently_and_only_once(manage):
     finished(asyncio.run(jobs.async_steps.aget_result(result.id)))
     asyncio.run(result.arefresh())
     assert result.return_value == items() == ["a", "b"] and result.attempts == 2
-    output = []
-    for event in backend.queue().output(result.job_id):
-        output = [] if event.type == "reset" else output + [event.value] * (event.type == "value")
-    assert sorted(output) == ["a", "b"]
+    assert sorted(output_of(result)) == ["a", "b"]
 
 
 def test_steps_work_on_the_immediate_backend():

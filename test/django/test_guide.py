@@ -38,6 +38,10 @@ def test_the_outbox_example(manage, monkeypatch):
     manage(*guide_command("sidelog_relay"))
     manage(*guide_command("sidelog_worker"))
     until(lambda: items() == ["shipped paid tea", "tea"])
+    script = guide_code("Enqueue after the commit.") + guide_code(
+        "Enqueue for a tenant, and follow the output."
+    )
+    assert "value {'percent': 50}\nend None\n" in manage("shell", "--no-imports", "-c", script).exits()
 
 
 def test_the_options_example(manage, monkeypatch):

@@ -152,13 +152,14 @@ def test_the_relay_outlasts_outages_of_sidelog_and_postgresql(configure, manage,
     assert enqueued() == [1, 2, 3]
 
 
-def test_rejected_rows_are_kept_and_do_not_block_others():
+def test_rejected_rows_are_kept_and_do_not_block_others(capfd):
     large, corrupt = jobs.echo.enqueue("x" * 20_000_000), jobs.echo.enqueue("repaired")
     row = Entry.objects.filter(result_id=corrupt.id)
     original = row.get().call
     row.update(call="{")
     jobs.echo.enqueue("good")
     drain()
+    assert capfd.readouterr().out.count(f"signal {large.id} FAILED") == 1
     assert (enqueued(), Entry.objects.count()) == (["good"], 2)
     assert finished(large).status == "FAILED" and "TOO_LARGE" in large.errors[0].traceback
     row.update(call=original)

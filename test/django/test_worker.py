@@ -144,3 +144,20 @@ def test_gunicorn_workers_enqueue_after_a_preload(manage):
     assert len({response["pid"] for response in responses}) >= 4
     manage("sidelog_worker", "--until-empty").exits()
     assert items() == [*names, "preload"]
+
+
+def test_a_task_that_was_moved_or_renamed_runs_under_its_old_path(configure, manage):
+    configure(imports=["moved"])
+    ids = [backend.queue().enqueue(name, {"args": ["a"]}).id for name in ("moved.echo", "moved.store")]
+    manage("sidelog_worker", "--until-empty").exits()
+    assert jobs.echo.get_result(ids[0]).return_value == [["a"], {}]
+    assert jobs.save.get_result(ids[1]).status == "SUCCESSFUL" and items() == ["a"]
+
+
+def test_a_task_does_not_see_the_language_or_time_zone_of_the_previous_task(manage):
+    results = [task.enqueue() for task in [jobs.change_state, jobs.change_state_async] * 2]
+    uses = [jobs.count_cache_uses.enqueue() for _ in range(2)]
+    manage("sidelog_worker", "--until-empty").exits()
+    for result in results:
+        assert finished(result).return_value == ["en-us", "Europe/Berlin", "/shop/", None, 28]
+    assert [finished(result).return_value for result in uses] == [1, 2]

@@ -1,12 +1,16 @@
 import asyncio
+import decimal
 import os
 import time
 
 from asgiref.sync import sync_to_async
+from django.core.cache import caches
 from django.db import connection, transaction
 from django.dispatch import receiver
 from django.tasks import task
 from django.tasks.signals import task_finished, task_started
+from django.urls import get_script_prefix, get_urlconf, set_script_prefix, set_urlconf
+from django.utils import timezone, translation
 from shop.models import Order, items
 from sidelog import Snooze
 from sidelog.django import aemit, astep, current_job, step
@@ -115,3 +119,53 @@ def own_tenant():
 @task
 def enqueue_child():
     return own_tenant.enqueue().id
+
+
+@task
+def hang():
+    time.sleep(3600)
+
+
+@task
+def return_after_loss():
+    undeclared("waiting")
+    current_job().lost.wait()
+
+
+@task
+def wait_and_then(action):
+    wait_for.call("go")
+    if action != "return":
+        raise Declined if action == "raise" else Snooze(0.01)
+
+
+@task
+def catch_invalid_step():
+    try:
+        step("invalid", object)
+    except Exception:
+        return "caught"
+
+
+@task
+def change_state():
+    """Returns the state that it has found."""
+    found = [translation.get_language(), timezone.get_current_timezone_name(), get_script_prefix()]
+    found += [get_urlconf(), decimal.getcontext().prec]
+    translation.activate("fr")
+    timezone.activate("Asia/Tokyo")
+    set_script_prefix("/other/")
+    set_urlconf("other.urls")
+    decimal.getcontext().prec = 3
+    return found
+
+
+@task
+async def change_state_async():
+    return change_state.func()
+
+
+@task
+def count_cache_uses():
+    caches["default"].uses = getattr(caches["default"], "uses", 0) + 1
+    return caches["default"].uses

@@ -23,7 +23,7 @@ from ._checks import check_backend
 from ._context import current_key
 from ._history import History
 from ._options import check_name, parse_options
-from ._registry import find_task, import_tasks, register
+from ._registry import PlaceholderTask, find_task, import_tasks, register
 from ._results import UNFINISHED_STATES, Result, django_time, result_of, result_with_status
 from ._store import Store, store_for
 
@@ -48,7 +48,9 @@ class Backend(BaseTaskBackend):
 
     def validate_task(self, task: Task[..., Any]) -> None:
         if task.priority != 0:
-            raise InvalidTask("sidelog does not support priorities. Use a separate queue for urgent tasks.")
+            raise InvalidTask(
+                "Backend does not support setting priority of tasks. Use a separate queue for urgent tasks."
+            )
         if isinstance(task.run_after, timedelta):
             # Django documents a timedelta, but its own validation accepts only a datetime.
             return self.validate_task(replace(task, run_after=None))
@@ -117,3 +119,9 @@ class Backend(BaseTaskBackend):
             )
         run_after = django_time(call.run_after)
         return replace(task, backend=self.alias, queue_name=call.queue, priority=0, run_after=run_after)
+
+    def _task_or_placeholder(self, call: Call) -> Task[..., Any]:
+        try:
+            return self._task_of(call)
+        except TaskResultDoesNotExist:
+            return PlaceholderTask.named(call.task, self.alias, call.queue)

@@ -7,10 +7,11 @@ import json
 import re
 import secrets
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import Any
 
-from .._core.records import encode_json
+from .._core.records import Record, encode_json
+from .._tasks.format import decode_json, header_text
 
 
 @dataclass(frozen=True)
@@ -43,6 +44,27 @@ class Call:
             enqueued_at=datetime.fromisoformat(value["enqueued_at"]),
             run_after=value["run_after"] and datetime.fromisoformat(value["run_after"]),
         )
+
+    @classmethod
+    def from_record(cls, record: Record, job_id: str, queue: str) -> Call:
+        """A job whose input is invalid has no arguments, but it still has a result."""
+        try:
+            arguments = parse_input(decode_json(record.value))
+        except (ValueError, RecursionError):
+            arguments = parse_input(None)
+        return cls(
+            id=arguments["id"] or job_id,
+            task=header_text(record, "task") or "",
+            queue=queue,
+            args=arguments["args"],
+            kwargs=arguments["kwargs"],
+            key=None if record.key is None else record.key.decode(errors="replace"),
+            enqueued_at=time_of(record.append_time),
+        )
+
+
+def time_of(unix_ms: int) -> datetime:
+    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
 
 
 def as_stored(value: Any) -> Any:

@@ -14,8 +14,8 @@ BackendT = TypeVar("BackendT", bound=Backend)
 
 
 def backend_named(alias: str, kind: type[BackendT]) -> BackendT:
-    suitable = [name for name in task_backends if isinstance(task_backends[name], kind)]
-    if alias not in suitable:
+    if alias not in task_backends or not isinstance(task_backends[alias], kind):
+        suitable = [name for name in task_backends if isinstance(task_backends[name], kind)]
         raise CommandError(
             f"--backend must name a sidelog {kind.__name__} in TASKS, not {alias!r} "
             f"(configured: {', '.join(suitable) or 'none'})"

@@ -9,20 +9,24 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+import multiprocessing
+import os
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from contextvars import Context, ContextVar, copy_context
+from contextvars import ContextVar, copy_context
+from inspect import markcoroutinefunction
 from typing import Any
 from uuid import UUID
 
-from asgiref.sync import sync_to_async
-
 from .. import TaskJob
 from .._core.records import encode_json
+from ._steps import AsyncJobView
 
 current_key: ContextVar[str | None] = ContextVar("sidelog_key", default=None)
-_job: ContextVar[TaskJob | None] = ContextVar("sidelog_job", default=None)
+_job: ContextVar[TaskJob | None] = ContextVar("sidelog_job")  # not set in a thread of unknown origin
+_running_jobs: dict[TaskJob, int] = {}  # with the id of the worker's process
+_WORKER_PID = "DJANGO_SIDELOG_WORKER_PID"  # an environment variable, so that a process pool inherits it
 
 
 @contextmanager
@@ -40,21 +44,68 @@ def tenant(key: str | int | UUID | None) -> Iterator[None]:
 @contextmanager
 def running(job: TaskJob) -> Iterator[None]:
     token = _job.set(job)
+    _running_jobs[job] = os.getpid()
     try:
         with tenant(job.key):
             yield
     finally:
+        del _running_jobs[job]
         _job.reset(token)
+
+
+@contextmanager
+def without_job() -> Iterator[None]:
+    token = _job.set(None)
+    try:
+        yield
+    finally:
+        _job.reset(token)
+
+
+@contextmanager
+def refusing_unknown_callers() -> Iterator[None]:
+    """A worker in another thread shares its process with an application, whose direct calls must work."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    os.environ[_WORKER_PID] = str(os.getpid())
+    try:
+        with without_job():
+            yield
+    finally:
+        os.environ.pop(_WORKER_PID, None)
 
 
 def current_job() -> TaskJob | None:
     """Returns the running job, or None outside a sidelog worker."""
-    return _job.get()
+    return _job.get(None)
+
+
+def _job_for(call: str) -> TaskJob | None:
+    """Raises an error if the call may come from a task, but cannot be stored with it."""
+    job, worker_pid, parent = current_job(), os.environ.get(_WORKER_PID), multiprocessing.parent_process()
+    if job is None:
+        is_in_child = parent is not None and str(parent.pid) == worker_pid
+    else:
+        is_in_child = _running_jobs.get(job, os.getpid()) != os.getpid()
+    if is_in_child:
+        raise RuntimeError(f"{call}() does not work in a task's child process; call it in the task itself")
+    if job is not None and job not in _running_jobs:
+        raise RuntimeError(
+            f"{call}() was called after the task {job.task} had ended; a task must wait for the threads "
+            "that it starts, and tasks can share threads only through a ThreadPoolExecutor"
+        )
+    if worker_pid == str(os.getpid()) and _running_jobs and _job not in copy_context():
+        raise RuntimeError(
+            f"{call}() cannot tell which task this thread works for, because no task has started the thread; "
+            "use a ThreadPoolExecutor, or pass current_job() to the thread and call its step or emit"
+        )
+    return job
 
 
 def step(name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
     """Calls the function and stores its JSON value. Later attempts get that value without the call."""
-    job = current_job()
+    job = _job_for("step")
     if job is None:
         return json.loads(encode_json(function(*args, **kwargs)))
     return job.step(name, lambda: function(*args, **kwargs))
@@ -62,39 +113,21 @@ def step(name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) 
 
 async def astep(name: str, function: Callable[..., Awaitable[Any]], /, *args: Any, **kwargs: Any) -> Any:
     """Like `step`, for an async function."""
-    loop = asyncio.get_running_loop()
-    # The function runs in the step's context, so that its output belongs to the step.
-    contexts: asyncio.Queue[Context] = asyncio.Queue()
-
-    async def call() -> Any:
-        return await function(*args, **kwargs)
-
-    async def call_if_needed() -> Any:
-        context = await contexts.get()
-        return await asyncio.create_task(call(), context=context)
-
-    called = asyncio.run_coroutine_threadsafe(call_if_needed(), loop)
-
-    def wait_for_call() -> Any:
-        loop.call_soon_threadsafe(contexts.put_nowait, copy_context())
-        return called.result()
-
-    # Each step waits in its own thread, because nested steps could exhaust a shared pool.
-    thread = ThreadPoolExecutor(1)
-    try:
-        return await loop.run_in_executor(thread, copy_context().run, step, name, wait_for_call)
-    finally:
-        called.cancel()
-        thread.shutdown(wait=False)
+    job = _job_for("astep")
+    if job is None:
+        return json.loads(encode_json(await function(*args, **kwargs)))
+    return await AsyncJobView(job).step(name, lambda: function(*args, **kwargs))
 
 
 def emit(value: Any) -> None:
     """Appends a JSON value to the job's live output. It does nothing outside a sidelog worker."""
-    job = current_job()
+    job = _job_for("emit")
     if job is not None:
         job.emit(value)
 
 
-async def aemit(value: Any) -> None:
-    """Like `emit`, for an async task."""
-    await sync_to_async(emit)(value)
+@markcoroutinefunction
+def aemit(value: Any) -> Coroutine[Any, Any, None]:
+    """Like `emit`, for an async task. The value is appended even if nobody awaits the call."""
+    job = _job_for("aemit")
+    return asyncio.sleep(0) if job is None else AsyncJobView(job).emit(value)

@@ -9,18 +9,20 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta
 from typing import Any
 
 from django.tasks.base import TaskError
 
-from .. import Client, Code, Error, LogInfo, Record
+from .. import Client, Code, Error, KeyChanged, KeyHistory, LogInfo, Record
 from .._core.logs import create_log_request
+from .._core.records import encode_json
 from .._core.request import T, send
 from .._core.wire import milliseconds
 from .._tasks.setup import unless_refused
-from ._call import Call
+from ._call import Call, time_of
 from ._options import Options
 
 _REPLACED = (Code.LOG_CHANGED, Code.WRONG_CLUSTER)
@@ -41,6 +43,7 @@ class History:
     call: Call
     job_id: str | None = None
     attempts: list[Attempt] = field(default_factory=list)
+    is_reported: bool = False  # `task_finished` was sent for the task's failure
 
     def add(self, attempt: Attempt) -> None:
         last = self.attempts[-1] if self.attempts else None
@@ -49,8 +52,13 @@ class History:
         self.attempts.append(attempt)
 
 
-def time_of(unix_ms: int) -> datetime:
-    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+def _is_reported(events: list[dict[str, Any]]) -> bool:
+    """Returns True if `task_finished` was sent for a failure. A dead job can be retried, and fail again."""
+    if any(event.get("state") == "canceled" for event in events):
+        return True
+    latest = next((event for event in reversed(events) if event["event"] != "enqueued"), {"event": None})
+    # Workers of 0.6 do not write "last".
+    return latest["event"] == "finished" or (latest["event"] == "failed" and bool(latest.get("last", True)))
 
 
 class HistoryLog:
@@ -80,8 +88,9 @@ class HistoryLog:
     def read(self, result_id: str) -> History | None:
         history: History | None = None
         by_fence: dict[int, Attempt] = {}
-        for record in self._fetch(result_id) if self._retain else []:
-            event = record.json()
+        records = self._fetch(result_id).records if self._retain else []
+        events = [record.json() for record in records]
+        for record, event in zip(records, events):
             if event["event"] == "enqueued":  # a worker may have written "started" first
                 history = history or History(Call.from_json(event["call"]), event["job"])
                 history.call = Call.from_json(event["call"])
@@ -93,19 +102,37 @@ class HistoryLog:
                 history.add(attempt)
             elif event["event"] == "failed" and event["fence"] in by_fence:
                 by_fence[event["fence"]].error = TaskError(**event["error"])
+        if history is not None:
+            history.is_reported = _is_reported(events)
         return history
 
-    def _fetch(self, result_id: str) -> list[Record]:
-        def fetch() -> list[Record]:
-            return self._client.fetch_key(
-                self._log, result_id, start="earliest", timeout=self._timeout
-            ).records
+    def claim_report(self, result_id: str, state: str) -> bool:
+        """Returns True for only one of the callers that want to send `task_finished` for a failure."""
+        record = Record(encode_json({"event": "finished", "state": state}), result_id.encode())
+
+        def claim() -> bool:
+            self.prepare()
+            while True:
+                found = self._fetch(result_id)
+                if _is_reported([each.json() for each in found.records]):
+                    return False
+                with suppress(KeyChanged):
+                    self._client.append_if(
+                        self._log, [record], {result_id: found.next_offset}, timeout=self._timeout
+                    )
+                    return True
+
+        return not self._retain or self._retry_on((*_REPLACED, Code.LOG_NOT_FOUND), claim)
+
+    def _fetch(self, result_id: str) -> KeyHistory:
+        def fetch() -> KeyHistory:
+            return self._client.fetch_key(self._log, result_id, start="earliest", timeout=self._timeout)
 
         try:
             return self._retry_on(_REPLACED, fetch)
         except Error as error:
             if error.code in (Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX):  # nothing has been written yet
-                return []
+                return KeyHistory([], 0, True)
             raise
 
     def _retry_on(self, codes: tuple[Code, ...], call: Callable[[], T]) -> T:

@@ -19,6 +19,7 @@ from .. import TaskStatus
 from ._history import History
 
 UNFINISHED_STATES = ("scheduled", "waiting", "running", "retrying")
+FAILED_STATES = ("dead", "canceled", "discarded", "lost")
 _TRACEBACK_LENGTH_MAX = 32_000
 
 

@@ -10,17 +10,18 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from .. import Queue, connect
+from .. import connect
 from ._call import Call
 from ._history import History, HistoryLog
 from ._options import Options, check_name
+from ._queue import BackendQueue
 
 _stores: dict[str, Store] = {}
 
 
 class Store:
-    def __init__(self, options: Options):
-        self.options = options
+    def __init__(self, alias: str, options: Options):
+        self._alias, self.options = alias, options
         self.client = connect(
             options.address,
             token=options.token,
@@ -29,10 +30,13 @@ class Store:
             on_log_replaced=lambda log: self.history.on_log_replaced(log),
         )
         self.history = HistoryLog(self.client, options)
-        self._queues: dict[str, Queue] = {}
+        self._queues: dict[str, BackendQueue] = {}
 
-    def queue(self, name: str) -> Queue:
-        return self._queues.get(name) or self._queues.setdefault(name, Queue(**self.queue_arguments(name)))
+    def queue(self, name: str) -> BackendQueue:
+        if name not in self._queues:
+            queue = BackendQueue(self._alias, name, self.options.timeout, **self.queue_arguments(name))
+            self._queues.setdefault(name, queue)
+        return self._queues[name]
 
     def queue_arguments(self, name: str) -> dict[str, Any]:
         check_name("a queue's name", name)
@@ -58,7 +62,7 @@ class Store:
 
 
 def store_for(alias: str, options: Options) -> Store:
-    store = _stores.get(alias) or _stores.setdefault(alias, Store(options))
+    store = _stores.get(alias) or _stores.setdefault(alias, Store(alias, options))
     if store.options != options:  # a test has overridden the settings
-        store = _stores[alias] = Store(options)
+        store = _stores[alias] = Store(alias, options)
     return store

@@ -19,6 +19,10 @@ class Supervisor:
         self._workers, self._shutdown_timeout = workers, shutdown_timeout
         self._deadline = math.inf
 
+    @property
+    def is_stopping(self) -> bool:
+        return self._deadline < math.inf
+
     def stop(self) -> None:
         self._deadline = min(
             self._deadline, time.monotonic() + self._shutdown_timeout + _INTERRUPT_GRACE_SECONDS

@@ -10,13 +10,18 @@ from __future__ import annotations
 import json
 import logging
 import time
+from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 
 from django.db import connections, transaction
+from django.tasks.signals import task_finished
 
 from ... import Code, Error
 from ..._core.wire import milliseconds
 from .._call import Call
+from .._history import History
+from .._results import failed, job_error, result_of
 from ._backend import OutboxBackend
 from .models import Entry
 
@@ -97,6 +102,15 @@ class Relay:
             entry.result_id,
             text,
         )
+        with suppress(KeyError, TypeError, ValueError):  # a corrupt row has no result
+            call = Call.from_json(json.loads(entry.call))
+            result = result_of(self._backend._task_or_placeholder(call), History(call))
+            send = partial(
+                task_finished.send_robust,
+                type(self._backend),
+                task_result=failed(result, job_error(text), None),
+            )
+            transaction.on_commit(send, self._backend.database)
 
     def _prepare(self, name: str) -> None:
         """Creates the queue and extends its idempotency window, which must outlast a relay's restart."""

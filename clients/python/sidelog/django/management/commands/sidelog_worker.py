@@ -12,10 +12,14 @@ from django.db import connections
 
 from sidelog import Error
 from sidelog._io.process import stop_on_signal
+from sidelog.django._attempt import WorkerProcess
 from sidelog.django._backend import Backend
 from sidelog.django._command import backend_named
+from sidelog.django._context import refusing_unknown_callers
 from sidelog.django._runner import WorkerQueue
 from sidelog.django._supervisor import Supervisor
+from sidelog.django._threads import pass_jobs_to_threads
+from sidelog.django._watcher import FailureWatcher
 
 
 class Command(BaseCommand):
@@ -46,27 +50,34 @@ class Command(BaseCommand):
             raise CommandError(
                 f"--queue must be one of {', '.join(sorted(backend.queues))}, not {min(unknown)!r}"
             )
-        worker_id = f"{socket.gethostname()[:50]}:{os.getpid()}"
-        settings = {name: options[name] for name in ("parallel", "until_empty", "shutdown_timeout")}
         try:
-            queues = [WorkerQueue(backend, name, worker_id) for name in names]
+            watcher = FailureWatcher(backend, names)
+            process = WorkerProcess(f"{socket.gethostname()[:50]}:{os.getpid()}", watcher)
+            queues = {name: WorkerQueue(backend, name, process) for name in names}
             if options["setup"]:
-                for queue in queues:
+                for queue in queues.values():
                     queue.setup(timeout=backend.store.options.timeout)
                 backend.store.history.prepare()
-                return
-            workers = [queue.worker(name=worker_id, **settings) for queue in queues]
-            supervisor = Supervisor(workers, options["shutdown_timeout"])
-            for connection in connections.all(initialized_only=True):
-                if not connection.in_atomic_block:  # the main thread makes no more queries
-                    connection.close()
-            with stop_on_signal(supervisor.stop):
-                self.stdout.write(f"Worker {worker_id} started for the queues: {', '.join(names)}")
-                self.stdout.flush()
-                if not supervisor.run():
-                    self._abort()
+            else:
+                self._work(process, queues, options)
         except (Error, TypeError, ValueError) as error:
             raise CommandError(str(error)) from error
+
+    def _work(self, process: WorkerProcess, queues: dict[str, WorkerQueue], options: dict[str, Any]) -> None:
+        settings = {name: options[name] for name in ("parallel", "until_empty", "shutdown_timeout")}
+        workers = [queue.worker(name=process.id, **settings) for queue in queues.values()]
+        supervisor = Supervisor(workers, options["shutdown_timeout"])
+        for connection in connections.all(initialized_only=True):
+            if not connection.in_atomic_block:  # the main thread makes no more queries
+                connection.close()
+        pass_jobs_to_threads()
+        with stop_on_signal(supervisor.stop), refusing_unknown_callers(), process.watcher:
+            self.stdout.write(f"Worker {process.id} started for the queues: {', '.join(queues)}")
+            self.stdout.flush()
+            if not supervisor.run():
+                self._abort()
+            if not supervisor.is_stopping:  # the queues are empty
+                process.watcher.drain()
 
     def _abort(self) -> None:
         self.stderr.write("Some tasks did not end within --shutdown-timeout, so their attempts have failed.")
