@@ -30,6 +30,11 @@ export interface Place {
   readonly leader: LeaderHint | null;
 }
 
+export interface CatalogPosition {
+  readonly clusterId: string;
+  readonly catalogIndex: number;
+}
+
 export interface Directory {
   /** What is known of the other nodes; null on a node that has none. */
   readonly cluster: ClusterFacts | null;
@@ -41,6 +46,8 @@ export interface Directory {
   readonly version: number;
   /** What this node knows of a log; null = it knows no log of this name. */
   find(name: string): Place | null;
+  /** Returns the cluster's id, and an index of its catalog at which this log existed, or 0 if it is unknown. */
+  catalogPosition(uid: string): CatalogPosition;
   /**
    * Called before a client is told that a log does not exist or has changed, because this node may not know. `uid` is
    * that of the request, or null. Calls `refuse` once, now or later: with LOG_NOT_FOUND or LOG_CHANGED, or with NO_LEADER
@@ -98,6 +105,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
 
   find(name: string): LocalPlace | null {
     return this.#places.get(name) ?? null;
+  }
+
+  catalogPosition(): CatalogPosition {
+    return { clusterId: '', catalogIndex: 0 };
   }
 
   confirm(name: string, _uid: string | null, refuse: (code: ErrorCode, options: ErrorOptions) => void): void {

@@ -7,6 +7,10 @@ import type { RecordInput } from './record.ts';
 /** The prefix of every header that a dead letter adds. */
 export const DEAD_HEADER_PREFIX = 'dead-';
 
+export function defaultDeadLetterLog(forward: string): string {
+  return `${forward}.dead`;
+}
+
 /** The maximum length of a value in `details`, in characters. Longer values are truncated. */
 const DETAIL_LENGTH_MAX = 1024;
 

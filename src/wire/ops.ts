@@ -145,6 +145,9 @@ const OPS = {
   SENDERS: { code: 0x7a, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: the `sidelog forward` commands. */
   FORWARD_CONTROL: { code: 0x7d, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  /** Private: between the leaders of a log and of a log that it hands records to (serve/handoffs.ts). */
+  DESCRIBE_END: { code: 0x3f, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'none' },
+  RECORD_HANDOFF: { code: 0x7e, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
   /** Never assigned; clients send it now and then, so that no server treats an unknown op as fatal. */
   GREASE: { code: 0x7f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'none' },
 } as const satisfies Record<string, OpTraits>;

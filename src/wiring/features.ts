@@ -9,6 +9,7 @@ import { KeyStreamService } from '../features/key-streams/service.ts';
 import type { Node } from '../node/node.ts';
 import { SenderWatch } from '../node/sender-watch.ts';
 import { ScheduleService } from '../features/schedules/service.ts';
+import { HANDOFF_HANDLERS } from '../serve/handoffs.ts';
 import { SENDER_HANDLERS } from '../serve/senders.ts';
 import type { NodeService } from '../serve/service.ts';
 
@@ -24,6 +25,7 @@ export interface Features {
 /** Must be called before the node's first tick. Without `alarm`, due records wait for the next tick. */
 export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | null = null): Features {
   service.addHandlers(SENDER_HANDLERS);
+  service.addHandlers(HANDOFF_HANDLERS);
   const senders = new SenderWatch(node);
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);

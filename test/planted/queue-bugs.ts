@@ -4,9 +4,9 @@ import type { Patch } from './plant.ts';
 export const queueBugs: readonly Patch[] = [
   {
     file: 'src/features/groups/dead-letters/move-tasks.ts',
-    find: 'await appendCopies(logs, name, queue, run);',
+    find: 'const target = await appendCopies(',
     replace:
-      "if (MUT('move-deletes-first')) this.#settle(claimed.slice(0, run.length), Settle.DONE); await appendCopies(logs, name, queue, run);",
+      "if (MUT('move-deletes-first')) this.#settle(claimed.slice(0, run.length), Settle.DONE); const target = await appendCopies(",
   },
   {
     file: 'src/features/groups/dead-letters/redrive.ts',

@@ -1,10 +1,13 @@
 // Writes dead letters for the records that a forward has given up on (its dying records), and then advances
 // the position past them.
 import type { DyingRange, ForwardRow } from '../../replica/modules/forwards.ts';
+import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../dead-letters/writer.ts';
+import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
+import type { NodeService } from '../../serve/service.ts';
 import { inheritedSources } from '../../serve/sources.ts';
 import type { DeadLetter } from '../../wire/dead-letter.ts';
 import { ProtocolError } from '../../wire/errors.ts';
@@ -27,7 +30,22 @@ export function letterWriter(logs: Logs, settings: ForwardSettings, batchBytesMa
   return new DeadLetterWriter(logs, deadLetterLog, { log, kind: 'forward', name }, batchBytesMax);
 }
 
+interface LetterPorts {
+  readonly logs: Logs;
+  readonly service: NodeService;
+}
+
+/** Describes the dead-letter log after a write. Rejects with ProtocolError. */
+export function letterHandoff(
+  { service, logs }: LetterPorts,
+  replica: LogReplica,
+  { deadLetterLog }: ForwardSettings,
+): Promise<Handoff | null> {
+  return describeHandoff(service, replica, logs, { log: deadLetterLog });
+}
+
 export class DeadLetters {
+  readonly #ports: LetterPorts;
   readonly #settings: ForwardSettings;
   readonly #upstream: Upstream;
   readonly #source: ForwardSource;
@@ -37,13 +55,15 @@ export class DeadLetters {
   #writing: Promise<void> | null = null;
   #loggedMs = -Infinity;
 
-  constructor(logs: Logs, { settings, upstream }: Forward, replica: LogReplica, position: ForwardPosition) {
+  constructor(ports: LetterPorts, forward: Forward, replica: LogReplica, position: ForwardPosition) {
+    const { settings, upstream } = forward;
+    this.#ports = ports;
     this.#settings = settings;
     this.#upstream = upstream;
     this.#source = new ForwardSource(replica);
     this.#replica = replica;
     this.#position = position;
-    this.#writer = letterWriter(logs, settings, replica.context.maxBatchBytes);
+    this.#writer = letterWriter(ports.logs, settings, replica.context.maxBatchBytes);
   }
 
   /**
@@ -77,6 +97,7 @@ export class DeadLetters {
         },
         confirm: () => position.confirm(),
       });
+      stageHandoff(this.#replica, await letterHandoff(this.#ports, this.#replica, this.#settings));
       position.markDead(row, written.count, written.lost);
       if (written.lost > 0 && isReadable) this.#logTooLarge(row, dying, written.lost);
       else this.#log(row, dying, dying.reason === LOST ? dying.next - row.position : written.lost);

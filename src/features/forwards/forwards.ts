@@ -68,6 +68,7 @@ export class Forwards implements ForwardControl {
     const logs = service.open(SERVER_IDENTITY);
     const leaderService = new ForwardService(node, forwards, engine, {
       logs,
+      service,
       deadlines: service.parts.deadlines,
       activeVersion: node.directory.activeVersion,
       random,

@@ -8,6 +8,7 @@ import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
 import type { LogWait } from '../../replica/read.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import type { NodeService } from '../../serve/service.ts';
 import type { DeadlineQueue } from '../../serve/tasks.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { Durability } from '../../wire/ops.ts';
@@ -40,6 +41,7 @@ const CHECK_TIMEOUT_MS = 400;
 export interface RunnerPorts {
   /** Access to the logs, with the server's own permissions. */
   readonly logs: Logs;
+  readonly service: NodeService;
   readonly deadlines: DeadlineQueue;
   readonly activeVersion: ActiveVersion;
   /** Returns a random number in [0, 1). */
@@ -91,7 +93,7 @@ export class Runner {
     this.#upstreamBackoff = new Backoff(this.failures, clockMs, random);
     this.#localBackoff = new Backoff(this.failures, clockMs, random);
     this.#seenLogStart = replica.logStart;
-    this.letters = new DeadLetters(logs, forward, replica, this.#position);
+    this.letters = new DeadLetters(ports, forward, replica, this.#position);
     this.hold = holdOf(forward, replica, logs);
     this.#parts = {
       settings,

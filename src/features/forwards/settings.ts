@@ -52,6 +52,4 @@ export const FORWARD_DEFAULTS = {
 
 export const FORWARD_PARALLEL_MAX = 64;
 
-export function defaultDeadLetterLog(forward: string): string {
-  return `${forward}.dead`;
-}
+export { defaultDeadLetterLog } from '../../wire/dead-letter.ts';

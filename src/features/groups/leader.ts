@@ -7,9 +7,11 @@ import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import type { GroupTable } from '../../replica/modules/groups.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
+import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { LogRecords } from '../../replica/records/log-records.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { writeError } from '../../replica/admission.ts';
+import { describeHandoff, type HandoffTarget, stageHandoff } from '../../serve/handoffs.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -22,6 +24,7 @@ import {
   RowState,
 } from '../../wire/groups.ts';
 import { Op } from '../../wire/ops.ts';
+import type { Logs } from '../../wire/session/logs.ts';
 import type { LaneMemory } from './lanes/lane-memory.ts';
 
 /** The free disk space required before changes are staged. */
@@ -87,6 +90,8 @@ export class Leader {
   /** Claims up to this number were made by earlier leaders. */
   readonly inheritedClaim: number;
   isStopped = false;
+  /** The handoffs that are staged before the next change. */
+  readonly #handoffs: Handoff[] = [];
 
   constructor(service: NodeService, replica: LogReplica, laneMemory: LaneMemory) {
     this.laneMemory = laneMemory;
@@ -136,8 +141,18 @@ export class Leader {
 
   readonly stage = (change: GroupChange): void => {
     if (change.type === GroupChangeType.DIE) this.#noteUid(change.groupId);
+    while (this.#handoffs.length > 0) stageHandoff(this.replica, this.#handoffs.pop()!);
     stageChange(this.service, this.replica, change);
   };
+
+  /**
+   * Call this after `target` has committed dead letters, results or moved messages, and before the change that
+   * depends on them is staged. Rejects with ProtocolError.
+   */
+  async noteHandoff(logs: Logs, target: HandoffTarget): Promise<void> {
+    const handoff = await describeHandoff(this.service, this.replica, logs, target);
+    if (handoff !== null) this.#handoffs.push(handoff);
+  }
 
   /**
    * Upgrades the groups now, so that records opened under an earlier active version get the new rules without waiting for

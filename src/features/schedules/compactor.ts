@@ -5,11 +5,14 @@
 // entries.
 import { isAtBudget } from '../../replica/budget.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
+import type { Handoff } from '../../replica/modules/handoffs.ts';
+import { type Checkpoint, SCHEDULE } from '../../replica/modules/schedule.ts';
 import { indexToRead } from '../../replica/read.ts';
 import { DiskError } from '../../index/disk.ts';
 import { SEGMENT_BREAK } from '../../replica/segment-break.ts';
 import { DamageError } from '../../segment/damage.ts';
+import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
+import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { seriesOf } from '../../wire/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';
@@ -115,11 +118,15 @@ export class ScheduleCompactor {
     const journal = this.#journal;
     const { book, replica } = journal;
     const { log } = replica;
+    // The checkpoint and the trim must not include records that are delivered after the target was described.
+    const { checkpoint } = book;
+    const lowest = Math.min(book.lowestOffset(), replica.committedEnd);
+    const handoff = await this.#describeTarget(checkpoint);
     journal.checkWrites();
+    stageHandoff(replica, handoff);
     // Checkpoint even without a trim. Otherwise the next leader would rediscover the delivered records, and
     // would restart the expiry of their idempotency keys.
-    replica.modules.stage(SCHEDULE, { series: seriesOf(replica.name), ...book.checkpoint });
-    const lowest = Math.min(book.lowestOffset(), replica.committedEnd);
+    replica.modules.stage(SCHEDULE, { series: seriesOf(replica.name), ...checkpoint });
     const sealed = log.segmentSummaries().slice(0, -1);
     const freesFile = sealed.some(({ nextOffset }) => nextOffset > replica.logStart && nextOffset <= lowest);
     if (!freesFile && !hasCompacted) return;
@@ -129,5 +136,17 @@ export class ScheduleCompactor {
         : await log.ask(() => log.offsetAtIndex(indexToRead(log, lowest)));
     journal.checkWrites();
     replica.writes.trimByRetention(border);
+  }
+
+  /** Resolves with null if nothing was delivered since the last checkpoint. */
+  async #describeTarget({ entered }: Checkpoint): Promise<Handoff | null> {
+    const { service, replica, target } = this.#journal;
+    if (entered.next === replica.modules.view(SCHEDULE).entered.next) return null;
+    const logs = service.open(SERVER_IDENTITY);
+    try {
+      return await describeHandoff(service, replica, logs, { log: target });
+    } finally {
+      logs.end();
+    }
   }
 }

@@ -14,7 +14,7 @@ import type { LogDescriptor, LogSettings, SettingsChange } from '../../replica/s
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
-import type { DeletedLog, Directory, Place } from '../directory.ts';
+import type { CatalogPosition, DeletedLog, Directory, Place } from '../directory.ts';
 import type { LogSlot } from '../opener.ts';
 import type { ReplicaOwner, Replicas } from '../replicas.ts';
 import { keepMsOf } from '../scratch-logs.ts';
@@ -70,6 +70,11 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   find(name: string): Place | null {
     const log = this.#own.catalog.named(name);
     return log === null || !isServed(log) || this.#isWithheld(log) || this.#isInDoubt(log) ? null : this.#place(log);
+  }
+
+  catalogPosition(uid: string): CatalogPosition {
+    const { clusterId, logs } = this.#own.catalog;
+    return { clusterId, catalogIndex: logs.get(uid)?.generation ?? 0 };
   }
 
   /** Takes `Peers.doubt`. */

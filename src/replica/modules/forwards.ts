@@ -81,7 +81,7 @@ export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
 }
 
-const hexId: Field<string> = {
+export const hexId: Field<string> = {
   write: (w, hex) => id16.write(w, Buffer.from(hex, 'hex')),
   read: (r, field, sofar) => id16.read(r, field, sofar).toString('hex'),
 };

@@ -14,6 +14,7 @@ import type { ModuleChange } from '../control.ts';
 import { CRONS } from './crons.ts';
 import { FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
+import { HANDOFFS } from './handoffs.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
@@ -34,6 +35,7 @@ export const MODULES: readonly AnyModule[] = [
   CRONS,
   SCHEDULE_HISTORY,
   CANCELED_KEYS,
+  HANDOFFS,
 ];
 
 export class ModuleStates {

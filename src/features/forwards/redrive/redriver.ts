@@ -4,9 +4,10 @@
 // Invariants: every step starts from a committed state. A dead letter leaves the queue only when the upstream
 // has accepted it, a new dead letter has replaced it, or it has been discarded or deleted.
 import type { DyingLetter, Range, RedriveState } from '../../../replica/modules/forward-redrive.ts';
+import { stageHandoff } from '../../../serve/handoffs.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
-import { letterWriter } from '../dead-letters.ts';
+import { letterHandoff, letterWriter } from '../dead-letters.ts';
 import { DELIVERED, type Outcome } from '../http-outcome.ts';
 import { detailsOf, type OwnLetter, letterWithRecord } from '../letter-format.ts';
 import { Backoff, type Failure } from '../retries.ts';
@@ -202,6 +203,7 @@ export class Redriver {
         load: () => Promise.resolve(letterWithRecord(old.record, details, old.idempotencyKey)),
         confirm: () => position.confirm(),
       });
+      stageHandoff(replica, await letterHandoff(this.#ports, replica, settings));
       if (lost > 0) this.#logTooLarge(old);
     }
     const kinds: readonly rules.LetterKind[] = old === null ? rules.LETTER_KINDS : [old.kind];

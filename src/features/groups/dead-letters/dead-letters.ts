@@ -98,6 +98,7 @@ export class DeadLetters {
     const { written: first, logUid } = group.letters;
     const offsets = group.deaths.slice(0, LETTERS_AT_ONCE);
     await replica.modules.committed(service.deadline());
+    const { deadLog } = group.settings;
     const { count, lost } = await this.#currentWriter().write({
       series: this.#writerSeries(logUid),
       first,
@@ -113,6 +114,7 @@ export class DeadLetters {
         await replica.modules.confirmed(service.deadline());
       },
     });
+    await this.#leader.noteHandoff(this.#logs, { log: deadLog });
     this.failure = '';
     // If the change cannot be staged now, the next attempt finds the dead letters already written.
     if (!this.mayStage) return;

@@ -165,7 +165,8 @@ export class MoveTasks {
     const queue = await findQueue(logs, destination);
     if (queue === null)
       throw wrongState(`AWS.SimpleQueueService.NonExistentQueue: there is no queue ${destination}`);
-    await appendCopies(logs, name, queue, run);
+    const target = await appendCopies(logs, name, queue, run);
+    await this.#leader.noteHandoff(logs, target);
     const moved = this.#settle(claimed.splice(0, run.length), Settle.DONE);
     const current = this.#tasks[0]!;
     if (moved > 0 && current.id === task.id) this.#save({ ...current, moved: current.moved + moved });

@@ -1,4 +1,5 @@
 // The step that all redrives of SQS share: appending copies of dead messages to a queue.
+import type { HandoffTarget } from '../../../serve/handoffs.ts';
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { ANY_REQUEST, digestOf } from '../../../wire/idempotency.ts';
 import type { RecordBytes } from '../../../wire/record.ts';
@@ -15,21 +16,23 @@ export interface DeadMessage {
 }
 
 /**
- * Resolves once the copies are committed. Their idempotency keys identify the dead letters, so a move that is
- * repeated after a crash appends nothing. A message's own deduplication id would drop even the first copy.
+ * Resolves with the destination's end once the copies are committed. Their idempotency keys identify the dead
+ * letters, so a move that is repeated after a crash appends nothing. A message's own deduplication id would drop
+ * even the first copy.
  */
 export async function appendCopies(
   logs: Logs,
   deadQueue: string,
   destination: LogRef,
   messages: readonly DeadMessage[],
-): Promise<void> {
+): Promise<HandoffTarget> {
   const batches = messages.map(({ offset, appendTime, record }) => {
     const builder = new BatchBuilder();
     builder.addBytes(record);
     const idempotencyKey = digestOf(`redrive ${deadQueue} ${offset} ${appendTime}`);
     return { idempotencyKey, fingerprint: ANY_REQUEST, batch: builder.finish() };
   });
-  if ((await logs.appendOnce(destination, batches)).outcome === Outcome.APPENDED) return;
+  const { outcome, logUid, nextOffset } = await logs.appendOnce(destination, batches);
+  if (outcome === Outcome.APPENDED) return { log: destination.log, logUid, nextOffset };
   throw wrongState(`the log ${destination.log} is closed or fenced, so the messages stay in ${deadQueue}`);
 }

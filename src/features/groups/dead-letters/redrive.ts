@@ -6,6 +6,7 @@
 import { GROUPS } from '../../../replica/modules/groups.ts';
 import { ORIGINS } from '../../../replica/modules/origins.ts';
 import { bytesOf } from '../../../replica/records/chunk.ts';
+import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { ErrorCode, hasCode } from '../../../wire/errors.ts';
@@ -170,11 +171,18 @@ class Redrive {
     if (isMovable) {
       const { name: log, uid: logUid } = this.#leader.replica;
       const message = { offset, appendTime, record: contentOf(bytesOf(record))! };
-      await appendCopies(this.#logs, this.#deadQueue.log, { log, logUid }, [message]);
+      const target = await appendCopies(this.#logs, this.#deadQueue.log, { log, logUid }, [message]);
+      await this.#recordHandoff(target);
       await this.#remove(offset);
     }
     await this.#dispatcher.waitingLetters.handleOne('discard', letter.offset, offset);
     return isMovable ? 'moved' : 'gone';
+  }
+
+  async #recordHandoff(target: HandoffTarget): Promise<void> {
+    const { service, replica } = this.#leader;
+    const handoff = await describeHandoff(service, replica, this.#logs, target);
+    if (handoff !== null) await this.#logs.invoke(RECORD_HANDOFF, { ...this.#deadQueue, handoff });
   }
 
   async #stateOf(offset: number): Promise<JobState> {

@@ -1,6 +1,7 @@
 // Appends records to a group's results log, which another node may lead, and retries after temporary failures.
 //
 // Invariant: a write ends within its time limit, even if the disk or the other node never responds.
+import type { HandoffTarget } from '../../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { NOT_QUEUED } from '../../../serve/tasks.ts';
 import { BatchBuilder } from '../../../wire/batch.ts';
@@ -74,7 +75,8 @@ export class ResultWriter {
   /** A retry may store a record twice, which is harmless. */
   async #appendAll(write: Write, load: () => Promise<RecordInput[]>): Promise<void> {
     for (const batch of this.#batchesOf(await this.#withRetries(write, load))) {
-      await this.#withRetries(write, () => this.#append(write.logs, batch));
+      const target = await this.#withRetries(write, () => this.#append(write.logs, batch));
+      await this.#withRetries(write, () => this.#leader.noteHandoff(write.logs, target));
     }
   }
 
@@ -106,7 +108,7 @@ export class ResultWriter {
     if (builder.count > 0) yield builder.finish();
   }
 
-  async #append(logs: Logs, batch: Buffer): Promise<void> {
+  async #append(logs: Logs, batch: Buffer): Promise<HandoffTarget> {
     const log = this.#log;
     if (this.#logUid === null) {
       const { logUid } = await logs.confirmedState({ log });
@@ -116,11 +118,12 @@ export class ResultWriter {
         throw unusable(`${log} is not a results log`);
       this.#logUid = logUid;
     }
-    const { outcome } = await logs.append(
+    const { outcome, logUid, nextOffset } = await logs.append(
       { log, logUid: this.#logUid },
       { batch, note: NO_NOTE, expectedOffset: NONE },
     );
     if (outcome !== Outcome.APPENDED) throw unusable(`${log} is closed or fenced`);
+    return { log, logUid, nextOffset };
   }
 
   #warn(reason: string): void {
