@@ -109,6 +109,7 @@ export const SLOW = [
 // and the costliest, so that `.ci/run` keeps to 20 minutes.
 export const LONG = [
   'test/cli/regular',
+  'test/fleet/backup-cluster',
   'test/cli/serve-check',
   'test/site/examples',
   'test/site/site',

@@ -6,12 +6,11 @@
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Catalog } from '../../catalog/catalog.ts';
-import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
-import { ATTEMPTS, copyLogs, nameOf, tryCopy } from '../../node/backup/copy-logs.ts';
+import { backUp } from '../../node/backup/back-up.ts';
+import { tryCopy } from '../../node/backup/copy-logs.ts';
 import type { CopiedLog } from '../../node/backup/copy-logs.ts';
 import { LogFiles, LOGS } from '../../node/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
@@ -44,6 +43,8 @@ interface Manifest {
   readonly logs: CopiedLog[];
   /** What is missing or damaged, a line each. */
   readonly faults: string[];
+  /** What could not be checked, a line each. Missing in the backups of earlier releases. */
+  readonly warnings?: string[];
 }
 
 export const backupCommands: readonly Command[] = [
@@ -53,7 +54,8 @@ export const backupCommands: readonly Command[] = [
     options: { 'data-dir': DATA_DIR_OPTION, ...JSON_OPTION },
     details: `Each log is copied as a consistent snapshot, with its positions, producers and settings, and every checksum of the copy is checked.
 A record that moves between logs during the backup, as a dead letter or in a redrive, is kept, possibly twice.
-Exits 1 if a log is damaged or stored only on other nodes; the backup then contains all other logs.`,
+In a cluster, the command waits up to 30 s for a replica that lacks such a record.
+Exits 1 if a log is damaged, still lacks such a record, or is stored only on other nodes; the backup then contains all other logs.`,
   },
   {
     name: 'restore', operands: 'FOLDER', arity: [1, 1],
@@ -73,18 +75,9 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
   const source = new NodeDisk(existingDataDir(values), 'mirror');
   const time = new Date().toISOString();
   const made = await fillNew(folder!, source, async (target) => {
-    // The catalog first: a log that it names is older than the list below.
-    const own = (await new LogFiles(source).look()).find((found) => nameOf(found) === CLUSTER_LOG);
-    const manifest: Manifest = { format: FORMAT, time, ofCluster: own !== undefined, logs: [], faults: [] };
-    const ports = { source, target, yieldTurn, sleep };
-    const catalog = own && ((await tryCopy(ports, own, manifest.faults, ATTEMPTS))?.state.machine as Catalog | undefined);
-    if (own !== undefined) await new LogFiles(target).discard(own.uid);
-    const { logs, uids, faults } = await copyLogs(ports, own?.uid);
-    manifest.logs.push(...logs);
-    manifest.faults.push(...faults);
-    for (const { uid, name, phase } of catalog?.logs.values() ?? []) {
-      if (phase === 'live' && uid !== own?.uid && !uids.has(uid)) manifest.faults.push(`log "${name}" lies only on other nodes`);
-    }
+    const onWait = (reason: string): void => void process.stderr.write(`sidelog: waiting for up to 30 s: ${reason}\n`);
+    const { catalog, ...copied } = await backUp({ source, target, yieldTurn, sleep, monotonicMs: () => performance.now(), onWait });
+    const manifest: Manifest = { format: FORMAT, time, ...copied };
     // A replica without room falls behind, while the others go on.
     if ((catalog?.nodes.size ?? 0) > 1 && (await source.space()).freeBytes < FULL_BYTES) {
       manifest.faults.push('the disk of this node is full, so its replicas may lack records that the others have');
@@ -98,6 +91,7 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
   const records = made.logs.reduce((sum, { logStart, nextOffset }) => sum + nextOffset - logStart, 0);
   const copied = `${counted(made.logs.length, 'log')} with ${counted(records, 'record')}`;
   printResult(values, made, `Copied ${copied} to ${folder}.`, ...made.faults.map(missing));
+  for (const warning of made.warnings ?? []) process.stderr.write(`sidelog: warning: ${warning}\n`);
   if (made.faults.length > 0) throw new CliError(`the backup is not whole: ${made.faults[0]}; keep the one before, and try again or on another node`);
   return Exit.ok;
 }

@@ -3,10 +3,13 @@
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { StateError } from '../../replica/control.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import { type FoundLog, LOGS, LogFiles } from '../files.ts';
 import { RestoreError } from '../restore.ts';
 import { isUnbegun } from '../unbegun.ts';
+import type { CopyOutcomes } from './copies.ts';
+import { type CopyFacts, factsOf } from './copy-facts.ts';
 import { CopyOrder } from './copy-order.ts';
 import { extendCopy } from './extend-copy.ts';
 import { linksOf } from './feeds.ts';
@@ -39,61 +42,140 @@ export interface CopiedLog {
 
 export interface CopiedLogs {
   readonly logs: CopiedLog[];
-  /** The uids of all logs that were found, including those that were not copied. */
-  readonly uids: ReadonlySet<string>;
   /** One message for each log that is missing or damaged. */
   readonly faults: string[];
 }
 
-/** Copies all logs except `exceptUid`. Rejects with DiskError. */
-export async function copyLogs(ports: CopyPorts, exceptUid?: string): Promise<CopiedLogs> {
-  const order = new CopyOrder<FoundLog & { name: string }>();
-  const results = new Map<string, { logs: CopiedLog[]; faults: string[] }>();
-  // A log that received records from another log may have been created after the listing, so list again.
-  for (let listings = 0, mayLackLogs = true; mayLackLogs && listings < LISTINGS_MAX; listings++) {
-    const here = (await findReplicas(ports.source)).filter(({ uid }) => uid !== exceptUid);
-    order.add(here.map((found) => ({ ...found, name: nameOf(found) })));
-    mayLackLogs = false;
-    for (let found = order.next(); found !== null; found = order.next()) {
-      const earlier = results.get(found.uid);
-      const mayExtend = earlier?.faults.length === 0 && order.hasHandedOff(found);
-      const extended = mayExtend ? await tryExtend(ports, found, earlier.logs[0]!) : null;
-      if (extended !== null) {
-        results.set(found.uid, { logs: [extended.extent], faults: [] });
-        order.extended(found, extended.incoming);
-        continue;
+type NamedLog = FoundLog & { readonly name: string };
+
+/** The latest attempt to copy one log. */
+interface Attempt {
+  /** Null if the backup has no copy of the log. */
+  readonly copy: CopyFacts | null;
+  readonly faults: readonly string[];
+  readonly isDeleted: boolean;
+}
+
+/** Copies all logs, without comparing the copies. Rejects with DiskError. */
+export async function copyLogs(ports: CopyPorts): Promise<CopiedLogs> {
+  const copier = new LogCopier(ports);
+  await copier.copy();
+  return copier.result();
+}
+
+export class LogCopier {
+  readonly #ports: CopyPorts;
+  readonly #exceptUid: string | undefined;
+  readonly #order = new CopyOrder<NamedLog>();
+  readonly #attempts = new Map<string, Attempt>();
+  /** The latest listing of the source, by uid. */
+  #listed = new Map<string, NamedLog>();
+
+  constructor(ports: CopyPorts, exceptUid?: string) {
+    this.#ports = ports;
+    this.#exceptUid = exceptUid;
+  }
+
+  /**
+   * Copies the logs that have no copy yet, those in `againUids`, and the logs that these feed. Rejects with
+   * DiskError.
+   */
+  async copy(againUids: readonly string[] = []): Promise<void> {
+    const order = this.#order;
+    for (const uid of againUids) order.repeat(uid);
+    // A log that received records from another log may have been created after the listing, so list again.
+    for (let listings = 0, mayLackLogs = true; mayLackLogs && listings < LISTINGS_MAX; listings++) {
+      const here = (await findReplicas(this.#ports.source)).filter(({ uid }) => uid !== this.#exceptUid);
+      this.#listed = new Map(here.map((found) => [found.uid, { ...found, name: nameOf(found) }]));
+      order.add([...this.#listed.values()]);
+      mayLackLogs = false;
+      for (let next = order.next(); next !== null; next = order.next()) {
+        // The node may have replaced its replica since the log was first listed.
+        const found = this.#listed.get(next.uid) ?? next;
+        if (!(await this.#extend(found)) && (await this.#replace(found))) mayLackLogs = true;
       }
-      const faults: string[] = [];
-      const state = (await tryCopy(ports, found, faults, ATTEMPTS))?.state;
-      const isKept = state !== undefined && !state.isSealed;
-      if (!isKept) await new LogFiles(ports.target).discard(found.uid);
-      results.set(found.uid, { logs: isKept ? [extentOf(found, state)] : [], faults });
-      if (order.copied(found, isKept ? linksOf(found.name, state) : null)) mayLackLogs = true;
+    }
+    await this.#dropPredecessors();
+  }
+
+  result(): CopiedLogs {
+    const circling = this.#order.unfinished().map(({ name }) => {
+      return `log "${name}" may lack records: it exchanges records with another log, and both were trimmed faster than they were copied`;
+    });
+    const faults = [...this.#attempts.values()].flatMap((attempt) => attempt.faults);
+    return { logs: this.#copies.map(extentOf), faults: [...faults, ...circling] };
+  }
+
+  outcomes(): CopyOutcomes {
+    const uidsWhere = (holds: (attempt: Attempt) => boolean): Set<string> =>
+      new Set([...this.#attempts].flatMap(([uid, attempt]) => (holds(attempt) ? uid : [])));
+    return {
+      copied: this.#copies,
+      deleted: uidsWhere(({ isDeleted }) => isDeleted),
+      failed: uidsWhere(({ faults }) => faults.length > 0),
+    };
+  }
+
+  get #copies(): CopyFacts[] {
+    return [...this.#attempts.values()].flatMap(({ copy }) => copy ?? []);
+  }
+
+  /** Resolves with false if the log must be copied from its start. */
+  async #extend(found: NamedLog): Promise<boolean> {
+    const order = this.#order;
+    const earlier = this.#attempts.get(found.uid);
+    if (earlier?.copy == null || earlier.faults.length > 0) return false;
+    // The copy of a replica that was still being filled would keep the consumers' progress of long ago.
+    const mayExtend = earlier.copy.configuredNodeId !== null && order.hasHandedOff(found);
+    const { descriptor, lastIndex } = earlier.copy;
+    const extended = mayExtend ? await tryExtend(this.#ports, descriptor, lastIndex) : null;
+    if (extended === null) return false;
+    if (extended === 'unchanged') {
+      order.extended(found, []);
+    } else {
+      this.#attempts.set(found.uid, { ...earlier, copy: factsOf(descriptor, extended.state) });
+      order.extended(found, linksOf(found.name, extended.state).incoming);
+    }
+    return true;
+  }
+
+  /** Copies a log from its start. Resolves with true if it has handed off records that no earlier copy showed. */
+  async #replace(found: NamedLog): Promise<boolean> {
+    const { uid, name, descriptor } = found;
+    const faults: string[] = [];
+    const state = (await tryCopy(this.#ports, found, faults, ATTEMPTS))?.state;
+    const isKept = state !== undefined && !state.isSealed && typeof descriptor !== 'string';
+    if (!isKept) await new LogFiles(this.#ports.target).discard(uid);
+    const copy = isKept ? factsOf(descriptor, state) : null;
+    this.#attempts.set(uid, { copy, faults, isDeleted: state?.isSealed === true });
+    return this.#order.copied(found, isKept ? linksOf(name, state) : null);
+  }
+
+  /** A log may be deleted and created again during the backup. Only the newest log of each name is kept. */
+  async #dropPredecessors(): Promise<void> {
+    const isListed = ({ uid }: LogDescriptor): number => Number(this.#listed.has(uid));
+    const descriptors = this.#copies.map(({ descriptor }) => descriptor);
+    const names = new Set<string>();
+    descriptors.sort((a, b) => isListed(b) - isListed(a) || b.createdMs - a.createdMs);
+    for (const { uid, name } of descriptors) {
+      if (names.has(name)) {
+        await new LogFiles(this.#ports.target).discard(uid);
+        this.#attempts.set(uid, { copy: null, faults: [], isDeleted: true });
+      }
+      names.add(name);
     }
   }
-  const circling = order.unfinished().map(({ name }) => {
-    return `log "${name}" may lack records: it exchanges records with another log, and both were trimmed faster than they were copied`;
-  });
-  const all = [...results.values()];
-  return {
-    logs: all.flatMap(({ logs }) => logs),
-    uids: new Set(results.keys()),
-    faults: [...all.flatMap(({ faults }) => faults), ...circling],
-  };
 }
 
 /** Resolves with null if the log must be copied again, which also reports any error that persists. */
 async function tryExtend(
   { source, target, yieldTurn }: CopyPorts,
-  found: FoundLog,
-  extent: CopiedLog,
-): Promise<{ extent: CopiedLog; incoming: readonly string[] } | null> {
-  if (typeof found.descriptor === 'string') return null;
+  descriptor: LogDescriptor,
+  lastIndex: number,
+): Promise<LogCopy | 'unchanged' | null> {
   try {
-    const copy = await extendCopy(source, target, found.descriptor, extent.lastIndex, yieldTurn);
-    if (copy === 'unchanged') return { extent, incoming: [] };
-    if (copy === null || copy.state.isSealed) return null;
-    return { extent: extentOf(found, copy.state), incoming: linksOf(extent.log, copy.state).incoming };
+    const copy = await extendCopy(source, target, descriptor, lastIndex, yieldTurn);
+    return copy !== 'unchanged' && copy?.state.isSealed ? null : copy;
   } catch (error) {
     if (isFileError(error) || error instanceof StateError) return null;
     throw error;
@@ -118,8 +200,8 @@ async function findReplicas(source: Disk): Promise<FoundLog[]> {
   return replicas;
 }
 
-function extentOf(found: FoundLog, { logStart, nextOffset, appliedIndex }: LogCopy['state']): CopiedLog {
-  return { log: nameOf(found), logUid: found.uid, logStart, nextOffset, lastIndex: appliedIndex };
+function extentOf({ descriptor, logStart, nextOffset, lastIndex }: CopyFacts): CopiedLog {
+  return { log: descriptor.name, logUid: descriptor.uid, logStart, nextOffset, lastIndex };
 }
 
 export function nameOf({ descriptor, folder }: FoundLog): string {

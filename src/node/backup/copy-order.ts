@@ -74,6 +74,14 @@ export class CopyOrder<Log extends NamedLog> {
     return true;
   }
 
+  /** Makes a log due again, with a new allowance of copies. Ignores an unknown uid. */
+  repeat(uid: string): void {
+    const entry = this.#entries.get(uid);
+    if (entry === undefined) return;
+    entry.isDue = true;
+    entry.copies = 0;
+  }
+
   /** Returns true if the log's latest copy shows that it may have handed off records. */
   hasHandedOff({ uid }: Log): boolean {
     return this.#entries.get(uid)!.links.progress > 0;

@@ -6,6 +6,7 @@ import type { Disk, DiskFile } from '../../index/disk.ts';
 import { type Control, ControlType, decodeControl, encodeControl } from '../../replica/control.ts';
 import { FORWARDS } from '../../replica/modules/forwards.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
+import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { decodeHead, endBefore, type LogEnd, SEGMENT_HEAD_SIZE, segmentName } from '../../segment/head.ts';
 import { listSegments } from '../../segment/heads-read.ts';
@@ -18,7 +19,7 @@ import { openOffline } from '../offline.ts';
 import { type LogCopy, verifyCopy } from './log-copy.ts';
 
 /** The state modules that record which records have been consumed. */
-const CONSUMER_MODULES: ReadonlySet<number> = new Set([GROUPS.id, FORWARDS.id]);
+const CONSUMER_MODULES: ReadonlySet<number> = new Set([GROUPS.id, FORWARDS.id, HANDOFFS.id]);
 const NOOP: Control = { type: ControlType.NOOP };
 
 /**
