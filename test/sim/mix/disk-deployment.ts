@@ -1,5 +1,5 @@
-// A single node or a cluster on local disks. A single node is also backed up under load and then restored.
-import { copyLogs } from '../../../src/node/backup/copy-logs.ts';
+// A single node or a cluster on local disks, which is also backed up under load and then restored.
+import { backUp } from '../../../src/node/backup/back-up.ts';
 import { LOGS } from '../../../src/node/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
@@ -7,10 +7,17 @@ import { demand } from '../core/failure.ts';
 import { Installation } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { FaultKind } from '../options.ts';
+import { lagReplicas, waitUntilInSync } from './lagging.ts';
 import type { Deployment, Mix } from './mix.ts';
 
 /** These faults may drop or expire a result, so the checkers could no longer require one. */
 const WITHOUT: FaultKind[] = ['clockJump', 'diskErrors', 'diskFull'];
+
+interface Backup {
+  readonly disk: SimDisk;
+  readonly faults: readonly string[];
+  readonly warnings: readonly string[];
+}
 
 export class DiskDeployment implements Deployment {
   readonly #mix: Mix;
@@ -57,38 +64,71 @@ export class DiskDeployment implements Deployment {
 
   async recover(): Promise<void> {
     const mix = this.#mix;
-    const [node, ...others] = this.#site.nodes;
-    // In a cluster, a backup is not consistent across logs, because a node's replicas lag independently.
-    if (others.length > 0) return;
+    const { nodes } = this.#site;
     // A restored directory can be backed up only after a server has started on it.
     await mix.retry(async () => {});
     const keptBeforeMs = mix.nowMs;
+    const node = this.#isCluster ? await this.#lagReplicas() : nodes[0]!;
+    if (node === null) return;
     this.#isBackingUp = true;
-    const backup = await this.#backUp(node!);
+    const backup = await this.#backUp(node);
     this.#isBackingUp = false;
     if (backup === null) return;
+    // Only a cluster's backup may be incomplete, because a replica can lag for longer than the backup waits.
+    if (this.#isCluster && backup.faults.length > 0) return mix.note('incomplete backup', backup.faults[0]);
+    demandComplete(backup);
     const lostAfterMs = mix.nowMs;
-    await becomeRestored(backup, false, () => mix.prng.bytes(16).toString('hex'));
+    await becomeRestored(backup.disk, this.#isCluster, () => mix.prng.bytes(16).toString('hex'));
     await mix.sleepUpTo(1_000);
-    node!.crash({ mode: 'process' });
-    node!.mount(backup.media);
+    for (const other of nodes) {
+      other.crash({ mode: 'process' });
+      if (other === node) other.mount(backup.disk.media);
+      else other.wipe();
+    }
     mix.rollbacks.push({ keptBeforeMs, lostAfterMs, endMs: mix.nowMs });
-    mix.note('restore', `of the backup from ${keptBeforeMs} to ${lostAfterMs}`);
+    mix.note('restore', `of the backup of ${node.name} from ${keptBeforeMs} to ${lostAfterMs}`);
+  }
+
+  /** Checks that a healthy cluster can be backed up, whatever was deleted or restored before. */
+  async finish(): Promise<void> {
+    if (!this.#isCluster) return;
+    let backup: Backup | null = null;
+    while (backup === null) {
+      while (this.#site.cluster.unfinished() !== '') await this.#mix.sleepUpTo(1_000);
+      backup = await this.#backUp(this.#mix.prng.pick(this.#site.nodes));
+    }
+    demandComplete(backup);
+  }
+
+  get #isCluster(): boolean {
+    return this.#site.nodes.length > 1;
+  }
+
+  /** Finds a node that is in sync, and lets some of its replicas fall behind. Resolves with null if it finds none. */
+  async #lagReplicas(): Promise<SimNode | null> {
+    const node = this.#mix.prng.pick(this.#site.nodes);
+    if (!(await waitUntilInSync(this.#mix, this.#site, node))) return null;
+    await lagReplicas(this.#mix, this.#site, node);
+    return node;
   }
 
   /** Resolves with null if the node restarted meanwhile, since a power cut would also end the backup. */
-  async #backUp(node: SimNode): Promise<SimDisk | null> {
+  async #backUp(node: SimNode): Promise<Backup | null> {
     const { prng, stage } = this.#mix;
     const { process } = node;
-    const latencyUs = prng.pick([20_000, 100_000, 200_000]);
+    const latencyUs = prng.pick(this.#isCluster ? [1_000, 5_000, 20_000] : [20_000, 100_000, 200_000]);
     const source = new SimDisk({ schedule: (end) => stage.scheduler.after(prng.next(latencyUs), end) });
     source.media = node.disk.media;
     const target = new SimDisk();
     await target.makeDirectory(LOGS);
     const sleep = (ms: number) => stage.sleep(ms);
-    const { faults } = await copyLogs({ source, target, yieldTurn: () => sleep(0), sleep });
-    if (process?.alive !== true) return null;
-    demand(faults.length === 0, 'backup', () => `the backup is incomplete: ${faults.join('; ')}`);
-    return target;
+    const ports = { source, target, yieldTurn: () => sleep(0), sleep, monotonicMs: () => stage.nowMs };
+    const { faults, warnings } = await backUp(ports);
+    return process?.alive === true ? { disk: target, faults, warnings } : null;
   }
+}
+
+function demandComplete({ faults, warnings }: Backup): void {
+  const problems = [...faults, ...warnings];
+  demand(problems.length === 0, 'backup', () => `the backup is incomplete: ${problems.join('; ')}`);
 }

@@ -66,6 +66,7 @@ export class GroupHistory {
     demand(hasEnded || !isFinal, 'job lost', () => `${what}, and the group has nothing left to run`);
 
     if (outcome === JobOutcome.DONE) this.#checkOrigin(what, attempts, status.value);
+    if (outcome === JobOutcome.DONE) this.#checkRestoredResult(what, job, attempts, status.value);
     const accepted = attempts.find(({ ack }) => ack && ack.ackedMs < status.sentMs && timeline.isKept(ack));
     if (accepted === undefined) return;
     const isDone = outcome === JobOutcome.DONE || outcome === JobOutcome.UNKNOWN;
@@ -99,9 +100,28 @@ export class GroupHistory {
     demand(false, rule, () => `${what} with the result "${result}", but claim ${later.fence} came later`);
   }
 
-  #mustHaveResult({ success, ack }: Attempt): boolean {
+  /** A backup may contain a completion that happened while it ran. It must then contain the result too. */
+  #checkRestoredResult(what: string, job: Job, attempts: Attempt[], status: JobStatusResponse): void {
+    if (this.#results === null || status.resultKind === ResultKind.BYTES || this.#log.mayBeTrimmed(job))
+      return;
+    const candidates = attempts.filter(
+      ({ success }) => success && this.#log.timeline.mayBeKept(success.atMs),
+    );
+    const wasStored = (attempt: Attempt): boolean =>
+      attempt.ack !== undefined &&
+      this.#wasPrompt(attempt) &&
+      !this.#results!.isReplacedSince(attempt.success!.atMs);
+    demand(!candidates.every(wasStored), 'result lost', () => `${what} without a result: ${status.result}`);
+  }
+
+  #mustHaveResult(attempt: Attempt): boolean {
+    const span = { sentMs: attempt.success!.atMs, ackedMs: attempt.ack!.ackedMs };
+    return this.#results?.isKept(span) === true && this.#wasPrompt(attempt);
+  }
+
+  /** False if the server may have given up on storing the result. */
+  #wasPrompt({ success, ack }: Attempt): boolean {
     const [sentMs, ackedMs] = [success!.atMs, ack!.ackedMs];
-    if (this.#results?.isKept({ sentMs, ackedMs }) !== true) return false;
     return (
       ackedMs - sentMs < RESULT_WAIT_MS && !this.#mix.shutdownsMs.some((ms) => ms >= sentMs && ms <= ackedMs)
     );

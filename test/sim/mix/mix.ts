@@ -37,6 +37,8 @@ export interface Deployment {
   /** Performs a restore or a takeover, if the deployment has one. */
   recover(): Promise<void>;
   heal(): void;
+  /** Runs the deployment's own checks after all features have finished. */
+  finish?(): Promise<void>;
 }
 
 export interface Server {
@@ -59,6 +61,8 @@ export class Mix {
   readonly rollbacks: Rollback[] = [];
   /** The times at which a server began an orderly shutdown. */
   readonly shutdownsMs: number[] = [];
+  /** The logs that receive records from other logs. */
+  readonly targetLogs = new Set<string>();
   /** The loops that `whileFaulty` has started. */
   readonly loops: Promise<void>[] = [];
   /** Once it is false, no faults happen, and every handler succeeds. */

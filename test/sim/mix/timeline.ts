@@ -45,6 +45,11 @@ export class Timeline {
     return this.#rollbacks.filter(({ endMs }) => endMs < ms).length;
   }
 
+  /** Returns true if this log was deleted and created again at or after this time. */
+  isReplacedSince(ms: number): boolean {
+    return this.#rollbacks.some(({ log, endMs }) => log !== undefined && endMs >= ms);
+  }
+
   hasRollbackSince(ms: number): boolean {
     return this.#rollbacks.some(({ endMs }) => endMs >= ms);
   }

@@ -54,6 +54,7 @@ export class MixWorld {
     this.#log = new JobLog(mix);
     const create = (Class: FeatureClass): Feature => new Class(mix, this.#log);
     this.#features = [...PRODUCERS.map(create), this.#log, ...CONSUMERS.map(create)];
+    for (const log of this.#features.flatMap(({ logs = [] }) => logs)) mix.targetLogs.add(log);
     mix.onServer = (server) => {
       for (const feature of this.#features) feature.attach?.(server);
     };
@@ -87,6 +88,7 @@ export class MixWorld {
     deployment.heal();
     await finish(Promise.all(mix.loops), 'the clients');
     for (const feature of this.#features) await finish(feature.finish(), feature.constructor.name);
+    if (deployment.finish) await finish(deployment.finish(), 'the last backup');
   }
 
   /** The job log comes first, because the other features add their settings to it. */
