@@ -441,6 +441,9 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   }
 
   steppedDown(): void {
+    // A follower's unwritten bytes have their own limit. Counted here, a stalled disk would pause all clients.
+    this.context.memory.remove(this.#unwrittenBytes);
+    this.#unwrittenBytes = 0;
     this.writes.dropStaged();
     this.modules.dropStaged();
     this.overlay.end();

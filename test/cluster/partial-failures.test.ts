@@ -75,6 +75,16 @@ test('a reader that waits at a hung follower is told to retry, and then gets the
   assert.equal(valuesOf(batches), ['1:b']);
 });
 
+test('records that wait for a hung disk do not keep a former leader from reading its clients', async () => {
+  const story = await new Story(3, { memoryLimitBytes: 50_000 }).start();
+  const [first] = story.nodes;
+  await story.transfer('default', first);
+  hang(first);
+  await tryAppend(story, first, 'default', 'x'.repeat(60_000));
+  assert.is(first.node.counters.memoryPauses, 1);
+  assert.is((await story.produce(first, 'default', 'b')).baseOffset, 1);
+});
+
 test('a hung leader keeps a log, and stays ready, if the other voters are no majority', async () => {
   const story = await settled();
   const [first, second, third] = story.nodes;
