@@ -144,7 +144,7 @@ export class TrustedClock {
     };
   }
 
-  /** Unix milliseconds: the same value for the whole turn. */
+  /** Unix milliseconds: the same value until the turn ends or more input arrives. */
   nowMs(): number {
     if (!this.#fresh) this.#read();
     // No file or frame holds a time before 1970.
@@ -159,7 +159,7 @@ export class TrustedClock {
     return this.nowMs() + Math.max(0, Math.floor(Math.min(this.#startupGapMs, this.#aheadMs)));
   }
 
-  /** Monotonic milliseconds, read once per turn: for deadlines. */
+  /** Monotonic milliseconds, read as often as `nowMs`: for deadlines. */
   monotonicMs(): number {
     if (!this.#fresh) this.#read();
     return this.#monotonicMs;
@@ -235,6 +235,11 @@ export class TrustedClock {
       vagueSinceMs: Math.floor(this.#vagueSinceMs),
       silentLeftMs: Math.ceil(this.#silentLeftMs),
     };
+  }
+
+  /** Makes the next caller read the clocks again, so that no delay starts before its request has arrived. */
+  invalidate(): void {
+    this.#fresh = false;
   }
 
   /** Reads both clocks now; called at each tick of the node. */

@@ -17,7 +17,8 @@ export class DueClock {
   }
 
   /**
-   * Returns the time in Unix milliseconds. It is constant within one event loop turn, and may go backward.
+   * Returns the time in Unix milliseconds. It is constant until the event loop turn ends or more input
+   * arrives, and may go backward.
    * Returns null if the system clock has never been set; in that case no due time can be assigned and nothing
    * is due.
    */
@@ -38,6 +39,11 @@ export class DueClock {
   /** Returns the size of a clock jump that `nowMs` has not followed yet, or 0. A backward jump is negative. */
   unconfirmedJumpMs(): number {
     return this.#clock.unconfirmedJumpMs();
+  }
+
+  /** Makes the next caller read the clock again. */
+  invalidate(): void {
+    this.#clock.invalidate();
   }
 
   /**

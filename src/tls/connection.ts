@@ -206,6 +206,7 @@ export class Connection implements SessionHost {
 
   readonly #onData = (chunk: Buffer): void => {
     this.#receivedBytes += chunk.length;
+    this.#ports.turn.onInput();
     this.#talker!.receive(chunk, this.#ports.monotonicMs());
     if (this.#nodePaused) this.setNodePaused(true);
   };

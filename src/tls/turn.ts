@@ -5,6 +5,8 @@
 export class Turn {
   /** Called when a turn gets its first work. */
   onBegin: () => void = () => {};
+  /** Called before input from a socket is handled. A turn may have begun long before that input was sent. */
+  onInput: () => void = () => {};
   #tasks: Array<() => void> = [];
   #flushes: Array<{ flush(): void }> = [];
   #scheduled = false;

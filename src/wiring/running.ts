@@ -232,6 +232,12 @@ export class RunningSidecar implements Sidecar {
         tls,
       ),
     );
+    const { clock, dueClock } = parts.node.context;
+    parts.turn.onInput = () => {
+      clock.invalidate();
+      dueClock.invalidate();
+    };
+    this.#http.prependListener('request', parts.turn.onInput);
     this.#httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     this.listener = this.#createListener();
     access.countRefusal = (code) => parts.node.counters.error(code);
