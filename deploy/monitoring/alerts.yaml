@@ -164,6 +164,16 @@ groups:
           description: >-
             Writes continue. Check this consumer before retention deletes what it has not read.
 
+      - alert: SidelogReaderLostRecords
+        expr: max by (job, log, position) (sidelog_position_lost_records) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Consumer {{ $labels.position }} of {{ $labels.log }} has lost records before it read them"
+          description: >-
+            Retention or a trim deleted them, and the consumer cannot continue. Writes continue. Move or delete
+            its position with `sidelog position put`, and raise the log's retention.
+
       - alert: SidelogSlowDisk
         expr: histogram_quantile(0.99, rate(sidelog_fsync_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -63,17 +63,20 @@ export const positionCommands: readonly Command[] = [
       const [log] = operands as [string];
       const positions = await client.positions.list(log);
       // Asked for last, so that no reader is ahead of the end.
-      const { committedEnd } = await client.logs.describe(log);
-      const entries = positions.map((entry) => ({ ...entry, lag: Math.max(0, committedEnd - entry.offset) }));
+      const { logStart, committedEnd } = await client.logs.describe(log);
+      const entries = positions.map((entry) => ({
+        ...entry, lag: Math.max(0, committedEnd - entry.offset), lost: Math.max(0, logStart - entry.offset),
+      }));
       printRows(values, entries, COLUMNS, `Log "${log}" has no positions.`);
       return Exit.ok;
     }),
   },
 ];
 
-const COLUMNS: Columns<PositionEntry & { lag: number }> = {
+const COLUMNS: Columns<PositionEntry & { lag: number; lost: number }> = {
   POSITION: ({ name }) => name,
   OFFSET: ({ offset }) => offset,
   'RECORDS BEHIND': ({ lag }) => lag,
   STORED: ({ updated }) => new Date(updated).toISOString(),
+  LOST: ({ lost }) => lost,
 };

@@ -1,4 +1,5 @@
 // `sidelog status`: gets /status over HTTP from the server's port. A person sees a table, a pipe gets JSON.
+import { describeLoss } from '../monitor/lost-records.ts';
 import type { Status } from '../monitor/status.ts';
 import type { PeerView } from '../peers/peers.ts';
 import { formatSize, parseDuration } from '../text/units.ts';
@@ -65,6 +66,7 @@ function describe(status: Status): string {
     ...(status.peers ?? []).map((peer): [string, string] => ['other node', describePeer(peer)]),
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
+    ...(status.overtakenPositions ?? []).slice(0, READERS_SHOWN).map((one) => ['consumer', `${one.log}: ${describeLoss(one)}`]),
   ];
   return formatTable(rows) + describeReports(status) + describeReaders(status);
 }

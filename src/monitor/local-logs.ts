@@ -1,6 +1,7 @@
 // The sizes, consumer lags and failures of the logs that have a replica on this node.
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
+import type { OvertakenPosition } from '../page/sight.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -21,6 +22,21 @@ export function nodeLags(node: Node, most: number): ReaderLag[] {
     slotsByName(node).flatMap((slot) => (slot.replica === null ? slot.lags : readerLags(slot.replica, most))),
     most,
   );
+}
+
+/** At most `most` named positions that are below their log's start. Those that lost the most records come first. */
+export function overtakenPositions(node: Node, most: number): OvertakenPosition[] {
+  const all = slotsByName(node).flatMap(({ replica, figures, lags }) => {
+    const logStart = (replica ?? figures)?.logStart ?? 0;
+    if (logStart === 0) return [];
+    return (
+      (replica === null ? lags : readerLags(replica, most))
+        // The names with a colon belong to groups and forwards, which count their own lost records.
+        .filter(({ position, offset }) => offset < logStart && !position.includes(':'))
+        .map(({ log, position, offset }) => ({ log, position, offset, logStart, lost: logStart - offset }))
+    );
+  });
+  return all.sort((a, b) => b.lost - a.lost).slice(0, most);
 }
 
 /** Logs that accept no records, by name. A log that is not served at all is named by its folder. */

@@ -8,6 +8,7 @@ import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/known-damage.ts';
 import { logLimitNote } from '../node/log-limit.ts';
 import type { Gossip } from '../membership/gossip.ts';
+import type { OvertakenPosition } from '../page/sight.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
 import type { Listener } from '../tls/listener.ts';
 import { addressWarning } from '../tls/own-address.ts';
@@ -15,7 +16,7 @@ import type { Identity } from '../wire/session/ports.ts';
 import { type ReportFields, REPORTS, type Work } from './reports/all.ts';
 import type { SpoolRefusals } from './reports/forwards.ts';
 import type { LinkStatistics } from './reports/links.ts';
-import { nodeLags, slotBytes, slotsByName, stoppedLogs } from './local-logs.ts';
+import { nodeLags, overtakenPositions, slotBytes, slotsByName, stoppedLogs } from './local-logs.ts';
 
 /** In `sidelog status`. */
 const READERS_SHOWN = 100;
@@ -53,6 +54,8 @@ export interface Status extends ReportFields {
   /** The other nodes of the cluster; none where this node takes no peers. */
   readonly peers: readonly PeerView[];
   readonly stopped: readonly { readonly log: string; readonly reason: string }[];
+  /** The named positions whose unread records were deleted. Servers before 0.7 omit this field. */
+  readonly overtakenPositions?: readonly OvertakenPosition[];
   /** The named positions that are furthest behind, in that order. */
   readonly readers: readonly {
     readonly log: string;
@@ -124,6 +127,7 @@ export function nodeStatus(facts: SidecarFacts): Status {
     timeMs: clock.appendTimeMs(),
     peers: facts.peers?.list() ?? [],
     stopped: stoppedLogs(node),
+    overtakenPositions: overtakenPositions(node, READERS_SHOWN),
     readers: nodeLags(node, READERS_SHOWN),
     ...fields,
   };

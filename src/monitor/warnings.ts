@@ -1,6 +1,7 @@
 // The list of all warnings. This file declares those of nodes and logs, whose messages come from the components
 // that detect them, such as catalog/diagnosis.ts. The reports declare those of features.
 import type { Finding, Snapshot } from '../page/sight.ts';
+import { LOST_RECORDS } from './lost-records.ts';
 import type { Warning } from './report.ts';
 import { REPORTS } from './reports/all.ts';
 
@@ -141,6 +142,7 @@ export const WARNINGS: readonly Warning[] = [
     findings: ({ status }) =>
       status.clockSuspect ? [{ subject: status.node, message: CLOCK_NOTE, isNote: true }] : [],
   },
+  LOST_RECORDS,
   ...REPORTS.flatMap(({ warnings = [] }) => warnings),
 ];
 

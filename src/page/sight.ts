@@ -84,6 +84,8 @@ export interface ScheduleView {
   readonly nextDue: number | null;
   readonly lateMs: number;
   readonly blocked: string | null;
+  /** The log's leader does not respond, so these values are old or unknown. */
+  readonly isStale?: boolean;
 }
 
 /** The crons of one log. The fields after `count` describe the cron that is due first. */
@@ -94,6 +96,18 @@ export interface CronSummary {
   readonly nextDue: number;
   readonly lateMs: number;
   readonly blocked: string | null;
+  /** The log's leader does not respond, so these values are old or unknown. */
+  readonly isStale?: boolean;
+}
+
+/** A named position below the start of its log. */
+export interface OvertakenPosition {
+  readonly log: string;
+  readonly position: string;
+  readonly offset: number;
+  readonly logStart: number;
+  /** The records from `offset` to `logStart`, which were deleted unread. */
+  readonly lost: number;
 }
 
 export interface PushView {
@@ -160,6 +174,7 @@ export interface Snapshot extends ReportRows {
       readonly silentMs: number;
     }[];
     readonly senderCounts: readonly { readonly log: string; readonly count: number }[];
+    readonly overtakenPositions?: readonly OvertakenPosition[] | undefined;
     readonly readers: readonly {
       readonly log: string;
       readonly position: string;

@@ -63,6 +63,7 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_disk_free_bytes: '1e11-1e9x60' }, 'DiskFillsUp'],
   [{ sidelog_damage_found: '1x60' }, 'Damage'],
   [{ sidelog_position_lag: '0+100x60' }, 'ReaderFallsBehind'],
+  [{ sidelog_position_lost: '3x60' }, 'ReaderLostRecords'],
   [slow('sidelog_fsync'), 'SlowDisk'],
   [slow('sidelog_event_loop_delay'), 'Stalls'],
   [{ sidelog_uptime: '0+60x55 0 60 0 60 0' }, 'Restarts'],

@@ -39,6 +39,10 @@ async function busyNode(program) {
   await client.origins.append('orders', [], { origin: 'box', expected: null, next: 1 });
   await client.produce('orders', record, { idempotencyKey: 'k' });
   await client.positions.put('orders', 'reader', 0);
+  await client.logs.create('trimmed');
+  await client.positions.put('trimmed', 'overtaken', 0);
+  await client.produce('trimmed', record);
+  await client.logs.trim('trimmed', 1);
   await client.schedule('orders', record, { afterMs: 3_600_000 });
   await client.cron.set('orders', 'report', record, { expression: '@yearly' });
   await client.logs.describe('missing').catch(() => null);

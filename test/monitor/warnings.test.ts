@@ -22,6 +22,7 @@ const OVERDUE = [
 ];
 const UNHEALTHY = {
   clockSuspect: true,
+  overtakenPositions: [{ log: 'orders', position: 'audit', offset: 2, logStart: 5, lost: 3 }],
   bucket: { state: 'away', ack: 'disk', problem: '' },
   forwards: [
     ...['retrying', 'held', 'unconfigured'].map((state) => ({ ...FORWARD, state })),

@@ -3,7 +3,7 @@ import { logLimitShare } from '../../node/log-limit.ts';
 import type { LogSlot } from '../../node/opener.ts';
 import { keyStatsOf } from '../../replica/idempotency.ts';
 import { ErrorCode } from '../../wire/errors.ts';
-import { nodeLags, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
+import { nodeLags, overtakenPositions, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
 import type { SidecarFacts } from '../status.ts';
 import { metricsOf } from './table.ts';
 
@@ -90,6 +90,12 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
     'sidelog_position_lag_records',
     `Records after a position, for the ${LAGS_MAX} positions furthest behind in logs opened since startup.`,
     ({ lag }) => lag,
+  )
+  .per(['log', 'position'], ({ node }) => overtakenPositions(node, LAGS_MAX))
+  .gauge(
+    'sidelog_position_lost_records',
+    "Records that were deleted before a consumer read them, for the positions below their log's start.",
+    ({ lost }) => lost,
   );
 
 function recordCount(slot: LogSlot): number | null {
