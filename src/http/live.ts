@@ -13,6 +13,7 @@ import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
 import { LOGS_SHOWN, RemoteWork } from '../monitor/remote.ts';
+import { replicatedWork } from '../monitor/replicated-work.ts';
 import { slotsByName } from '../monitor/local-logs.ts';
 import { nodeStatus } from '../monitor/status.ts';
 import type { SidecarFacts, Status } from '../monitor/status.ts';
@@ -103,7 +104,7 @@ export class Live {
     const facts = this.#facts();
     const { node } = facts;
     void node.replicas.opener.makeKnown(slotsByName(node).slice(0, LOGS_SHOWN));
-    const remote = new RemoteWork(this.#ports.service, REPORTS);
+    const remote = new RemoteWork(this.#ports.service, REPORTS, (log) => replicatedWork(node, log));
     let elsewhere: string[] = [];
     while (this.#viewers.size > 0) {
       // First, so that no backlog is counted from an end that the logs' figures have not reached.

@@ -1,5 +1,6 @@
 // Fetches, for the dashboard, the rows of logs that other nodes lead. A dashboard event waits only briefly for
 // them, because a log may have no leader.
+import type { CronStats } from '../features/cron/stats.ts';
 import type { ReportRows } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
@@ -22,6 +23,12 @@ const SEARCHES_AT_ONCE = 16;
 /** How long an event waits for responses. A slower response appears in the next event. */
 const RESPONSE_TIMEOUT_MS = 200;
 
+/** What this node's replica of a log contains. Both lists are empty if the node has no replica. */
+export interface ReplicatedWork {
+  readonly groups: readonly string[];
+  readonly crons: readonly CronStats[];
+}
+
 export interface RemoteLogs {
   readonly facts: SidecarFacts;
   readonly service: LogService;
@@ -29,6 +36,7 @@ export interface RemoteLogs {
   readonly userLogs: readonly string[];
   /** The logs whose scheduled records another node appends. */
   readonly scheduledLogs: readonly string[];
+  replicated(log: string): ReplicatedWork;
 }
 
 /** One feature's rows for the whole cluster. */
@@ -60,7 +68,12 @@ export function isDue({ rows, requestedMs, isPending }: CachedRows<unknown>): bo
   return !isPending && (rows.length > 0 || performance.now() - requestedMs >= SEARCH_EVERY_MS);
 }
 
-export async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise<Row[]>): Promise<void> {
+/** If no query has succeeded yet, `fallback` supplies stale rows after a failure. */
+export async function runQuery<Row>(
+  cache: CachedRows<Row>,
+  query: () => Promise<Row[]>,
+  fallback: () => Row[] = () => [],
+): Promise<void> {
   cache.isPending = true;
   cache.requestedMs = performance.now();
   try {
@@ -69,6 +82,7 @@ export async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
     if (error.status === ErrorCode.LOG_NOT_FOUND) cache.rows = [];
+    else if (cache.atMs <= 0 && cache.rows.length === 0) cache.rows = fallback();
   } finally {
     cache.isPending = false;
   }
@@ -76,11 +90,11 @@ export async function runQuery<Row>(cache: CachedRows<Row>, query: () => Promise
 
 /** Runs the same query on each log of a set. */
 export class PerLogQuery<Row extends { readonly log: string }> {
-  cache = new Map<string, CachedRows<Row>>();
+  #cache = new Map<string, CachedRows<Row>>();
   readonly #recentlyLed = new Map<string, { rows: Row[]; atMs: number }>();
 
   /** Remembers this node's rows. If it stops leading a log, they are that log's stale result until a query succeeds. */
-  rememberLocal(local: readonly Row[]): void {
+  #rememberLocal(local: readonly Row[]): void {
     const atMs = performance.now();
     for (const [log, led] of this.#recentlyLed) {
       if (atMs - led.atMs > LOCAL_ROWS_KEPT_MS) this.#recentlyLed.delete(log);
@@ -93,23 +107,35 @@ export class PerLogQuery<Row extends { readonly log: string }> {
     return { ...emptyCache(), rows: this.#recentlyLed.get(log)?.rows ?? [], atMs: -Infinity };
   }
 
-  /** Adds the recent results of the other logs to `local`, and sorts by log. */
-  merge(local: readonly Row[]): Row[] {
-    const others = [...this.cache]
-      .filter(([log, cache]) => !isStale(cache) && !local.some((one) => one.log === log))
-      .flatMap(([, cache]) => cache.rows);
+  /** Adds the rows of the other logs to `local`, and sorts by log. Rows stay, marked as stale, while queries fail. */
+  merge(local: readonly Row[]): (Row & { isStale?: boolean })[] {
+    this.#rememberLocal(local);
+    const others = [...this.#cache]
+      .filter(([log]) => !local.some((one) => one.log === log))
+      .flatMap(([, cache]) => cache.rows.map((row) => ({ ...row, isStale: isStale(cache) })));
     return [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
   }
 
-  /** Queries the logs that are due: all that had rows, and up to SEARCHES_AT_ONCE of the others. */
-  refresh(logs: readonly string[], query: (log: string) => Promise<Row[]>): Promise<void>[] {
-    this.cache = new Map(logs.map((log) => [log, this.cache.get(log) ?? this.#initialCache(log)]));
-    const due = [...this.cache].filter(([, cache]) => isDue(cache));
+  /**
+   * Queries the logs that are due: all that had rows, and up to SEARCHES_AT_ONCE of the others. `fallback`
+   * supplies the rows of a log whose leader has never responded.
+   */
+  refresh(
+    logs: readonly string[],
+    query: (log: string) => Promise<Row[]>,
+    fallback: (log: string) => Row[],
+  ): Promise<void>[] {
+    this.#cache = new Map(logs.map((log) => [log, this.#cache.get(log) ?? this.#initialCache(log)]));
+    const due = [...this.#cache].filter(([, cache]) => isDue(cache));
     const known = due.filter(([, { rows }]) => rows.length > 0);
     const unknown = due.filter(([, { rows }]) => rows.length === 0);
     unknown.sort(([, a], [, b]) => a.requestedMs - b.requestedMs);
     return [...known, ...unknown.slice(0, SEARCHES_AT_ONCE)].map(([log, cache]) =>
-      runQuery(cache, () => query(log)),
+      runQuery(
+        cache,
+        () => query(log),
+        () => fallback(log),
+      ),
     );
   }
 }
@@ -131,8 +157,10 @@ export async function queryLog<Row>(
 export class RemoteWork {
   readonly #service: LogService;
   readonly #views: readonly ClusterView[];
+  readonly #replicated: RemoteLogs['replicated'];
 
-  constructor(service: LogService, reports: readonly Report[]) {
+  constructor(service: LogService, reports: readonly Report[], replicated: RemoteLogs['replicated']) {
+    this.#replicated = replicated;
     this.#service = service;
     this.#views = reports.flatMap((report) => report.clusterView?.() ?? []);
   }
@@ -141,7 +169,7 @@ export class RemoteWork {
   async refresh(facts: SidecarFacts, logs: readonly string[]): Promise<void> {
     const userLogs = logs.filter((log) => !isScheduleLog(log));
     const scheduledLogs = logs.filter(isScheduleLog).map(targetOf);
-    const remote = { facts, service: this.#service, userLogs, scheduledLogs };
+    const remote = { facts, service: this.#service, userLogs, scheduledLogs, replicated: this.#replicated };
     const responses = this.#views.flatMap((view) => view.refresh(remote));
     const timeout = new Promise((resolve) => setTimeout(resolve, RESPONSE_TIMEOUT_MS).unref());
     await Promise.race([Promise.all(responses), timeout]);

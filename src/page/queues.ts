@@ -7,7 +7,7 @@ import { showQueueChoice } from './jobs/search/filter.ts';
 import { stoppedPushOf } from './push-state.ts';
 import { ageOf, countLink, lostOf, newerThan, ofLog, showSection, trendColumn } from './readers.ts';
 import { linkTo, logLink, type Route, SQS_GROUP, TASK_GROUP } from './route.ts';
-import { scheduleCountsOf } from './schedules.ts';
+import { scheduleCellsOf } from './schedules.ts';
 import type { GroupView, Snapshot } from './sight.ts';
 
 const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead', 'Oldest', 'Done', 'Lost'];
@@ -51,14 +51,14 @@ export function showQueues(snapshot: Snapshot, log: string): void {
 /** Each count links to the list of the jobs that it counts. */
 function countsOf(snapshot: Snapshot, view: GroupView): Cell[] {
   const { log, group } = view;
-  const counts = {
-    waiting: view.waiting + newerThan(snapshot, view),
-    held: view.inWork,
-    delayed: view.failed - view.dying,
-    ...scheduleCountsOf(snapshot, log),
-    dead: view.deadWaiting + view.dying,
-  };
-  return Object.entries(counts).map(([state, count]) => countLink(count, { log, group, state }));
+  const cellOf = (state: string, count: number): Cell => countLink(count, { log, group, state });
+  return [
+    cellOf('waiting', view.waiting + newerThan(snapshot, view)),
+    cellOf('held', view.inWork),
+    cellOf('delayed', view.failed - view.dying),
+    ...scheduleCellsOf(snapshot, { log, group }),
+    cellOf('dead', view.deadWaiting + view.dying),
+  ];
 }
 
 function nameOf(snapshot: Snapshot, view: GroupView): Child[] {
@@ -88,7 +88,8 @@ function helpersOf(snapshot: Snapshot, view: GroupView): Element[] {
   });
   const schedule = snapshot.schedules.find((one) => one.log === log);
   if (schedule !== undefined) {
-    lines.push(line('Schedule', { log, group, state: 'scheduled' }, counted(schedule.pending, 'record')));
+    const count = schedule.isStale ? UNKNOWN : counted(schedule.pending, 'record');
+    lines.push(line('Schedule', { log, group, state: 'scheduled' }, count));
   }
   return lines.length > 0 ? [element('details', {}, element('summary', {}, 'Helper logs'), ...lines)] : [];
 }

@@ -1,22 +1,20 @@
 // The table of logs that have scheduled records or crons. A `log` of '' selects all logs. Logs with a queue
 // are omitted, because the queue's row has the same counts.
-import { numberColumn, textColumn } from './dom.ts';
-import { duration } from './format.ts';
+import { type Cell, numberColumn, textColumn } from './dom.ts';
+import { duration, UNKNOWN } from './format.ts';
 import { countLink, ofLog, showSection } from './readers.ts';
 import { logLink } from './route.ts';
 import type { Snapshot } from './sight.ts';
 
 const COLUMNS = [textColumn('Log'), ...['Scheduled', 'Recurring', 'Next'].map(numberColumn)];
 
-/** Returns the counts of a log, by the state that lists them. */
-export function scheduleCountsOf(
-  { schedules, crons }: Snapshot,
-  log: string,
-): Record<'scheduled' | 'recurring', number> {
-  return {
-    scheduled: schedules.find((one) => one.log === log)?.pending ?? 0,
-    recurring: crons.find((one) => one.log === log)?.count ?? 0,
-  };
+/** Returns the cells that link to a log's scheduled records and crons. A stale count is shown as unknown. */
+export function scheduleCellsOf(snapshot: Snapshot, route: { log: string; group?: string }): Cell[] {
+  const cellOf = (state: string, row: { isStale?: boolean } | undefined, count = 0): Cell =>
+    row?.isStale ? UNKNOWN : countLink(count, { ...route, state });
+  const schedule = snapshot.schedules.find(({ log }) => log === route.log);
+  const crons = snapshot.crons.find(({ log }) => log === route.log);
+  return [cellOf('scheduled', schedule, schedule?.pending), cellOf('recurring', crons, crons?.count)];
 }
 
 export function dueIn(dueMs: number, { status }: Snapshot): string {
@@ -31,11 +29,11 @@ export function showSchedules(snapshot: Snapshot, shownLog: string): void {
   for (const { log } of groups) logs.delete(log);
   const rows = [...logs].sort().map((log) => {
     const dueTimes = ofLog(all, log).flatMap(({ nextDue }) => nextDue ?? []);
-    const counts = Object.entries(scheduleCountsOf(snapshot, log));
+    const isStale = ofLog(all, log).some((row) => row.isStale);
     return [
       logLink(log),
-      ...counts.map(([state, count]) => countLink(count, { log, state })),
-      dueIn(dueTimes.length > 0 ? Math.min(...dueTimes) : 0, snapshot),
+      ...scheduleCellsOf(snapshot, { log }),
+      isStale ? UNKNOWN : dueIn(dueTimes.length > 0 ? Math.min(...dueTimes) : 0, snapshot),
     ];
   });
   showSection('schedules', 'Scheduled records', COLUMNS, rows);

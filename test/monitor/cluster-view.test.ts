@@ -1,7 +1,9 @@
 // The dashboard's rows when the viewed node stops leading a log.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { CRON_REPORT } from '../../src/monitor/reports/cron.ts';
 import { GROUP_REPORT } from '../../src/monitor/reports/groups.ts';
+import { SCHEDULE_REPORT } from '../../src/monitor/reports/schedules.ts';
 import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 
 const test = suite('monitor/cluster-view');
@@ -22,6 +24,42 @@ test('a group stays listed as unknown while its log has no leader', async () => 
 
 test('a group disappears once the new leader reports that it was deleted', async () => {
   assert.equal(await rowsAfterLosingLeadership(async () => ({ groups: [] })), []);
+});
+
+/** Returns the rows of `field` after one query that finds no leader. `ledBefore` are this node's earlier rows. */
+async function rowsWithoutLeader(report, field, ledBefore) {
+  const view = report.clusterView();
+  view.merge({ [field]: ledBefore });
+  const invoke = () => Promise.reject(new ProtocolError(ErrorCode.NO_LEADER));
+  const service = { open: () => ({ invoke, end() {} }) };
+  const replicated = () => ({ groups: ['mail'], crons: [{ name: 'report', nextDue: 1, lateMs: 90_000 }] });
+  await Promise.all(
+    view.refresh({ facts: {}, service, userLogs: ['jobs'], scheduledLogs: ['jobs'], replicated }),
+  );
+  return view.merge({ [field]: [] })[field];
+}
+
+for (const [report, field, row] of [
+  [CRON_REPORT, 'crons', { log: 'jobs', count: 2, lateMs: 90_000, blocked: null }],
+  [SCHEDULE_REPORT, 'schedules', { log: 'jobs', pending: 2, lateMs: 90_000, blocked: null }],
+]) {
+  test(`${field} stay listed while their log has no leader, and their old values cause no warning`, async () => {
+    const rows = await rowsWithoutLeader(report, field, [row]);
+    assert.equal(rows, [{ ...row, isStale: true }]);
+    assert.equal(report.warnings[0].findings({ [field]: rows }), []);
+  });
+}
+
+test('a dashboard that is opened during an outage lists groups, crons and schedules as unknown', async () => {
+  const reports = { groups: GROUP_REPORT, crons: CRON_REPORT, schedules: SCHEDULE_REPORT };
+  for (const [field, report] of Object.entries(reports)) {
+    const rows = await rowsWithoutLeader(report, field, []);
+    assert.equal(
+      rows.map(({ log, isStale }) => [log, isStale]),
+      [['jobs', true]],
+      field,
+    );
+  }
 });
 
 test.run();

@@ -78,7 +78,12 @@ export const CRON_REPORT: Report<CronFields> = {
   clusterView() {
     const query = new PerLogQuery<CronSummary>();
     return {
-      refresh: (remote) => query.refresh(remote.userLogs, (log) => queryLog(remote, log, cronsOf)),
+      refresh: (remote) =>
+        query.refresh(
+          remote.userLogs,
+          (log) => queryLog(remote, log, cronsOf),
+          (log) => rowsOf(log, remote.replicated(log).crons),
+        ),
       merge: ({ crons }) => ({ crons: query.merge(crons).slice(0, LOGS_SHOWN) }),
     };
   },
@@ -94,5 +99,9 @@ function summarize(
 
 async function cronsOf(logs: Logs, log: string): Promise<CronSummary[]> {
   const crons = await allCrons((after) => logs.invoke(LIST_CRONS, { log, flags: 0, name: '', after }));
+  return rowsOf(log, crons);
+}
+
+function rowsOf(log: string, crons: readonly CronStats[]): CronSummary[] {
   return crons.length === 0 ? [] : [summarize(log, crons)];
 }

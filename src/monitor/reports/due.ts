@@ -12,8 +12,9 @@ export const shownLateness = (lateMs: number): number | null => (lateMs < LATE_M
 /** `what` names the record in the message. */
 export function overdueFindings(
   what: string,
-  { log, blocked, lateMs }: Pick<ScheduleView, 'log' | 'blocked' | 'lateMs'>,
+  { log, blocked, lateMs, isStale }: Pick<ScheduleView, 'log' | 'blocked' | 'lateMs' | 'isStale'>,
 ): Finding[] {
+  if (isStale) return [];
   if (blocked !== null) return [{ subject: log, message: `${what} cannot be appended: ${blocked}` }];
   return lateMs > LATE_MS_MAX ? [{ subject: log, message: `${what} is ${duration(lateMs)} late` }] : [];
 }

@@ -7,9 +7,9 @@ import type { GroupDetails } from '../../wire/jobs.ts';
 import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../../wire/lanes.ts';
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import type { Logs } from '../../wire/session/logs.ts';
-import { GROUP_STATISTICS, monitored } from '../../wire/statistics.ts';
+import { GROUP_STATISTICS, monitored, type Statistics } from '../../wire/statistics.ts';
 import { metricsOf } from '../metrics/table.ts';
-import { type ClusterView, isStale, PerLogQuery, queryLog } from '../remote.ts';
+import { type ClusterView, PerLogQuery, queryLog } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
 import { ageOf, deadOf, formatOldest } from './backlog.ts';
@@ -134,15 +134,33 @@ export const GROUP_REPORT: Report<GroupFields> = {
 function clusterView(): ClusterView {
   const query = new PerLogQuery<GroupView>();
   return {
-    refresh: (remote) => query.refresh(remote.userLogs, (log) => queryLog(remote, log, groupsOf)),
-    merge({ groups: local }) {
-      query.rememberLocal(local);
-      const others = [...query.cache]
-        .filter(([log]) => !local.some((one) => one.log === log))
-        .flatMap(([, cache]) => cache.rows.map((one) => ({ ...one, isStale: isStale(cache) })));
-      const all = [...local, ...others].sort((a, b) => a.log.localeCompare(b.log));
-      return { groups: busiest(all, GROUPS_SHOWN) };
-    },
+    refresh: (remote) =>
+      query.refresh(
+        remote.userLogs,
+        (log) => queryLog(remote, log, groupsOf),
+        (log) => remote.replicated(log).groups.map((group) => unknownGroup(log, group)),
+      ),
+    merge: ({ groups }) => ({ groups: busiest(query.merge(groups), GROUPS_SHOWN) }),
+  };
+}
+
+/** A row that is always marked as stale, so the dashboard shows none of its numbers. */
+function unknownGroup(log: string, group: string): GroupView {
+  const zeros = Object.fromEntries(Object.keys(GROUP_STATISTICS).map((name) => [name, 0]));
+  return {
+    log,
+    group,
+    deadLetterLog: '',
+    end: 0,
+    ...monitored(GROUP_STATISTICS, zeros as Statistics<typeof GROUP_STATISTICS>),
+    waiting: 0,
+    inWork: 0,
+    failed: 0,
+    dying: 0,
+    oldestAgeMs: null,
+    paused: false,
+    isUnattended: false,
+    blockedReason: '',
   };
 }
 

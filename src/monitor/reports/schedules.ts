@@ -66,9 +66,18 @@ export const SCHEDULE_REPORT: Report<ScheduleFields> = {
   clusterView() {
     const query = new PerLogQuery<ScheduleView>();
     return {
-      refresh: (remote) => query.refresh(remote.scheduledLogs, (log) => queryLog(remote, log, schedulesOf)),
+      refresh: (remote) =>
+        query.refresh(
+          remote.scheduledLogs,
+          (log) => queryLog(remote, log, schedulesOf),
+          // Only the leader counts the scheduled records.
+          (log) => [{ log, pending: 0, nextDue: null, lateMs: 0, blocked: null }],
+        ),
       merge: ({ schedules }) => ({
-        schedules: query.merge(schedules).filter(hasPending).slice(0, LOGS_SHOWN),
+        schedules: query
+          .merge(schedules)
+          .filter((row) => hasPending(row) || row.isStale)
+          .slice(0, LOGS_SHOWN),
       }),
     };
   },
