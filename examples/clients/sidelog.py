@@ -6273,11 +6273,11 @@ class CancellationWatch:
     """Must be created and used in one asyncio task."""
 
     def __init__(self) -> None:
-        self.last: asyncio.CancelledError | None = None
+        self.was_raised = False
         self._requests_at_start = _cancel_requests()
 
     def is_pending(self) -> bool:
-        """Returns False if an inner asyncio.timeout() has taken its cancellation back, and before 3.11."""
+        """Includes a cancel that a child task has swallowed, but no inner timeout. It needs Python 3.11."""
         return _cancel_requests() > self._requests_at_start
 
     @types.coroutine
@@ -6293,10 +6293,9 @@ class CancellationWatch:
             try:
                 thrown = None
                 yield awaited
-            except asyncio.CancelledError as error:
-                thrown = self.last = error
             except BaseException as error:
                 thrown = error
+                self.was_raised |= isinstance(error, asyncio.CancelledError)
 
 
 async def _awaiting(work: Awaitable[T]) -> T:
@@ -7314,7 +7313,13 @@ class RunningStep:
         self.reads_lost = False  # the step's own code has read `job.lost`
         self.is_exposed = False  # this step or a nested one has read it
         self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
-        self.nested: dict[str, bytes | None] = {}  # finished steps, with the values that this attempt stored
+        self.has_ended = self.has_failed = False  # as its caller sees it
+        self.data: bytes | None = None  # the stored value, as long as a repeated call may need it
+        self.nested: list[RunningStep] = []  # only a top-level step lists them
+
+    @property
+    def may_repeat(self) -> bool:
+        return any(step.has_failed for step in (self, *self.enclosing))
 
 
 StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
@@ -7341,8 +7346,7 @@ class StepTracker:
         self.has_function_ended = self.has_returned = self.is_closed = False
         self._lost = lost
         self._is_lost_read_outside = False
-        self._names: set[str] = set()
-        self._reusable: dict[str, bytes] = {}  # stored values that a failure has kept from their callers
+        self._by_name: dict[str, RunningStep] = {}
 
     def enter(self, scope: StepScope) -> Any:
         """Returns the token for `leave_scope`."""
@@ -7375,27 +7379,28 @@ class StepTracker:
         self.failure = self.failure or error
         return self._refuse(scope, self.failure)
 
-    @contextlib.contextmanager
-    def using_name(self, step: RunningStep) -> Iterator[bytes | None]:
-        """Yields the step's value if this attempt has already stored it. A failure frees the name."""
+    def take_name(self, step: RunningStep) -> bool:
+        """Returns False while the name belongs to a step that has outlived its failed enclosing step."""
         with self.lock:
-            if step.name in self._names:
+            previous = self._by_name.get(step.name)
+            if previous is not None and (not previous.may_repeat or previous in step.enclosing):
                 raise ValueError(
                     f"the step name {step.name!r} is used twice; in a loop, add the index to the name"
                 )
             self.admit(step.enclosing)
-            self._names.add(step.name)
-        try:
-            yield self._reusable.get(step.name)
-        except BaseException:
-            with self.lock:
-                self._names.difference_update([step.name, *step.nested])
-                self._reusable.update({name: data for name, data in step.nested.items() if data})
-            raise
-        with self.lock:
-            data = self._reusable.pop(step.name, None)
+            if previous is not None and not previous.has_ended:
+                return False
+            self._by_name[step.name], step.data = step, previous.data if previous else None
             if step.enclosing:
-                step.enclosing[-1].nested.update({**step.nested, step.name: data})
+                step.enclosing[0].nested.append(step)
+            return True
+
+    def end(self, step: RunningStep, has_failed: bool) -> None:
+        with self.lock:
+            step.has_ended, step.has_failed = True, has_failed
+            if not step.enclosing:
+                for each in (step, *step.nested):
+                    each.data = each.data if each.may_repeat else None
 
     @contextlib.contextmanager
     def running_step(self, step: RunningStep) -> Iterator[None]:
@@ -7429,7 +7434,7 @@ class StepTracker:
             raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
 
     def note_stored(self, step: RunningStep, data: bytes) -> None:
-        self._reusable[step.name] = data  # until the caller has received the value
+        step.data = data
         self.failures.note_stored(step.name, step.failures_at_start)
 
     def _abort(self, scope: StepScope) -> BaseException:
@@ -7583,16 +7588,25 @@ class BaseTaskJob:
         if not callable(function):
             raise TypeError(f"the step {name!r} must be given a function, not the result of calling it")
         step = RunningStep(name, self._steps.scope() or ())
-        with self._steps.using_name(step) as data:
-            if data is not None:
-                await self._use_journal(lambda journal: journal.flush())
-                return decode_json(data)
-            stored = await self._use_journal(lambda journal: journal.replay(name, names_of(step.enclosing)))
-            if stored is not NOT_STORED:
-                return stored
-            with self._steps.running_step(step):
-                value = await self._call(step, lambda: function(*args, **kwargs))
-                return decode_json(await self._store(step, value))
+        while not self._steps.take_name(step):
+            await self._sleep(_STEPS_POLL_INTERVAL)
+        try:
+            value = await self._replay_or_run(step, lambda: function(*args, **kwargs))
+        except BaseException:
+            self._steps.end(step, has_failed=True)
+            raise
+        self._steps.end(step, has_failed=False)
+        return value
+
+    async def _replay_or_run(self, step: RunningStep, function: Callable[[], Any]) -> Any:
+        if step.data is not None:  # a failure has kept the stored value from an earlier caller
+            await self._use_journal(lambda journal: journal.flush())
+            return decode_json(step.data)
+        stored = await self._use_journal(lambda journal: journal.replay(step.name, names_of(step.enclosing)))
+        if stored is not NOT_STORED:
+            return stored
+        with self._steps.running_step(step):
+            return decode_json(await self._store(step, await self._call(step, function)))
 
     async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
         token = self._steps.enter((*step.enclosing, step))
@@ -7744,10 +7758,10 @@ class AsyncTaskJob(BaseTaskJob):
         result = await cancellations.run(value)
         # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
         # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
-        if cancellations.last is not None:
-            step.is_exposed |= self._lost.is_set()
-            if cancellations.is_pending() and self._steps.has_sibling_failed(step):
-                raise cancellations.last
+        is_pending = cancellations.is_pending()
+        if is_pending and self._steps.has_sibling_failed(step):
+            raise asyncio.CancelledError
+        step.is_exposed |= (is_pending or cancellations.was_raised) and self._lost.is_set()
         return result
 
 
@@ -8086,17 +8100,19 @@ _SEQUENCES = (list, tuple, set, frozenset, collections.deque)
 
 class ValueLosses(NamedTuple):
     masked: str | None  # describes the first secret that is stored as its mask
-    excluded: list[str]  # the excluded fields that differ from their defaults
+    omissions: list[str]  # describes the other parts that the JSON lacks
 
 
 def find_losses(value: object, dumped: object) -> ValueLosses:
     """Compares a value with the plain data that pydantic has made of it."""
     secrets: list[tuple[str, Any]] = []
-    excluded: dict[str, None] = {}
+    omissions: dict[str, None] = {}  # an ordered set
     seen: dict[int, object] = {}  # holds each item, so that its id stays unique
     pending: list[tuple[str, Any]] = [("", value)]
     while pending:
         name, item = pending.pop()
+        if isinstance(item, float) and not math.isfinite(item):  # pydantic may replace it with null
+            omissions[f"{item} in the field {name}, which JSON cannot represent"] = None
         if type(item) in _SCALARS or id(item) in seen:
             continue
         seen[id(item)] = item
@@ -8108,8 +8124,8 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
             if not _is_excluded(fields.get(part_name), part):
                 pending.append((part_name, part))
             elif not _is_default(fields[part_name], part):
-                excluded[part_name] = None
-    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(excluded))
+                omissions[f"the excluded field {part_name}, which is not stored and gets its default"] = None
+    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 
 def _fields_of(kind: type) -> Mapping[str, Any]:
@@ -8280,12 +8296,12 @@ def _dump_model(value: Any) -> Any:
 
 
 def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
-    """An excluded field causes only a warning, because working programs rely on its removal."""
-    masked, excluded = find_losses(value, dumped)
+    """Only a masked secret is an error, because working programs rely on the other changes."""
+    masked, omissions = find_losses(value, dumped)
     if masked is not None:
         raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
-    for name in excluded:
-        warn(f"{what} contains the excluded field {name}, which is not stored; the field gets its default")
+    for omission in omissions:
+        warn(f"{what} contains {omission}")
 
 
 def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:

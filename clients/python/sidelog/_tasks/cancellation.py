@@ -13,11 +13,11 @@ class CancellationWatch:
     """Must be created and used in one asyncio task."""
 
     def __init__(self) -> None:
-        self.last: asyncio.CancelledError | None = None
+        self.was_raised = False
         self._requests_at_start = _cancel_requests()
 
     def is_pending(self) -> bool:
-        """Returns False if an inner asyncio.timeout() has taken its cancellation back, and before 3.11."""
+        """Includes a cancel that a child task has swallowed, but no inner timeout. It needs Python 3.11."""
         return _cancel_requests() > self._requests_at_start
 
     @types.coroutine
@@ -33,10 +33,9 @@ class CancellationWatch:
             try:
                 thrown = None
                 yield awaited
-            except asyncio.CancelledError as error:
-                thrown = self.last = error
             except BaseException as error:
                 thrown = error
+                self.was_raised |= isinstance(error, asyncio.CancelledError)
 
 
 async def _awaiting(work: Awaitable[T]) -> T:

@@ -159,16 +159,25 @@ class BaseTaskJob:
         if not callable(function):
             raise TypeError(f"the step {name!r} must be given a function, not the result of calling it")
         step = RunningStep(name, self._steps.scope() or ())
-        with self._steps.using_name(step) as data:
-            if data is not None:
-                await self._use_journal(lambda journal: journal.flush())
-                return decode_json(data)
-            stored = await self._use_journal(lambda journal: journal.replay(name, names_of(step.enclosing)))
-            if stored is not NOT_STORED:
-                return stored
-            with self._steps.running_step(step):
-                value = await self._call(step, lambda: function(*args, **kwargs))
-                return decode_json(await self._store(step, value))
+        while not self._steps.take_name(step):
+            await self._sleep(_STEPS_POLL_INTERVAL)
+        try:
+            value = await self._replay_or_run(step, lambda: function(*args, **kwargs))
+        except BaseException:
+            self._steps.end(step, has_failed=True)
+            raise
+        self._steps.end(step, has_failed=False)
+        return value
+
+    async def _replay_or_run(self, step: RunningStep, function: Callable[[], Any]) -> Any:
+        if step.data is not None:  # a failure has kept the stored value from an earlier caller
+            await self._use_journal(lambda journal: journal.flush())
+            return decode_json(step.data)
+        stored = await self._use_journal(lambda journal: journal.replay(step.name, names_of(step.enclosing)))
+        if stored is not NOT_STORED:
+            return stored
+        with self._steps.running_step(step):
+            return decode_json(await self._store(step, await self._call(step, function)))
 
     async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
         token = self._steps.enter((*step.enclosing, step))
@@ -320,8 +329,8 @@ class AsyncTaskJob(BaseTaskJob):
         result = await cancellations.run(value)
         # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
         # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
-        if cancellations.last is not None:
-            step.is_exposed |= self._lost.is_set()
-            if cancellations.is_pending() and self._steps.has_sibling_failed(step):
-                raise cancellations.last
+        is_pending = cancellations.is_pending()
+        if is_pending and self._steps.has_sibling_failed(step):
+            raise asyncio.CancelledError
+        step.is_exposed |= (is_pending or cancellations.was_raised) and self._lost.is_set()
         return result

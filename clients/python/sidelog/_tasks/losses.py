@@ -1,4 +1,4 @@
-"""Finds what pydantic leaves out of a value's JSON: masked secrets and excluded fields.
+"""Finds what pydantic leaves out of a value's JSON: masked secrets, excluded fields and NaN.
 
 Models and secrets are recognized by their attributes, so that pydantic is not a dependency.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import math
 from typing import Any, Iterable, Mapping, NamedTuple
 
 from .._core.records import encode_json
@@ -17,17 +18,19 @@ _SEQUENCES = (list, tuple, set, frozenset, collections.deque)
 
 class ValueLosses(NamedTuple):
     masked: str | None  # describes the first secret that is stored as its mask
-    excluded: list[str]  # the excluded fields that differ from their defaults
+    omissions: list[str]  # describes the other parts that the JSON lacks
 
 
 def find_losses(value: object, dumped: object) -> ValueLosses:
     """Compares a value with the plain data that pydantic has made of it."""
     secrets: list[tuple[str, Any]] = []
-    excluded: dict[str, None] = {}
+    omissions: dict[str, None] = {}  # an ordered set
     seen: dict[int, object] = {}  # holds each item, so that its id stays unique
     pending: list[tuple[str, Any]] = [("", value)]
     while pending:
         name, item = pending.pop()
+        if isinstance(item, float) and not math.isfinite(item):  # pydantic may replace it with null
+            omissions[f"{item} in the field {name}, which JSON cannot represent"] = None
         if type(item) in _SCALARS or id(item) in seen:
             continue
         seen[id(item)] = item
@@ -39,8 +42,8 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
             if not _is_excluded(fields.get(part_name), part):
                 pending.append((part_name, part))
             elif not _is_default(fields[part_name], part):
-                excluded[part_name] = None
-    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(excluded))
+                omissions[f"the excluded field {part_name}, which is not stored and gets its default"] = None
+    return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 
 def _fields_of(kind: type) -> Mapping[str, Any]:

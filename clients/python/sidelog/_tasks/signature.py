@@ -142,12 +142,12 @@ def _dump_model(value: Any) -> Any:
 
 
 def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
-    """An excluded field causes only a warning, because working programs rely on its removal."""
-    masked, excluded = find_losses(value, dumped)
+    """Only a masked secret is an error, because working programs rely on the other changes."""
+    masked, omissions = find_losses(value, dumped)
     if masked is not None:
         raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
-    for name in excluded:
-        warn(f"{what} contains the excluded field {name}, which is not stored; the field gets its default")
+    for omission in omissions:
+        warn(f"{what} contains {omission}")
 
 
 def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:

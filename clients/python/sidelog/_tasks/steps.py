@@ -18,7 +18,13 @@ class RunningStep:
         self.reads_lost = False  # the step's own code has read `job.lost`
         self.is_exposed = False  # this step or a nested one has read it
         self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
-        self.nested: dict[str, bytes | None] = {}  # finished steps, with the values that this attempt stored
+        self.has_ended = self.has_failed = False  # as its caller sees it
+        self.data: bytes | None = None  # the stored value, as long as a repeated call may need it
+        self.nested: list[RunningStep] = []  # only a top-level step lists them
+
+    @property
+    def may_repeat(self) -> bool:
+        return any(step.has_failed for step in (self, *self.enclosing))
 
 
 StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
@@ -45,8 +51,7 @@ class StepTracker:
         self.has_function_ended = self.has_returned = self.is_closed = False
         self._lost = lost
         self._is_lost_read_outside = False
-        self._names: set[str] = set()
-        self._reusable: dict[str, bytes] = {}  # stored values that a failure has kept from their callers
+        self._by_name: dict[str, RunningStep] = {}
 
     def enter(self, scope: StepScope) -> Any:
         """Returns the token for `leave_scope`."""
@@ -79,27 +84,28 @@ class StepTracker:
         self.failure = self.failure or error
         return self._refuse(scope, self.failure)
 
-    @contextlib.contextmanager
-    def using_name(self, step: RunningStep) -> Iterator[bytes | None]:
-        """Yields the step's value if this attempt has already stored it. A failure frees the name."""
+    def take_name(self, step: RunningStep) -> bool:
+        """Returns False while the name belongs to a step that has outlived its failed enclosing step."""
         with self.lock:
-            if step.name in self._names:
+            previous = self._by_name.get(step.name)
+            if previous is not None and (not previous.may_repeat or previous in step.enclosing):
                 raise ValueError(
                     f"the step name {step.name!r} is used twice; in a loop, add the index to the name"
                 )
             self.admit(step.enclosing)
-            self._names.add(step.name)
-        try:
-            yield self._reusable.get(step.name)
-        except BaseException:
-            with self.lock:
-                self._names.difference_update([step.name, *step.nested])
-                self._reusable.update({name: data for name, data in step.nested.items() if data})
-            raise
-        with self.lock:
-            data = self._reusable.pop(step.name, None)
+            if previous is not None and not previous.has_ended:
+                return False
+            self._by_name[step.name], step.data = step, previous.data if previous else None
             if step.enclosing:
-                step.enclosing[-1].nested.update({**step.nested, step.name: data})
+                step.enclosing[0].nested.append(step)
+            return True
+
+    def end(self, step: RunningStep, has_failed: bool) -> None:
+        with self.lock:
+            step.has_ended, step.has_failed = True, has_failed
+            if not step.enclosing:
+                for each in (step, *step.nested):
+                    each.data = each.data if each.may_repeat else None
 
     @contextlib.contextmanager
     def running_step(self, step: RunningStep) -> Iterator[None]:
@@ -133,7 +139,7 @@ class StepTracker:
             raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
 
     def note_stored(self, step: RunningStep, data: bytes) -> None:
-        self._reusable[step.name] = data  # until the caller has received the value
+        step.data = data
         self.failures.note_stored(step.name, step.failures_at_start)
 
     def _abort(self, scope: StepScope) -> BaseException:

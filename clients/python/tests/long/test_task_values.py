@@ -1,7 +1,7 @@
 """Values from which pydantic would remove something."""
 
 import dataclasses
-from typing import Dict, List, Optional
+from typing import Any, Dict, List, Optional
 
 import pytest
 
@@ -89,9 +89,13 @@ def test_an_excluded_field_causes_one_warning_if_it_differs_from_its_default(tas
         assert f"the {what} of the task t contains the excluded field dry_run" in message
 
 
-def test_a_model_with_nan_is_refused(tasks):
+def test_nan_in_a_model_is_refused_or_reported(tasks, caplog):
     class Reading(pydantic.BaseModel):
-        mean: Optional[float]
+        mean: float = 0
+        details: Any = None
 
+    task = tasks.task(lambda reading: None, name="t", schema=Reading)
     with pytest.raises(ValueError, match="must be JSON"):
-        tasks.task(lambda reading: None, name="t", schema=Reading).enqueue(Reading(mean=float("nan")))
+        task.enqueue(Reading(mean=float("nan")))
+    task.enqueue(Reading(details={"max": float("inf")}))
+    assert "contains inf in the field details" in caplog.text

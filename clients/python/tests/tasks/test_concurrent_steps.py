@@ -49,7 +49,8 @@ async def fail_once(job, started):
 
 
 @needs_task_group
-def test_a_task_group_stores_a_shielded_step_but_not_one_that_it_has_cut_off(run):
+@pytest.mark.parametrize("start", [lambda work: work, asyncio.ensure_future], ids=["inline", "child task"])
+def test_a_task_group_stores_a_shielded_step_but_not_one_that_it_has_cut_off(run, start):
     charges = []
 
     async def task(_, job):
@@ -74,7 +75,7 @@ def test_a_task_group_stores_a_shielded_step_but_not_one_that_it_has_cut_off(run
 
         async with asyncio.TaskGroup() as group:
             group.create_task(shielded_charge())
-            reply = group.create_task(job.step("stream", stream))
+            reply = group.create_task(job.step("stream", lambda: start(stream())))
             group.create_task(job.step("mail", fail_once, job, streaming))
         return reply.result()
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import sidelog
+from sidelog._core.leases import Settlement
 from sidelog._tasks.ids import JobRef, decode_job_id
 
 
@@ -219,3 +220,17 @@ def test_a_worker_reports_the_stored_options_that_its_code_omits(queue, client, 
         ("budget_bytes=2097152", "budget_bytes=0"),
         ("checkpoints=3600", "checkpoints=2592000"),
     ]
+
+
+def test_a_snooze_sends_its_reason_within_the_size_limit(queue, monkeypatch):
+    sent, encode = [], Settlement.encode
+    monkeypatch.setattr(Settlement, "encode", lambda self: sent.append(self.error) or encode(self))
+
+    @queue.task
+    def wait():
+        if not sent:
+            raise sidelog.Snooze(0, "é" * 1000)
+
+    job_id = wait.enqueue().id
+    queue.work(until_empty=True)
+    assert (sent[0], queue.status(job_id).state) == ("é" * 512, "done")

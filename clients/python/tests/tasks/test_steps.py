@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -204,3 +205,42 @@ def test_an_attempt_reads_no_more_output_because_of_earlier_attempts(queue, monk
     monkeypatch.setattr(reading, "parse_key_page", count_values)
     run(queue, task)
     assert sizes == [0] * 6 if keeps_output else all(10 <= size <= 12 for size in sizes[1:])
+
+
+def test_a_job_that_emits_sees_a_cancel_before_its_next_regular_extension(queue, monkeypatch):
+    monkeypatch.setattr("sidelog._core.leases._LEASE_AFTER_DISCONNECT", 600)
+    seen = []
+
+    def task(_, job):
+        job.emit("started")
+        job.step("first", int)  # waits for the check that was sent beside the mark
+        time.sleep(0.1)
+        queue.cancel(job.id)
+        seen.append(job.lost.wait(30))
+
+    run(sidelog.Queue(queue.name, client=queue.client, lease=600), task)
+    assert seen == [True]
+
+
+def test_after_a_shutdown_only_the_steps_that_have_not_read_lost_are_stored(queue):
+    calls, started, aborted = [], threading.Barrier(3), threading.Event()
+
+    @queue.task
+    def task(_, job):
+        def call(name, wait):
+            calls.append(name)
+            if len(calls) <= 2:
+                started.wait()
+                wait()
+                aborted.set()
+
+        with ThreadPoolExecutor() as pool:
+            pool.submit(job.step, "charge", call, "charge", aborted.wait)
+            pool.submit(job.step, "reply", call, "reply", lambda: job.lost.wait())
+
+    job_id, worker = task.enqueue().id, queue.worker().start()
+    started.wait()
+    worker.stop(0)
+    worker.join()
+    queue.work(until_empty=True)
+    assert (queue.status(job_id).state, sorted(calls)) == ("done", ["charge", "reply", "reply"])
