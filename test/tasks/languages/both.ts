@@ -20,13 +20,22 @@ export const VALUES = [
 ];
 export const OPTIONS = { key: 'société 🚚', headers: { note: 'é' } };
 
-export async function startBoth(options = {}) {
-  const { server, client, queue: open } = await start(options);
-  const env = { PATH: process.env.PATH, PYTHONPATH: resolve('clients/python'), SIDELOG_TO: server.address };
-  const python = async (name, ...args) => {
+/** Returns a function that calls peer.py, with the library of the given checkout. */
+export function pythonPeer(address: string, checkout = '.') {
+  const env = {
+    PATH: process.env.PATH,
+    PYTHONPATH: resolve(checkout, 'clients/python'),
+    SIDELOG_TO: address,
+  };
+  return async (name, ...args) => {
     const command = ['-B', 'test/tasks/languages/peer.py', 'shared', name, JSON.stringify(args)];
     return JSON.parse((await promisify(execFile)('python3', command, { env, timeout: 120_000 })).stdout);
   };
+}
+
+export async function startBoth(options = {}) {
+  const { server, client, queue: open } = await start(options);
+  const python = pythonPeer(server.address);
   const queue = open('shared');
   const echo = queue.task('echo', (value) => value);
   const relay = queue.task('relay', async (value, job) => {

@@ -31,6 +31,23 @@ def relay(value, job):
     return {**stored, "id": job.id, "tenant": job.key, "headers": job.headers}
 
 
+@queue.task
+def chain(length, job):
+    """Each run adds one step. releases.test.ts has the same task."""
+    added = []
+
+    def add(name):
+        added.append(name)
+        job.step(f"{name} inner", job.emit, f"{name}a")
+        job.emit(f"{name}b")
+
+    for index in range(length):
+        job.step(str(index), add, str(index))
+        if added and index < length - 1:
+            raise sidelog.Dead("the next worker continues")
+    return added
+
+
 def enqueue(task, values, options):
     return [vars(queue.enqueue(task, value, **options)) for value in values]
 
