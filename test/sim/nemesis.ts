@@ -299,7 +299,9 @@ export class Nemesis {
   #loseData(kind: 'wipe' | 'logGone', node: SimNode, prng: Prng): void {
     const { cluster, trace } = this.#world;
     if (node.process === null || cluster.unfinished() !== '') return;
-    const held = cluster.logs.filter(({ uid }) => node.node?.replicas.get(uid) != null);
+    // Without both its catalog and peers.json, a node cannot find its cluster.
+    const mayLose = (name: string): boolean => name !== CLUSTER_LOG || !node.rotted.has('peers.json');
+    const held = cluster.logs.filter(({ uid, name }) => node.node?.replicas.get(uid) != null && mayLose(name));
     // One copy is given up for good only when that is asked for.
     const others = held.filter(({ members, phase }) => members.length > 1 || phase === 'deleting');
     if (others.length === 0) return;

@@ -1,7 +1,7 @@
 // Flips bits of what a disk holds, where a lone node can stand it: in what has a second copy, or can be
 // built again, nobody may notice; in a sealed segment the damage must be found and told. Of several nodes
 // a minority may rot everywhere: it is mended by the others.
-import { CLUSTER_LOG } from '../../src/catalog/types.ts';
+import { ownUid } from '../../src/node/cluster/belonging.ts';
 import { decodeMark, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../src/segment/head.ts';
 import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
 import { readRecord, RECORD_SIZE } from '../../src/segment/journal-format.ts';
@@ -43,11 +43,24 @@ function flip(node: SimNode, prng: Prng, path: string, from: number, to: number)
 /** A node finds its cluster through `peers.json` or through its catalog, so only one of the two may be corrupt. */
 function pathsAtRisk(node: SimNode): string[] {
   const paths = node.disk.media.files().map(([path]) => path);
-  const catalog = paths.find((path) => path.endsWith('/log.json') && node.disk.contents(path).includes(CLUSTER_LOG));
-  if (catalog === undefined) return paths.filter((path) => path !== 'peers.json');
-  const isOfCatalog = (path: string): boolean => path.startsWith(folderOf(catalog)) || path.startsWith('raft-state');
+  if (!paths.includes('peers.json')) return paths;
+  const { clusterId } = JSON.parse(node.disk.contents('node.json').toString());
+  const folder = `logs/${ownUid(clusterId)}`;
+  const isOfCatalog = (path: string): boolean => path.startsWith(folder) || path.startsWith('raft-state');
   if (node.rotted.has('peers.json')) return paths.filter((path) => !isOfCatalog(path));
-  return [...node.rotted].some(isOfCatalog) ? paths.filter((path) => path !== 'peers.json') : paths;
+  const isSpare = ![...node.rotted].some(isOfCatalog) && catalogNamesNodes(node, paths.filter(isOfCatalog));
+  return isSpare ? paths : paths.filter((path) => path !== 'peers.json');
+}
+
+/** Whether the catalog would name all nodes after a crash. Otherwise a node needs gossip, which is not simulated. */
+function catalogNamesNodes(node: SimNode, paths: readonly string[]): boolean {
+  const nodes = node.node?.cluster?.own.catalog.nodes;
+  const path = newestSegments(paths).find((one) => SEGMENT_PATH.test(one));
+  if (nodes?.has(node.nodeId) !== true || path === undefined) return false;
+  const needed = Math.max(...[...nodes.values()].map(({ generation }) => generation));
+  const head = node.disk.contents(path).subarray(0, SEGMENT_HEAD_SIZE);
+  const first = segmentFirstIndex(path.slice(path.lastIndexOf('/') + 1));
+  return ([0, 1] as const).every((slot) => (decodeMark(head, MARK_POSITIONS[slot], slot, first)?.commitIndex ?? 0) >= needed);
 }
 
 /** Files that a single node can do without, and files that only a cluster can replace. `node.json` needs an operator. */
