@@ -69,7 +69,8 @@ const CLUSTER_METADATA = [...SPARE_METADATA, /^logs\/\w{32}\/log\.json$/, /^logs
 
 function rotMetadata(node: SimNode, prng: Prng, paths: readonly string[], several: boolean): string {
   const kind = prng.pick(several ? CLUSTER_METADATA : SPARE_METADATA);
-  const found = paths.filter((path) => kind.test(path));
+  // A replica that is being moved here may become the only copy, whose log.json only an operator can correct.
+  const found = paths.filter((path) => kind.test(path) && !node.disk.contents(path).includes('"replication":1'));
   if (found.length === 0) return '';
   const path = prng.pick(found);
   return flip(node, prng, path, 0, node.disk.contents(path).length);
