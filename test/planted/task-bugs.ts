@@ -205,8 +205,8 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
   {
     file: WRITER,
     check: 'output',
-    find: 'if (records.length > 0) return false;',
-    replace: "if (records.length > 0) return MUT('later-output-kept');",
+    find: 'if (records.length > 0) return true;',
+    replace: "if (records.length > 0) return !MUT('later-output-kept');",
   },
   {
     file: HISTORY,

@@ -44,26 +44,33 @@ test('a job that has emitted gets its signal long before the next regular extens
   assert.is(hasSignal, true);
 });
 
-test('the wait for a running step ends at the timeout and at the deadline of a shutdown', async () => {
+test("the wait for a step ends at the timeout or the shutdown's deadline, and keeps the handler's error", async () => {
   for (const limit of ['timeout', 'shutdown', 'shutdown-after-cancel']) {
-    const queue = app.queue(limit, { maxAttempts: 1, timeoutMs: limit === 'timeout' ? 300 : 0 });
+    const queue = app.queue(limit, { timeoutMs: limit === 'timeout' ? 500 : 0 });
     const failed = gate();
+    const errors: string[] = [];
     let signal: AbortSignal;
     const task = queue.task('t', async (_, job) => {
       signal = job.signal;
-      job.step('stuck', () => gate().opened).catch(String);
-      await job.step('other', () => limit === 'shutdown-after-cancel' && queue.cancel(job.id)).catch(String);
-      await job.step('check', () => {}).catch(String);
+      const started = gate();
+      const stuck = job.step('stuck', () => new Promise(started.open));
+      await Promise.race([started.opened, stuck]);
+      if (limit === 'shutdown-after-cancel') {
+        await job.step('cancel', () => queue.cancel(job.id)).catch(String);
+        await job.step('refused', () => {}).catch(String);
+      } else signal.throwIfAborted();
       failed.open();
       throw new Error('failed');
     });
     await task.enqueue();
-    const startMs = performance.now();
-    const stopped = queue.work({ onError() {}, ...(limit !== 'timeout' && { shutdownTimeoutMs: 20 }) });
+    const onError = (error) => errors.push(error.message);
+    void queue.work({ onError, ...(limit !== 'timeout' && { shutdownTimeoutMs: 0 }) });
     await failed.opened;
-    await Promise.all([queue.close(), stopped]);
+    const startMs = performance.now();
+    await queue.close();
     assert.ok(performance.now() - startMs < 9_000, limit);
     assert.is(signal.aborted, true, limit);
+    assert.is(errors.at(-1), limit === 'shutdown-after-cancel' ? undefined : 'failed', limit);
   }
 });
 

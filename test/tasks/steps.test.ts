@@ -115,7 +115,7 @@ test('a failed step can run again under its name, without repeating its nested s
     return job.attempt === 1 ? fail() : value;
   });
   await task.enqueue();
-  await failureOf(mode.run());
+  assert.is((await failureOf(mode.run())).message, 'failed');
   await mode.run();
   assert.equal([runs, mode.jobs[0].result], [['inner', 'outer', 'outer'], 1]);
   assert.equal(mode.jobs[0].output, ['a', 'b', 'c']);

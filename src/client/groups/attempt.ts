@@ -56,11 +56,11 @@ async function resultOfWork(work: PromiseLike<unknown>, lease: Lease): Promise<A
   }
 }
 
-function resultOfFailure(thrown: unknown, { loss, interruption }: Lease): AttemptResult {
-  const isDead = thrown instanceof JobError && thrown.action === 'dead';
-  if (interruption !== null && loss?.code !== LocalCode.TIMED_OUT && !isDead) return INTERRUPTED;
+function resultOfFailure(thrown: unknown, { loss, interruption, hasThrownInTime }: Lease): AttemptResult {
+  const isFinal = hasThrownInTime || (thrown instanceof JobError && thrown.action === 'dead');
+  if (interruption !== null && loss?.code !== LocalCode.TIMED_OUT && !isFinal) return INTERRUPTED;
   // An error thrown after the timeout is only a result of the abort, so the timeout is reported instead.
-  const isLate = loss?.code === LocalCode.TIMED_OUT && !isDead;
+  const isLate = loss?.code === LocalCode.TIMED_OUT && !isFinal;
   const error = isLate ? loss : thrown;
   const { action, delayMs = NONE } = error instanceof JobError ? error : { action: 'again' as const };
   const text = isLate ? loss.message : reasonOf(action, error);

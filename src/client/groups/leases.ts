@@ -34,7 +34,10 @@ export interface LeaseControl {
   check(): Promise<void>;
   /** Makes the job's signal follow a cancel within a second, for the rest of the attempt. */
   watch(): void;
-  /** Resolves when `work` does, after `maxMs`, at the attempt's timeout, or at the shutdown's deadline. */
+  /**
+   * Delays the end of an attempt whose handler has thrown. Resolves when `work` does, after `maxMs`, at the attempt's
+   * timeout, or at the shutdown's deadline.
+   */
   waitFor(work: Promise<void>, maxMs: number): Promise<void>;
 }
 
@@ -61,6 +64,8 @@ export class Lease implements LeaseControl {
   isCanceled = false;
   /** Set for a task, whose result is dropped if JSON would lose a part of it. */
   hasStrictResult = false;
+  /** True if the handler threw before any abort, and the attempt then only waited for its steps. */
+  hasThrownInTime = false;
   readonly #owner: Leases;
   #isWatched = false;
   #controller: AbortController | null = null;
@@ -109,6 +114,7 @@ export class Lease implements LeaseControl {
 
   async waitFor(work: Promise<void>, maxMs: number): Promise<void> {
     const leftMs = Math.max(0, (this.timeoutAtMs ?? Infinity) - performance.now());
+    this.hasThrownInTime = this.loss === null && this.interruption === null;
     let isOver = false;
     const over = this.#owner.untilShutdown(work).then(() => {
       isOver = true;

@@ -47,6 +47,8 @@ export class JournalWriter {
   readonly #outputKey: string;
   #history: Promise<History> | null = null;
   #ledger: OutputLedger | null = null;
+  /** False once the mark is stored, unless the attempt continues the earlier output. */
+  #mayKeepOutput = false;
   #openBatch: Batch | null = null;
   #nextSeq = 0;
   #nextOffset = 0;
@@ -65,6 +67,7 @@ export class JournalWriter {
   /** The first call marks the job. It must precede every other write. */
   open(): Promise<History> {
     if (this.#history === null) {
+      this.#mayKeepOutput = true;
       const history = this.#mark();
       this.#afterWrites(() => history);
       this.#history = this.written.then(() => history);
@@ -92,7 +95,7 @@ export class JournalWriter {
 
   /** Removes the kept values of the steps that a successful attempt has skipped. */
   queueEnd(): void {
-    if (this.#history !== null) this.#queue('', (ledger) => ledger.dropUnreplayed());
+    if (this.#mayKeepOutput) this.#queue('', (ledger) => ledger.dropUnreplayed());
   }
 
   /** Keeps an attempt from starting a step after a cancel, or after it was frozen and has a successor. */
@@ -134,21 +137,22 @@ export class JournalWriter {
       if (!(await this.#tryAppend([{ key, value }], { [key]: history.nextOffset }))) continue;
       this.#nextSeq = history.nextSeq + 1;
       this.#ledger = new OutputLedger(this.#store, this.#outputKey, history);
-      if (await this.#isOutputComplete(history)) this.#ledger.keep();
+      const { outputCompleteAt } = history;
+      this.#mayKeepOutput = outputCompleteAt !== null && !(await this.#hasOutputAfter(outputCompleteAt));
+      if (this.#mayKeepOutput) this.#ledger.keep();
       else if (history.nextSeq > 0) await this.#append([this.#ledger.reset()]);
       return history;
     }
   }
 
   /** The read must follow this attempt's mark, because an earlier attempt can emit until then. */
-  async #isOutputComplete({ outputCompleteAt }: History): Promise<boolean> {
-    if (outputCompleteAt === null) return false;
-    for (let from = outputCompleteAt; from < this.#nextOffset; ) {
+  async #hasOutputAfter(offset: number): Promise<boolean> {
+    for (let from = offset; from < this.#nextOffset; ) {
       const { records, nextOffset } = await this.#store.read(this.#outputKey, from, 1);
-      if (records.length > 0) return false;
+      if (records.length > 0) return true;
       from = nextOffset;
     }
-    return true;
+    return false;
   }
 
   #isStale(sentMs: number): boolean {
@@ -201,7 +205,10 @@ export class JournalWriter {
   /** The batch stays open while its records are built, so that a step's record joins its last values. */
   async #send(batch: Batch): Promise<void> {
     const records: JournalRecord[][] = [];
-    for (const entry of batch.entries) records.push(await entry(this.#ledger!));
+    for (const entry of batch.entries) {
+      const built = entry(this.#ledger!);
+      records.push(Array.isArray(built) ? built : await built);
+    }
     if (this.#openBatch === batch) this.#openBatch = null;
     for (const part of partsOf(records.flat())) await this.#append(part);
     this.unwrittenBytes -= batch.bytes;
