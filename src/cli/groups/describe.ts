@@ -94,7 +94,7 @@ const READ_AHEAD_LIMITS: Readonly<Record<NonNullable<GroupSummary['readAheadPaus
 
 /** Fits an error on one line. A long error keeps its start and its end, because either may name the cause. */
 function inOneLine(error: string): string {
-  const characters = [...error.replace(/\s+/g, ' ')];
+  const characters = [...withoutLineBreaks(error)];
   if (characters.length > ERROR_WIDTH)
     characters.splice(ERROR_WIDTH / 2, characters.length - ERROR_WIDTH + 1, '…');
   return characters.join('');
@@ -196,6 +196,10 @@ function resultText({ resultState, resultError, result, resultJson }: JobStatus)
     : inOneLine(compactJson(resultJson!));
 }
 
+function withoutLineBreaks(text: string): string {
+  return text.replace(/\s+/g, ' ');
+}
+
 const STEP_COLUMNS: Columns<StepSummary> = {
   STEP: ({ name }) => name,
   STORED: ({ storedAt }) => new Date(storedAt).toISOString(),
@@ -222,7 +226,7 @@ export function describeJob(log: string, group: string, job: JobStatus & JobDeta
     ['job', `offset ${offset} of log ${log}, in group ${group}`],
     ...taskAndKeyFacts(job),
     ['state', state === 'delayed' && job.snoozeReason ? 'snoozed' : STATE_SENTENCES[state]],
-    ['snooze reason', job.snoozeReason?.replace(/\s+/g, ' ') ?? false],
+    ['snooze reason', job.snoozeReason !== undefined && withoutLineBreaks(job.snoozeReason)],
     ['outcome', state === 'finished' && OUTCOME_SENTENCES[job.outcome!]],
     ['result', job.resultState !== null && resultText(job)],
     ['attempts', attempts > 0 && number(attempts)],

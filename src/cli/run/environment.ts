@@ -39,7 +39,8 @@ export function variablesCostingIdentity(
   command: readonly string[],
 ): string[] {
   const isLocal = !noLocalIdentity && isLoopback(parseAddress(env.SIDELOG_TO!).host);
-  const isGiven = (name: string): boolean => Boolean(env[name]) || command.some((word) => word.includes(`${name}=`));
+  const isGiven = (name: string): boolean =>
+    Boolean(env[name]) || command.some((word) => word.includes(`${name}=`));
   if (isLocal || IDENTITY_VARIABLES.some(isGiven)) return [];
   return Object.keys(inherited).filter((name) => !(name in env));
 }

@@ -12,7 +12,7 @@ export const SECURITY_EVENTS: EventTable = {
   'policy unchanged': { message: 'A reload found no change.' },
   'link secrets unchanged': { message: 'A reload found no change.' },
   'app has no identity': {
-    message: "sidelog run does not pass the server's certificate and key to its app, which has no other credential.",
+    message: "The app does not inherit the server's certificate and key, and has no other credential.",
     effect: 'the server rejects the app, unless it allows anonymous clients',
     remedy:
       'create a certificate with "sidelog certs issue client app", and start the app with ' +

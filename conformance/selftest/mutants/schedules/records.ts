@@ -140,7 +140,7 @@ export const recordMutants = [
     {
       name: 'cancel-all-by-producer',
       bug: 'a producer can cancel all records',
-      at: '«flags === wire.CANCEL_ALL» || isAdmin',
+      at: "«fields.flags === wire.CANCEL_ALL» ? 'manage'",
       code: 'false',
     },
   ]),
