@@ -28,7 +28,7 @@ type Course = Record<string, string>;
 const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
-  sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60',
+  sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60', sidelog_position_lost: '0x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
@@ -155,6 +155,8 @@ async function samplesOfWork(certs: string): Promise<string> {
   await client.produce('default', { value: 'a' }, { idempotencyKey: 'k' });
   await client.schedule('default', { value: 'a' }, { afterMs: 3_600_000 });
   await client.cron.set('default', 'report', { value: 'a' }, { expression: '@yearly' });
+  await client.positions.put('default', 'overtaken', 0);
+  await client.logs.trim('default', 1);
   await client.close();
   const create = ['group', 'create', 'out', 'mail', '--to', address];
   await until(async () => (await run(create)).code === 0, 60_000);
@@ -163,7 +165,7 @@ async function samplesOfWork(certs: string): Promise<string> {
     const found = await (await fetch(`http://${address}/metrics`)).text();
     return found.includes('state="idle"} 1') && found.includes('state="active"} 1') && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(bucket_|forward_|push_|spool_|sender|scheduled_|cron|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(bucket_|forward_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 async function samplesOfPool(): Promise<string> {
