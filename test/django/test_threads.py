@@ -45,6 +45,15 @@ def test_a_call_that_cannot_be_stored_is_refused(configure, manage):
     assert items() == []
 
 
+def test_a_logging_handler_that_emits_also_gets_the_workers_own_messages(manage):
+    worker = manage("sidelog_worker", "--parallel", "2")
+    assert output_of(finished(threaded.log_to_output.enqueue())) == ["from the task"]
+    jobs.wait_for.enqueue("never")
+    until(items)
+    jobs.flaky.enqueue(1)
+    worker.expect("attempt 1: the job has failed")
+
+
 @pytest.mark.parametrize("call", [threaded.nothing, threaded.step_in_executor.call], ids=["plain", "task"])
 def test_direct_calls_and_other_backends_work_beside_a_worker_in_the_same_process(call):
     result = jobs.wait_for.enqueue("go")

@@ -1,6 +1,7 @@
 """Tasks that call `step` and `emit` in other threads and processes."""
 
 import asyncio
+import logging
 import multiprocessing
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from functools import cache
@@ -71,6 +72,18 @@ def charge_in_shared_executor(context, item):
     both_running.wait()
     assert context.attempt == 2
     return value
+
+
+class OutputHandler(logging.Handler):
+    def emit(self, record):
+        emit(record.getMessage())
+        print(f"handled: {record.getMessage()}", flush=True)
+
+
+@task
+def log_to_output():
+    logging.getLogger().addHandler(OutputHandler(logging.WARNING))
+    logging.warning("from the task")
 
 
 @task

@@ -81,6 +81,11 @@ def current_job() -> TaskJob | None:
     return _job.get(None)
 
 
+def is_library_thread(thread: threading.Thread) -> bool:
+    """These threads run hooks and logging handlers outside any task."""
+    return thread.name.startswith("sidelog-")
+
+
 def _job_for(call: str) -> TaskJob | None:
     """Raises an error if the call may come from a task, but cannot be stored with it."""
     job, worker_pid, parent = current_job(), os.environ.get(_WORKER_PID), multiprocessing.parent_process()
@@ -95,7 +100,8 @@ def _job_for(call: str) -> TaskJob | None:
             f"{call}() was called after the task {job.task} had ended; a task must wait for the threads "
             "that it starts, and tasks can share threads only through a ThreadPoolExecutor"
         )
-    if worker_pid == str(os.getpid()) and _running_jobs and _job not in copy_context():
+    is_known = _job in copy_context() or is_library_thread(threading.current_thread())
+    if worker_pid == str(os.getpid()) and _running_jobs and not is_known:
         raise RuntimeError(
             f"{call}() cannot tell which task this thread works for, because no task has started the thread; "
             "use a ThreadPoolExecutor, or pass current_job() to the thread and call its step or emit"

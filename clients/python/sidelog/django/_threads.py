@@ -17,7 +17,7 @@ from contextvars import copy_context
 from threading import Thread
 from typing import Any
 
-from ._context import current_job, without_job
+from ._context import current_job, is_library_thread, without_job
 
 
 @functools.cache
@@ -27,7 +27,7 @@ def pass_jobs_to_threads() -> None:
 
     @functools.wraps(start)
     def start_with_job(self: Thread) -> None:
-        if current_job() is not None:
+        if current_job() is not None and not is_library_thread(self):
             self.run = _with_current_job(self.run)  # type: ignore[method-assign]
         start(self)
 

@@ -14,7 +14,6 @@ from django.urls import get_script_prefix
 
 from .. import Code, Error, Job, Record, UnknownJob
 from ._backend import Backend
-from ._context import without_job
 from ._database import managed_connections
 from ._dead_letters import DeadLetterReader
 from ._failures import report_failure
@@ -114,7 +113,7 @@ class FailureWatcher:
     def _report(self, queue_name: str, job_id: str, record: Record) -> None:
         report = partial(report_failure, self._backend, queue_name, job_id, record)
         try:
-            with managed_connections(), without_job():
+            with managed_connections():
                 run_isolated(report, self._script_prefix)
         except Error:
             raise
