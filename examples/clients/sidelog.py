@@ -1518,6 +1518,14 @@ REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, C
 
 
 _RANGES_MAX = 1_000
+# All clients share this lock, because a client can be pickled. A forked child must not inherit it locked.
+_REPLACEMENTS_LOCK = threading.Lock()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=_REPLACEMENTS_LOCK.acquire,
+        after_in_parent=_REPLACEMENTS_LOCK.release,
+        after_in_child=_REPLACEMENTS_LOCK.release,
+    )
 
 
 class _PinnedNumber(int):
@@ -1562,7 +1570,6 @@ class KnownLogs:
     def __init__(self) -> None:
         self._pins: dict[str, bytes] = {}
         self._replacements: dict[str, _Replacement] = {}
-        self._lock = threading.Lock()  # for the replacements
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
 
@@ -1585,7 +1592,7 @@ class KnownLogs:
         """Prepares a number for the caller. It is normally a plain int, which every serializer accepts."""
         if pin == NO_EXT or self._pins.setdefault(log, pin) == pin:
             return number
-        with self._lock:
+        with _REPLACEMENTS_LOCK:
             latest = self._replacements.get(log)
             # A late response from the previous replacement must not displace the latest one.
             if latest is None or pin not in (latest.pin, latest.previous_pin):
@@ -1603,7 +1610,7 @@ class KnownLogs:
         """Like `pin_for`, but also recognizes a number of the new log that was serialized and read back."""
         latest = self._replacements.get(log)
         if latest is not None and isinstance(number, int) and not isinstance(number, _PinnedNumber):
-            with self._lock:
+            with _REPLACEMENTS_LOCK:
                 if number in (latest.ids if is_id else latest.offsets):
                     return latest.pin
         return self.pin_for(log, number)
