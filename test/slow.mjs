@@ -28,6 +28,7 @@ export const SLOW = [
   'test/cli/terminal',
   'test/client/direct',
   'test/client/failover',
+  'test/tasks/replaced-cluster',
   'test/client/job-waits',
   'test/clients/go',
   'test/clients/python',
