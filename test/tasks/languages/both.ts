@@ -39,6 +39,8 @@ export async function startBoth(options = {}) {
   const queue = open('shared');
   const echo = queue.task('echo', (value) => value);
   const relay = queue.task('relay', async (value, job) => {
+    // A value outside the steps makes the retry reset the output, and copy the values of the other language.
+    await job.emit('start');
     const { key, ...stored } = await job.step('étape 🚚', async ({ idempotencyKey }) => {
       await job.step('inner', () => job.emit('typescript'));
       await job.emit(value);

@@ -23,6 +23,7 @@ def relay(value, job):
         job.emit(BIG)
         return {"by": "python", "value": value, "key": job.step_key("étape 🚚")}
 
+    job.emit("start")
     stored = job.step("étape 🚚", produce)
     job.step("no value", lambda: None)
     if stored["by"] == "python":

@@ -20,7 +20,8 @@ test('Python continues the checkpoints and the output of TypeScript', async () =
   assert.equal(await relay.result(id), relayed('typescript', id));
   const events = [];
   for await (const event of queue.output(id)) events.push(event.value ?? event.state ?? event.type);
-  assert.equal(events, ['typescript', VALUES, 'reset', 'typescript', VALUES, 'done']);
+  const attempt = ['start', 'typescript', VALUES];
+  assert.equal(events, [...attempt, 'reset', ...attempt, 'done']);
 });
 
 test('TypeScript continues the checkpoints of Python, and replays big integers exactly', async () => {
@@ -30,7 +31,7 @@ test('TypeScript continues the checkpoints of Python, and replays big integers e
   await client.groups.retryDead('shared', 'tasks');
   await drain(queue);
   assert.equal(await relay.result(id), relayed('python', id));
-  const attempt = ['python', VALUES, 'exact'];
+  const attempt = ['start', 'python', VALUES, 'exact'];
   assert.equal(await python('output', id), [...attempt, 'reset', ...attempt, 'done']);
 });
 
