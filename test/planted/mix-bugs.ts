@@ -13,6 +13,27 @@ export const mixBugs: readonly Patch[] = [
     replace: "if (queue === undefined || MUT('backup-ignores-redrives')) return NO_LINKS;",
   },
   {
+    file: 'src/node/backup/gaps.ts',
+    find: 'return hasRecords ? []',
+    replace: "return hasRecords || MUT('backup-ignores-lag') ? []",
+  },
+  {
+    file: 'src/node/backup/gaps.ts',
+    find: 'if (isGone) return [];',
+    replace: "if (isGone && !MUT('backup-waits-for-former-target')) return [];",
+  },
+  {
+    file: 'src/features/groups/leader.ts',
+    find: 'if (handoff !== null) this.#handoffs.push(handoff);',
+    replace: `const isMove = 'nextOffset' in target && !target.log.endsWith('.results');
+    if (handoff !== null && !(isMove && MUT('move-handoff-not-recorded'))) this.#handoffs.push(handoff);`,
+  },
+  {
+    file: 'src/features/groups/dead-letters/redrive.ts',
+    find: 'if (handoff !== null) await',
+    replace: "if (handoff !== null && !MUT('move-handoff-not-recorded')) await",
+  },
+  {
     file: 'src/features/groups/results/result-writer.ts',
     find: 'leader.nowMs + WRITE_MS_MAX;',
     replace: "leader.nowMs + (MUT('result-dropped-after-4-s') ? 4_000 : WRITE_MS_MAX);",

@@ -123,7 +123,9 @@ export class DiskDeployment implements Deployment {
     await target.makeDirectory(LOGS);
     const sleep = (ms: number) => stage.sleep(ms);
     const ports = { source, target, yieldTurn: () => sleep(0), sleep, monotonicMs: () => stage.nowMs };
-    const { faults, warnings } = await backUp(ports);
+    const { faults, warnings, ofCluster } = await backUp(ports);
+    // A node that was wiped and has not joined again has an empty directory.
+    if (ofCluster !== this.#isCluster) return null;
     return process?.alive === true ? { disk: target, faults, warnings } : null;
   }
 }
