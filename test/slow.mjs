@@ -112,7 +112,7 @@ export const SLOW = [
 export const LONG = [
   'test/cli/regular',
   'test/fleet/backup-cluster',
-  'test/fleet/backup-cluster-bugs',
+  'test/sim/backup-bugs',
   'test/cli/serve-check',
   'test/site/examples',
   'test/site/site',

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { lagBugs } from '../planted/lag-bugs.ts';
 import { namesIn, PRELUDE, planting } from '../planted/plant.ts';
 
-const test = suite('fleet/backup-cluster-bugs');
+const test = suite('sim/backup-bugs');
 let scenarios = new Map<string, () => Promise<void>>();
 
 test.before(async () => {
