@@ -147,6 +147,7 @@ export const LONG = [
   'test/features/bucket/returning',
   'test/features/bucket/rollouts',
   'test/catalog/random-worlds',
+  'test/cli/backup-without-catalog',
   'test/cli/buffer',
   'test/cli/errors',
   'test/cli/operations-recipes',

@@ -6,8 +6,9 @@
 import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
+import { hasKnownNodes } from '../cluster/renewal.ts';
 import { type FoundLog, LogFiles } from '../files.ts';
-import { findIdentity, IdentityError } from '../identity.ts';
+import { findIdentity, IdentityError, type NodeIdentity } from '../identity.ts';
 import { type CatalogCopy, Copies, type Gap, type GapKind } from './copies.ts';
 import { factsOf } from './copy-facts.ts';
 import { ATTEMPTS, type CopiedLog, type CopyPorts, LogCopier, nameOf, tryCopy } from './copy-logs.ts';
@@ -47,6 +48,7 @@ export async function backUp(ports: BackupPorts): Promise<Backup> {
   await copier.copy();
   const checked = own && first && (await closeGaps(ports, copier, own, first));
   const copied = copier.result();
+  if (own === undefined) faults.push(...(await faultsWithoutCatalog(ports, copied.logs)));
   const messagesOf = (...kinds: GapKind[]): string[] => {
     const gaps = (checked?.gaps ?? []).filter(({ kind }) => kinds.includes(kind));
     return [...new Set(gaps.map(({ message }) => message))];
@@ -67,7 +69,7 @@ async function closeGaps(
   own: FoundLog,
   first: CatalogCopy,
 ): Promise<{ gaps: Gap[]; catalog: Catalog }> {
-  const nodeId = await nodeIdOf(ports);
+  const nodeId = (await identityOf(ports))?.nodeId ?? null;
   const live = [...first.catalog.logs.values()].filter(
     ({ uid, phase }) => phase === 'live' && uid !== own.uid,
   );
@@ -94,9 +96,18 @@ async function readCatalog(ports: CopyPorts, own: FoundLog, faults: string[]): P
   return { catalog: copy.state.machine as Catalog, facts: factsOf(own.descriptor, copy.state) };
 }
 
-async function nodeIdOf({ source }: CopyPorts): Promise<string | null> {
+/** Only a single node has no catalog. Any other node cannot tell which logs its backup lacks. */
+async function faultsWithoutCatalog(ports: CopyPorts, logs: readonly CopiedLog[]): Promise<string[]> {
+  const identity = await identityOf(ports);
+  if (identity?.fresh && logs.length === 0)
+    return ['this node has not joined a cluster or created a log yet'];
+  if (identity === null || !(await hasKnownNodes(ports.source, identity.clusterId))) return [];
+  return [`this node's replica of log "${CLUSTER_LOG}" is missing, so other logs may be missing too`];
+}
+
+async function identityOf({ source }: CopyPorts): Promise<NodeIdentity | null> {
   try {
-    return (await findIdentity(source))?.nodeId ?? null;
+    return await findIdentity(source);
   } catch (error) {
     if (error instanceof IdentityError || error instanceof DiskError) return null;
     throw error;

@@ -100,6 +100,12 @@ export async function readNodes({ disk, raft: { clusterId }, logEvent }: NodeCon
   return { clusterId, index: 0, nodes: fallback };
 }
 
+/** Whether the directory lists other nodes of this cluster. Rejects with DiskError. */
+export async function hasKnownNodes(disk: Disk, clusterId: Id): Promise<boolean> {
+  const known = (await disk.exists(PATH)) ? decodeNodes(await readWholeFile(disk, PATH, BYTES_MAX)) : null;
+  return known?.clusterId === clusterId && known.nodes.length > 0;
+}
+
 /** Returns null if the file is corrupt. Releases before 0.7 wrote no checksum, so only the shape of their files is checked. */
 function decodeNodes(bytes: Buffer): KnownNodes | null {
   try {
