@@ -96,7 +96,8 @@ groups:
         annotations:
           summary: "A log on {{ $labels.instance }} has stopped accepting writes and needs an operator"
           description: >-
-            Other logs are not affected. `sidelog status` names the log, and says what to do.
+            Other logs are not affected, and a cluster continues on the log's other replicas. `sidelog status`
+            names the log, and says what to do.
 
       - alert: SidelogStorageFull
         expr: sidelog_storage_full == 1

@@ -39,7 +39,7 @@ export function overtakenPositions(node: Node, most: number): OvertakenPosition[
   return all.sort((a, b) => b.lost - a.lost).slice(0, most);
 }
 
-/** Logs that accept no records, by name. A log that is not served at all is named by its folder. */
+/** Logs whose replica on this node accepts no records, by name. A log that is not served at all is named by its folder. */
 export function stoppedLogs(node: Node): { log: string; reason: string }[] {
   const leftOut = node.replicas.leftOut().map(({ folder, reason }) => ({ log: folder, reason }));
   return [...slotsByName(node).flatMap(stoppedReason), ...leftOut];
@@ -47,6 +47,10 @@ export function stoppedLogs(node: Node): { log: string; reason: string }[] {
 
 function stoppedReason(slot: LogSlot): { log: string; reason: string }[] {
   if (slot.failure !== '') return [{ log: slot.name, reason: slot.failure }];
-  const condition = slot.replica?.condition;
-  return condition?.writes === ErrorCode.LOG_STOPPED ? [{ log: slot.name, reason: condition.message }] : [];
+  if (slot.replica === null) return [];
+  const { condition, group } = slot.replica;
+  if (condition.writes === ErrorCode.LOG_STOPPED) return [{ log: slot.name, reason: condition.message }];
+  // A failed follower needs a restart too, although its node passes the log's requests to the leader.
+  const hasFailed = !group.core.isSoleVoter && group.failure !== '';
+  return hasFailed ? [{ log: slot.name, reason: group.failure }] : [];
 }

@@ -1,6 +1,7 @@
 // Single partial failures on simulated time. The random combinations are in test/sim/partial.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { stoppedLogs } from '../../src/monitor/local-logs.ts';
 import { fetchRequest, fetchResponse } from '../../src/wire/messages.ts';
 import { From, Op } from '../../src/wire/ops.ts';
 import { valuesOf } from '../replica/support.ts';
@@ -148,6 +149,9 @@ test('one failed sync leaves a node ready, and it serves new logs although its c
   await story.pass(70);
   assert.is(partOf(second).own.replica.group.core.serving, 'stopped');
   assert.is(partOf(second).notReady, null);
+  const { logs } = await story.finish(partOf(first).status());
+  assert.match(logs.find(({ name }) => name === '$cluster').problem, 'restart sidelog');
+  assert.match(stoppedLogs(second.node)[0]?.reason ?? '', 'restart sidelog');
   await story.create(first, 'y');
   await story.produce(second, 'y', 'a');
 });
@@ -160,7 +164,9 @@ for (const activeVersion of [5, 6]) {
     story.network.blockPort(second.name, first.name);
     await story.pass(15);
     assert.is(story.leaderOf('default').name, (activeVersion === 6 ? third : first).name);
-    assert.equal(partOf(first).notes, ['the network path between this node and n2 is broken']);
+    const [note] = partOf(first).notes;
+    assert.match(note, 'the network path between this node and n2 is broken');
+    assert.is(note.includes('cluster upgrade'), activeVersion === 5);
   });
 }
 

@@ -25,7 +25,7 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
   .gauge('sidelog_logs_open', 'Logs that are open.', ({ node }) => node.replicas.opener.openCount)
   .gauge(
     'sidelog_logs_stopped',
-    'Logs that refuse records until an operator intervenes.',
+    'Logs whose replica on this node refuses records until an operator intervenes.',
     ({ node }) => stoppedLogs(node).length,
   )
   .gauge(

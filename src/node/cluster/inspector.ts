@@ -230,5 +230,6 @@ function stopOf({ failure, replica }: LogSlot): Finding | null {
   if (isLost(replica)) return stopped('it has lost entries that it had acknowledged');
   if (replica?.group.core.serving !== 'stopped') return null;
   const { writes, message } = replica.condition;
-  return stopped(writes === ErrorCode.LOG_STOPPED ? message : 'it has stopped after a failure');
+  if (writes === ErrorCode.LOG_STOPPED) return stopped(message);
+  return stopped(replica.group.failure || 'it has stopped after a failure');
 }

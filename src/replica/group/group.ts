@@ -196,6 +196,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.#reads.lastTicket;
   }
 
+  /** Why this replica has stopped since it was opened, as after a failed write; '' = it has not. */
+  get failure(): string {
+    return this.#options.stopped === '' && this.core.serving === 'stopped' ? this.#stopped : '';
+  }
+
   /** It leads, or gets the entries of a leader: it would learn of a commit. */
   get isInTouch(): boolean {
     const { isSoleVoter, leader, serving } = this.core;
