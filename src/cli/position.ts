@@ -67,7 +67,8 @@ export const positionCommands: readonly Command[] = [
       const entries = positions.map((entry) => ({
         ...entry, lag: Math.max(0, committedEnd - entry.offset), lost: Math.max(0, logStart - entry.offset),
       }));
-      printRows(values, entries, COLUMNS, `Log "${log}" has no positions.`);
+      const columns = entries.some(({ lost }) => lost > 0) ? COLUMNS_WITH_LOST : COLUMNS;
+      printRows(values, entries, columns, `Log "${log}" has no positions.`);
       return Exit.ok;
     }),
   },
@@ -78,5 +79,6 @@ const COLUMNS: Columns<PositionEntry & { lag: number; lost: number }> = {
   OFFSET: ({ offset }) => offset,
   'RECORDS BEHIND': ({ lag }) => lag,
   STORED: ({ updated }) => new Date(updated).toISOString(),
-  LOST: ({ lost }) => lost,
 };
+
+const COLUMNS_WITH_LOST: typeof COLUMNS = { ...COLUMNS, LOST: ({ lost }) => lost };
