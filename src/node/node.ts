@@ -362,6 +362,7 @@ export class Node {
     if (isForAll) this.#awake = null;
     if (isForAll) this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
     this.cluster?.tick(nowMs);
+    if (this.context.memory.paused && this.context.diskHealth.isStuck) this.#releaseFormerLeads();
     this.leaderWork.tick(nowMs);
     this.replicas.opener.wake();
     const isDue = nowMs - this.#spaceAtMs >= SPACE_EVERY_MS;
@@ -378,6 +379,11 @@ export class Node {
     this.replicas.opener.tick(nowMs);
     this.replicas.trash.tick();
     this.#scrub.tick(this.replicas.slots());
+  }
+
+  /** A stalled disk must not pause clients whose requests can be passed on. `followedBytes` still limits these bytes. */
+  #releaseFormerLeads(): void {
+    for (const { replica } of this.#awakeSlots()) if (replica?.group.office === 'none') replica.releaseUnwritten();
   }
 
   /** All whose group does not sleep, and some that just fell asleep. Kept, so that a tick need not look at every log. */

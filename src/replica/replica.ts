@@ -441,9 +441,6 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   }
 
   steppedDown(): void {
-    // A follower's unwritten bytes have their own limit. Counted here, a stalled disk would pause all clients.
-    this.context.memory.remove(this.#unwrittenBytes);
-    this.#unwrittenBytes = 0;
     this.writes.dropStaged();
     this.modules.dropStaged();
     this.overlay.end();
@@ -462,10 +459,15 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.readers.unconfirmed(this.group.confirmedTicket);
   }
 
-  /** Ends all requests that wait here, because the log was deleted or is being closed. */
-  end(writeCode: ErrorCode, readCode: ErrorCode): void {
+  /** Stops counting the accepted bytes that are not on disk yet against the limit that pauses clients. */
+  releaseUnwritten(): void {
     this.context.memory.remove(this.#unwrittenBytes);
     this.#unwrittenBytes = 0;
+  }
+
+  /** Ends all requests that wait here, because the log was deleted or is being closed. */
+  end(writeCode: ErrorCode, readCode: ErrorCode): void {
+    this.releaseUnwritten();
     this.writes.dropStaged();
     this.commands.lost(0, writeCode);
     this.group.end(readCode);
