@@ -76,7 +76,7 @@ export const SLOW = [
   'test/job-search/interfaces',
   'test/libraries/guides',
   'test/libraries/python',
-  'test/tasks/scenarios/test-mode',
+  'test/tasks/scenarios/python-test-mode',
   'test/manual/guides',
   'test/manual/readme',
   'test/page/jobs',
