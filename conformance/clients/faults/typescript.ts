@@ -36,11 +36,11 @@ export const typescriptFaults: readonly ClientFault[] = [
     'if (chunks.length > 1) socket.uncork();',
     "$& if (BUG && socket.writableNeedDrain) socket.pause().once('drain', () => socket.resume());",
   ),
-  at('retry')(
+  at('failover')(
     'stays-with-its-node',
     'append/leader-moves append/node-cut-off session/shutting-down',
-    'OTHERS_MAY_SERVE.has(error.status)',
-    '$& && !BUG',
+    'nowMs < this.#staysUntilMs',
+    'BUG || $&',
   ),
   at('producer-core')('window-ignored', 'producer/window', 'this.#window = window;', 'if (!BUG) $&'),
   at('subscription')(
