@@ -48,7 +48,7 @@ export class Cluster {
       ...[...this.#program, 'serve', '--node-name', `n${i}`, '--data-dir', this.dataDirectory(i)],
       ...['--listen', this.addresses[i], '--log-level', 'error', '--cluster-secret-file', this.#secret],
       ...['--join', this.addresses.join(), '--bootstrap-expect', '3'],
-      ...(this.#network === undefined ? [] : ['--allow-plaintext']),
+      ...(this.#network === undefined ? [] : ['--allow-plaintext', '--allow-anonymous', '--http-open']),
     ];
     this.#nodes[i] = await this.#processes.serve(args, this.#network?.on(i + 1, []));
   }
