@@ -14,10 +14,10 @@ import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
-import { Impairment } from '../impairments.ts';
 import type { Silences } from './inspector.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { CatalogRequest, ClusterPeers } from './ports.ts';
+import { reportsStuckDisk } from './ports.ts';
 
 /** Between two looks of the planner. */
 const PLAN_EVERY_MS = 500;
@@ -95,7 +95,7 @@ export class CatalogLeader {
     const freeBytes = context.space.isShort ? 0 : context.space.freeBytes;
     const health = new Map([[context.raft.nodeId, { isAlive: true, freeBytes, isDiskStuck: context.diskHealth.isStuck }]]);
     for (const { nodeId, alive, freeBytes } of peers.list()) {
-      const isDiskStuck = ((peers.impairmentsOf?.(nodeId) ?? 0) & Impairment.DISK_STUCK) !== 0;
+      const isDiskStuck = reportsStuckDisk(peers, nodeId);
       health.set(nodeId, { isAlive: alive, freeBytes: freeBytes ?? 0, isDiskStuck });
     }
     return health;

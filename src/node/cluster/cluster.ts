@@ -19,7 +19,6 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ServerClocks } from '../clock.ts';
 import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
-import { Impairment } from '../impairments.ts';
 import { logLimitNote } from '../log-limit.ts';
 import { FIRST_REPLICA } from '../replicas.ts';
 import type { Replicas } from '../replicas.ts';
@@ -40,6 +39,7 @@ import { OwnCatalog } from './own-catalog.ts';
 import type { ClusterParts } from './own-catalog.ts';
 import { Paths } from './paths.ts';
 import type { ClusterPeers, JoinAnswer, JoinQuestion } from './ports.ts';
+import { reportsStuckDisk } from './ports.ts';
 import { Readiness } from './readiness.ts';
 import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
 import type { KnownNodes } from './renewal.ts';
@@ -240,7 +240,7 @@ export class Cluster {
   /** Whether another node reports a stuck disk. */
   get hasStuckPeer(): boolean {
     const { peers } = this.#options;
-    return peers.list().some(({ nodeId }) => (peers.impairmentsOf?.(nodeId) ?? 0) & Impairment.DISK_STUCK);
+    return peers.list().some(({ nodeId }) => reportsStuckDisk(peers, nodeId));
   }
 
   /** Why the directory hides a log that this node leads; '' = it does not. */

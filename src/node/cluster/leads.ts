@@ -7,9 +7,9 @@ import { takesReplicas } from '../../catalog/types.ts';
 import type { Id } from '../../catalog/types.ts';
 import { Topic } from '../../peers/topics.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
-import { Impairment } from '../impairments.ts';
 import { Heirs } from './heirs.ts';
 import type { ClusterParts } from './own-catalog.ts';
+import { reportsStuckDisk } from './ports.ts';
 
 const LOOK_EVERY_MS = 10_000;
 const FULL_LOOK_EVERY_MS = 1_000;
@@ -45,9 +45,14 @@ export class Leads {
     // A node that is short of something reports no free bytes, and any other is better than this one then.
     const roomMin = isShort ? 0 : reserveBytes + context.maxBatchBytes;
     const takers = peers.list().filter(({ nodeId, alive, freeBytes }) => alive && (freeBytes ?? 0) > roomMin && takesReplicas(catalog.nodes.get(nodeId)));
-    const impairmentsOf = (nodeId: Id): number => peers.impairmentsOf?.(nodeId) ?? 0;
-    if (isShort) return passAll(led.values(), takers.map(({ nodeId }) => nodeId).filter((nodeId) => !(impairmentsOf(nodeId) & Impairment.DISK_STUCK)));
-    const mayPass = (uid: Id, nodeId: Id): boolean => impairmentsOf(nodeId) === 0 && nowMs >= this.#stays.get(led.get(uid)!)!.untilMs && heirOn(led.get(uid)!, nodeId) !== undefined;
+    if (isShort) {
+      const working = takers.filter(({ nodeId }) => !reportsStuckDisk(peers, nodeId));
+      return passAll(led.values(), working.map(({ nodeId }) => nodeId));
+    }
+    const mayPass = (uid: Id, nodeId: Id): boolean =>
+      !peers.impairmentsOf?.(nodeId) &&
+      nowMs >= this.#stays.get(led.get(uid)!)!.untilMs &&
+      heirOn(led.get(uid)!, nodeId) !== undefined;
     const pass = leadToPass(catalog, context.raft.nodeId, [...led.keys()], new Map(takers.map(({ nodeId, leads }) => [nodeId, leads!])), mayPass);
     if (pass === null) return;
     const group = led.get(pass.uid)!;

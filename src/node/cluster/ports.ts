@@ -8,6 +8,7 @@ import type { PeerNode, PeerView } from '../../peers/peers.ts';
 import type { Transport } from '../../raft/driver/ports.ts';
 import type { LogSettings } from '../../replica/settings.ts';
 import type { NodeState } from '../../wire/ops.ts';
+import { Impairment } from '../impairments.ts';
 
 /** The other nodes (peers/peers.ts). */
 export interface ClusterPeers extends Transport {
@@ -27,6 +28,11 @@ export interface ClusterPeers extends Transport {
   askAt(address: string, question: Buffer, timeoutMs: number): Promise<Buffer>;
   /** Rejects with CallError. */
   ask(nodeId: Id, topic: number, question: Buffer, timeoutMs: number): Promise<Buffer>;
+}
+
+/** False for a node that is not heard, or whose release reports no impairments. */
+export function reportsStuckDisk(peers: ClusterPeers, nodeId: Id): boolean {
+  return ((peers.impairmentsOf?.(nodeId) ?? 0) & Impairment.DISK_STUCK) !== 0;
 }
 
 /**
