@@ -19,8 +19,8 @@ export const partialBugs: readonly Patch[] = [
   },
   {
     file: 'src/node/cluster/leads.ts',
-    find: 'impairmentsOf(nodeId) === 0 &&',
-    replace: "(MUT('impaired-node-gets-leads') || impairmentsOf(nodeId) === 0) &&",
+    find: '!peers.impairmentsOf?.(nodeId) &&',
+    replace: "(MUT('impaired-node-gets-leads') || !peers.impairmentsOf?.(nodeId)) &&",
   },
   {
     file: 'src/node/disk-health.ts',
