@@ -1,15 +1,17 @@
-// Builds every test file with esbuild, runs each in a process of its own, several at a time (runner/pool.mjs),
-// and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
+// Builds the product if its sources have changed, and every test file. Runs each file in a process of its own,
+// several at a time (runner/pool.mjs), and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
 //
 //   node test/run.mjs [WORD...]   only files whose path contains one of the words
-//   --all                         type-check and build the product first
+//   --all                         type-check the sources first
 //   --quick, --slow, --long       without words: only the files of that tier (slow.mjs)
 //   --built                       run what the last call built (to test another Node version)
+//   --build-only                  build the product if its sources have changed, and run nothing
 import { spawn, spawnSync } from 'node:child_process';
 import { countsOf } from './runner/counts.mjs';
 import { commandFor } from './runner/isolation.mjs';
 import { runAll } from './runner/pool.mjs';
 import { endedChildrenMs } from './runner/processor-time.mjs';
+import { buildIfChanged } from './runner/product.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
 import { globSync } from './support/glob.mjs';
 import { tierOf } from './slow.mjs';
@@ -36,8 +38,12 @@ const started = Date.now();
 if (flags.includes('--all')) {
   step('type-check', [process.execPath, 'node_modules/typescript/bin/tsc', '--noEmit', '-p', '.']);
   step('type-check of the page', [process.execPath, 'node_modules/typescript/bin/tsc', '-p', 'src/page']);
-  step('build', [process.execPath, 'build.mjs', '--all']);
 }
+
+const product = flags.includes('--built') ? 'all' : buildIfChanged();
+if (flags.includes('--build-only')) process.exit(product === 'all' ? 0 : 1);
+// Most selected tests need only the program, so they still run, and the failed build counts as one failure.
+if (product === 'nothing' || (product === 'program' && words.length === 0)) fail('build');
 
 const sources = globSync('test', '.test.ts')
   .concat(globSync('conformance', '.test.ts'))
@@ -50,7 +56,7 @@ if (!flags.includes('--built')) {
   await bundle(sources);
 }
 
-const totals = { passed: 0, failed: 0, skipped: 0 };
+const totals = { passed: 0, failed: product === 'all' ? 0 : 1, skipped: 0 };
 const times = [];
 const isFirst = (path) => FIRST.some((part) => path.includes(part));
 const built = outputs.filter((path) => existsSync(path));
@@ -62,6 +68,7 @@ if (words.length === 0) {
   const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
   console.log(`\ncostliest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
 }
+if (product !== 'all') console.log('\nFAIL node build.mjs --all; its errors are at the top');
 console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 // An exit would cut off what a pipe has not taken yet.
@@ -135,8 +142,10 @@ function count(path, code, output, timedOut, time) {
 
 function step(name, [command, ...args]) {
   const result = spawnSync(command, args, { stdio: 'inherit' });
-  if (result.status !== 0) {
-    console.log(`\n${name} failed\n0 passed, 1 failed, 0 skipped`);
-    process.exit(1);
-  }
+  if (result.status !== 0) fail(name);
+}
+
+function fail(name) {
+  console.log(`\n${name} failed\n0 passed, 1 failed, 0 skipped`);
+  process.exit(1);
 }
