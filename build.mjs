@@ -8,6 +8,7 @@ import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
 import { compactBundle } from './build-compact.mjs';
+import { sourceRules } from './build-rules.mjs';
 import { buildConformance } from './conformance/build.mjs';
 import { packPage } from './src/page/build.mjs';
 
@@ -59,6 +60,7 @@ async function chunksOf(entryPoints, options) {
   const { outputFiles } = await build({
     ...options,
     entryPoints,
+    plugins: [sourceRules],
     splitting: true,
     format: 'esm',
     sourcemap: 'inline',
@@ -84,6 +86,7 @@ async function chunksOf(entryPoints, options) {
  * which `//!` keeps. Values are copied, so no source may export a variable that changes. Imports without names
  * go, since each chunk requires what it uses; so no source may be imported for its effects alone. A Node module
  * that is imported as a namespace is required directly, because esbuild would create a getter for each of its exports.
+ * build-rules.mjs enforces both rules for the sources.
  */
 function asCommonJs(chunk) {
   const required = (_, names, path) => `const ${names.replaceAll(' as ', ': ')} = require(${path});`;

@@ -10,7 +10,7 @@ FROM node:26-slim AS build
 WORKDIR /sidelog
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY build.mjs build-compact.mjs tsconfig.json ./
+COPY build.mjs build-compact.mjs build-rules.mjs tsconfig.json ./
 COPY conformance/build.mjs conformance/specification.mjs conformance/
 COPY src src
 RUN node build.mjs
