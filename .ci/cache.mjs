@@ -1,5 +1,5 @@
 // The folder outside the tree for what the checks fetch or build and the project does not depend on.
-// `.ci/judges.sh` computes the same path.
+// `.ci/fetch/common.sh` computes the same path.
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 

@@ -4,21 +4,21 @@
 #   beside NAME COMMAND...    runs it now, in the background
 #   compute NAME COMMAND...   queues it in the background, where it gets the processor time that the others leave.
 #                             For a command that takes one core and has no time limits.
-#   fetch NAME...             runs fetch_NAME of judges.sh for each, side by side
+#   fetch NAME...             runs fetch_NAME of .ci/fetch/ for each, side by side
 #   finish                    waits for all, prints times, skips and counts, and ends the script
 #
 # A command that runs tests ends with a line `N passed, N failed` or `N passed, N failed, N skipped`.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
-source .ci/judges.sh
-source .ci/judges-libraries.sh
-source .ci/judges-test-runners.sh
-source .ci/judges-task-guides.sh
-source .ci/judges-codegen.sh
-source .ci/judges-pydantic.sh
-source .ci/judges-web-servers.sh
-source .ci/judges-django.sh
-source .ci/judges-site.sh
+source .ci/fetch/common.sh
+source .ci/fetch/libraries.sh
+source .ci/fetch/test-runners.sh
+source .ci/fetch/task-guides.sh
+source .ci/fetch/codegen.sh
+source .ci/fetch/pydantic.sh
+source .ci/fetch/web-servers.sh
+source .ci/fetch/django.sh
+source .ci/fetch/site.sh
 
 chosen=" $* "
 names=$(sed -nE 's/^ *(step|beside|compute) ([a-z0-9-]+) .*/\2/p' "$script")

@@ -38,13 +38,13 @@ export function run(cwd, command, variables = {}) {
 }
 
 /**
- * Fetches a pinned tool into the cache with its function in .ci/judges.sh, and returns its path.
+ * Fetches a pinned tool into the cache with its function in .ci/fetch/common.sh, and returns its path.
  * @param {'node26' | 'helm'} name
  * @returns {string}
  */
 export function fetchTool(name) {
   const printPath = { node26: 'echo "$node26"', helm: 'type -P helm' }[name];
-  return run(ROOT, ['bash', '-c', `source .ci/judges.sh && fetch_${name} >&2 && ${printPath}`]);
+  return run(ROOT, ['bash', '-c', `source .ci/fetch/common.sh && fetch_${name} >&2 && ${printPath}`]);
 }
 
 /**

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import { type Client, connect, Queue } from '../../src/client/client.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
-import { cleanUp, createQueue, snoozeWithSteps } from '../job-ids/support.ts';
+import { cleanUp, createQueue, snoozeWithSteps } from '../cli/groups/job-id-queue.ts';
 import { run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/jobs-permission');

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { formatTable } from '../../src/cli/terminal.ts';
 import { endAll, run, temporaryFolder } from '../support/sidecar.ts';
-import { withSidecar } from '../workers/support.ts';
+import { withSidecar } from '../client/groups/support.ts';
 
 const test = suite('cli/control characters');
 withSidecar(test);

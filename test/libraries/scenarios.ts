@@ -7,7 +7,7 @@ import { connect } from '../../src/client/client.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../releases/builds.mjs';
 import { TestCluster } from '../support/cluster.ts';
 import * as real from '../support/sidecar.ts';
-import { proxyTo, withSidecar } from '../workers/support.ts';
+import { proxyTo, withSidecar } from '../client/groups/support.ts';
 import type { Language } from './support.ts';
 import { droppingProxy, eventually, Program } from './support.ts';
 

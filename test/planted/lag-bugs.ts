@@ -1,5 +1,5 @@
 // Planted bugs in the checks of a cluster's backup that random runs seldom reach. Each must fail the scenario of
-// test/fleet/lagging-backups.ts whose title contains `scenario`.
+// test/node/backup/lagging-backups.ts whose title contains `scenario`.
 import type { Patch } from './plant.ts';
 
 const GAPS = 'src/node/backup/gaps.ts';

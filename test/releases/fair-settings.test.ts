@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { send } from '../http/support.ts';
 import { TestCluster, transferLeader } from '../support/cluster.ts';
 import { endAll, run, serve, until } from '../support/sidecar.ts';
-import { failureOf } from '../workers/support.ts';
+import { failureOf } from '../client/groups/support.ts';
 import { current, testEachRelease, withClient } from './release.ts';
 
 const test = suite('releases/fair-settings');

@@ -1,7 +1,7 @@
 // A release without job searches refuses a filter, directly and as the leader behind a newer node.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorOf, job, Queue, range } from '../job-search/support.ts';
+import { errorOf, job, Queue, range } from '../features/groups/search/support.ts';
 import { TestCluster, transferLeader } from '../support/cluster.ts';
 import { endAll, run, serve } from '../support/sidecar.ts';
 import { current, testEachRelease, untilHealthy, withClient } from './release.ts';

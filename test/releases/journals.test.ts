@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, memoryFolder, serve } from '../support/sidecar.ts';
-import { finalOutput } from '../tasks/queues.ts';
+import { finalOutput } from '../client/tasks/queues.ts';
 import { current, testEachRelease } from './release.ts';
 
 const test = suite('releases/journals');

@@ -18,6 +18,16 @@ const ENV_WITHOUT_GIT = Object.fromEntries(
 );
 const LIBRARY_PATHS = ['examples/clients', 'clients/python/sidelog', 'clients/python/pyproject.toml'];
 const PYTHON_TESTS = ['libraries/python', 'libraries/habits'];
+const WORKER_TESTS = [
+  'client',
+  'deploy',
+  'leases',
+  'managing',
+  'older-server',
+  'outcomes',
+  'priority',
+  'results',
+];
 /** The files that test the TypeScript library through `connect`. The others test its internals. */
 const TYPESCRIPT_TESTS = [
   'client/arguments',
@@ -32,14 +42,8 @@ const TYPESCRIPT_TESTS = [
   'client/replaced',
   'client/subscription',
   'client/tls',
-  'workers/client',
-  'workers/deploy',
-  'workers/leases',
-  'workers/managing',
-  'workers/older-server',
-  'workers/outcomes',
-  'workers/priority',
-  'workers/results',
+  // The folder was test/workers/ until 0.6.
+  ...['workers', 'client/groups'].flatMap((folder) => WORKER_TESTS.map((name) => `${folder}/${name}`)),
 ];
 
 /** A suite's command gets those of its paths that the release has. */

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freeAddress, serve } from '../support/sidecar.ts';
-import { admin, QUEUE, withApps } from '../tasks/faults/app.ts';
+import { admin, QUEUE, withApps } from '../client/tasks/faults/app.ts';
 import { current, testEachRelease } from './release.ts';
 
 const test = suite('releases/tasks');

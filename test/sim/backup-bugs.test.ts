@@ -13,7 +13,7 @@ let scenarios = new Map<string, () => Promise<void>>();
 test.before(async () => {
   const outfile = resolve('build/sim/lagging-backups.mjs');
   await build({
-    entryPoints: ['test/fleet/lagging-backups.ts'],
+    entryPoints: ['test/node/backup/lagging-backups.ts'],
     outfile,
     bundle: true,
     platform: 'node',

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { METRICS } from '../../src/monitor/metrics/scrape.ts';
-import * as errorTables from '../tidy/reference/errors.ts';
+import * as errorTables from '../../reference/errors.ts';
 import { EVENTS } from '../../src/text/events/events.ts';
 import { succeed } from '../clients/foreign.ts';
 import { Browser, hasBrowser } from '../page/browser.ts';

@@ -1,5 +1,5 @@
 // Starts the emulators of Google Cloud Storage and Azure Blob Storage on loopback, each with one empty bucket.
-// `fetch_emulators` in .ci/judges.sh installs them. Every provider variable of the caller is overridden.
+// `fetch_emulators` in .ci/fetch/common.sh installs them. Every provider variable of the caller is overridden.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../../.ci/cache.mjs';

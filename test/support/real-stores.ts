@@ -1,5 +1,5 @@
 // Real S3 stores, each with one empty bucket. They listen on loopback, and their update checks and telemetry
-// are off. `fetch_stores` in .ci/judges.sh puts the programs into the cache folder.
+// are off. `fetch_stores` in .ci/fetch/common.sh puts the programs into the cache folder.
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -5,8 +5,8 @@ import * as assert from 'uvu/assert';
 import { LocalCode } from '../../src/client/errors.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import * as bits from '../../src/wire/features.ts';
-import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './reference/errors.ts';
-import { FEATURES } from './reference/features.ts';
+import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from '../../reference/errors.ts';
+import { FEATURES } from '../../reference/features.ts';
 import { globSync } from '../support/glob.mjs';
 
 const test = suite('tidy/declarations');

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import { FILES, referenceText } from './reference.ts';
+import { FILES, referenceText } from '../../reference/page.ts';
 
 const test = suite('tidy/reference');
 const PATH = 'docs/reference.md';

@@ -1,5 +1,5 @@
 // Generates the Java, Rust, Ruby and PHP clients from /v1/openapi-codegen.json with the generator's defaults,
-// and runs a job with each. `fetch_codegen` in .ci/judges-codegen.sh installs the programs.
+// and runs a job with each. `fetch_codegen` in .ci/fetch/codegen.sh installs the programs.
 //
 //   node test/external/codegen/run.mjs --generator JAR [--language NAME]
 //

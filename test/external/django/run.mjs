@@ -2,7 +2,7 @@
 //
 //   node test/external/django/run.mjs FOLDER
 //
-// FOLDER is what `fetch_django_tests` of .ci/judges-django.sh has prepared. The output ends with
+// FOLDER is what `fetch_django_tests` of .ci/fetch/django.sh has prepared. The output ends with
 // `N passed, N failed, N skipped`.
 import { spawnSync } from 'node:child_process';
 import { delimiter, join, resolve } from 'node:path';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
 import { send } from '../../http/support.ts';
-import { job, Queue } from '../../job-search/support.ts';
+import { job, Queue } from '../groups/search/support.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { endAll } from '../../support/sidecar.ts';
 import { Prefix } from './processes.ts';

@@ -1,6 +1,6 @@
 // Builds unmodified Dockerfiles with buildah, without a registry. `node:*` and `python:*` are replaced by one
 // stand-in base image, and `sidelog` by our own image. Images stay in the CI cache under a hash of their
-// inputs. `fetch_containers` in .ci/judges-containers.sh fetches the tools.
+// inputs. `fetch_containers` in .ci/fetch/containers.sh fetches the tools.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, utimesSync } from 'node:fs';

@@ -1,6 +1,6 @@
 """Steps under asyncio's cancellation, and the limits of the wait for running steps.
 
-test/tasks/scenarios/ has the behavior that Python shares with TypeScript.
+test/client/tasks/scenarios/ has the behavior that Python shares with TypeScript.
 """
 
 import asyncio

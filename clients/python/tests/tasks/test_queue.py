@@ -21,7 +21,7 @@ def echo(value):
 
 
 def test_job_ids_match_the_shared_vectors():
-    vectors = json.loads((Path(__file__).parents[4] / "test/job-ids/vectors.json").read_text())
+    vectors = json.loads((Path(__file__).parents[4] / "test/wire/job-id-vectors.json").read_text())
     for each in vectors["valid"]:
         ref = each["ref"]
         expected = JobRef(

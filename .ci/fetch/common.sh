@@ -1,0 +1,148 @@
+# Fetches what the checks need. Programs that only judge the project go into a cache folder outside the tree (the
+# same as in cache.mjs). Each fetch_NAME does nothing if the thing is there, and fails if it is not there afterwards.
+cache=${SIDELOG_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sidelog-ci}
+node26=$cache/node_modules/node/bin/node
+schemathesis_version=4.32.5
+python_tools=$cache/python-tools
+schemathesis=$cache/schemathesis-$schemathesis_version/bin/schemathesis
+PATH=$PATH:$cache/helm/bin:$cache/promtool/usr/bin
+
+has() {
+  type -P "$1" > /dev/null
+}
+
+# npm_into FOLDER ARGUMENT...
+npm_into() {
+  mkdir -p "$1" && timeout 300 npm install --no-save --no-audit --no-fund --prefix "$@"
+}
+
+# The project's own packages.
+install_packages() {
+  [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --ignore-scripts --no-audit --no-fund
+}
+
+# PROGRAM:PACKAGE. A browser for the dashboard, a FUSE file system for the lock, shells for their completions, and
+# the compilers of the clients in other languages.
+debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl openssl:openssl ip:iproute2
+  script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc mvn:maven)
+
+absent_packages() {
+  local pair
+  for pair in "${debian_programs[@]}"; do has "${pair%:*}" || echo "${pair#*:}"; done
+}
+
+# Comes before the other fetches, which may need Python or Go.
+fetch_programs() {
+  if [[ -n $(absent_packages) && $EUID -eq 0 ]] && has apt-get; then
+    timeout 60 apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive timeout 600 \
+      apt-get install -qq -y --no-install-recommends $(absent_packages) > /dev/null
+  fi
+  [[ -z $(absent_packages) ]] || { echo "missing packages:" $(absent_packages) && return 1; }
+}
+
+# Go compiles its standard library at first use. That is better done now than within a test's time limit.
+fetch_gocache() {
+  local packages=(compress/gzip crypto/tls encoding/json net/http log/slog os/signal)
+  timeout 300 go build "${packages[@]}" && timeout 300 go build -race "${packages[@]}"
+}
+
+# What builds the Python library for `pip install`, and its type checker, linter and test runner.
+fetch_pythontools() {
+  [[ -x $python_tools/bin/mypy && -x $python_tools/bin/ruff && -x $python_tools/bin/pytest ]] &&
+    "$python_tools/bin/python" -c 'import django, gevent' 2> /dev/null && return
+  python3 -m venv "$python_tools" &&
+    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 ruff==0.17.8 \
+      django==5.2.20 gevent==26.9.0 greenlet==3.5.6
+}
+
+# An independent implementation of Debian's cron, for test/features/cron/cronsim.test.ts.
+fetch_cronsim() {
+  "$cache/cronsim/bin/python" -c 'import cronsim, tzdata' 2> /dev/null && return
+  python3 -m venv "$cache/cronsim" && timeout 300 "$cache/cronsim/bin/pip" install -q cronsim==2.7 tzdata==2025.2
+}
+
+# Prometheus' own judge of /metrics and of the alerts, from Debian's package.
+fetch_promtool() {
+  has promtool && return
+  mkdir -p "$cache/promtool" && (
+    cd "$cache/promtool" || exit
+    apt-get download -qq prometheus || { timeout 60 apt-get update -qq && apt-get download -qq prometheus; } || exit
+    dpkg --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool
+    rm -f ./*.deb
+  )
+  promtool --version > /dev/null 2>&1
+}
+
+# Helm renders the chart: conda-forge's build, else one made by Go.
+fetch_helm() {
+  if ! has helm && has micromamba; then
+    timeout -k 10 120 micromamba create -y -q -p "$cache/helm" --override-channels -c conda-forge kubernetes-helm=4.2.0
+  fi
+  has helm || GOBIN=$cache/helm/bin timeout -k 10 420 nice go install helm.sh/helm/v4/cmd/helm@v4.3.2
+  helm version > /dev/null 2>&1 || { rm -rf "$cache/helm" && return 1; }
+}
+
+# Real S3 stores, from conda-forge. test/support/real-stores.ts starts them.
+fetch_stores() {
+  [[ -x $cache/stores/bin/minio && -x $cache/stores/bin/weed && -x $cache/stores/bin/rclone ]] && return
+  has micromamba || { echo "the stores need micromamba" && return 1; }
+  timeout -k 10 420 micromamba create -y -q -p "$cache/stores" --override-channels -c conda-forge \
+    minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
+}
+
+# Emulators of Google Cloud Storage and Azure Blob Storage, for the long checks. Azurite runs on Node 26.
+fetch_emulators() {
+  local folder=$cache/emulators
+  [[ -d $folder/node_modules/azurite ]] || npm_into "$folder" --ignore-scripts azurite@3.37.0 || return
+  [[ -x $folder/bin/fake-gcs-server ]] ||
+    GOBIN=$folder/bin timeout -k 10 1500 nice go install github.com/fsouza/fake-gcs-server@v1.56.1
+}
+
+fetch_node26() {
+  [[ -x $node26 && $("$node26" --version) == v26.* ]] || npm_into "$cache" node@26
+}
+
+# The server test suite of the protocol that docs/reference/streams.md is about.
+fetch_streams() {
+  local suite=@durable-streams/server-conformance-tests
+  [[ -d $cache/streams/node_modules/$suite ]] || npm_into "$cache/streams" "$suite@0.3.6"
+}
+
+# Exporters of OpenTelemetry and the verifier of Standard Webhooks, for the spool and for forwards.
+fetch_exporters() {
+  [[ -d $cache/forward-judges/node_modules/standardwebhooks ]] ||
+    npm_into "$cache/forward-judges" --ignore-scripts standardwebhooks@1.4.2 \
+      @opentelemetry/api@1.9.0 @opentelemetry/sdk-trace-base@2.2.0 \
+      @opentelemetry/exporter-trace-otlp-proto@0.208.0 @opentelemetry/exporter-trace-otlp-http@0.208.0
+}
+
+# The real programs that the recipes of the spool are run with.
+fetch_recipes() {
+  test/external/forwards/fetch-recipes.sh "$cache/recipes"
+}
+
+# Clients of Amazon SQS: its SDKs, Celery and sqs-consumer. For the long checks, moto's tests and Spring Cloud AWS.
+fetch_sqs() {
+  test/external/sqs/fetch.sh "$cache/sqs" sdks
+}
+
+fetch_sqs_long() {
+  test/external/sqs/fetch.sh "$cache/sqs" sdks older-celery moto spring
+}
+
+# Generates requests from the OpenAPI document, and holds the answers against it.
+fetch_schemathesis() {
+  local folder=${schemathesis%/bin/*}
+  [[ -x $schemathesis ]] && return
+  python3 -m venv "$folder" && timeout 300 "$folder/bin/pip" install -q "schemathesis==$schemathesis_version"
+}
+
+# The earlier releases, built from the git history.
+fetch_releases() {
+  local said
+  said=$(node test/releases/prebuild.mjs) || return
+  [[ $said != *'# skipped: '* ]] || { echo "${said#*'# skipped: '}" && return 1; }
+}
+
+source .ci/fetch/containers.sh

@@ -1,0 +1,69 @@
+// The log events, error codes and feature bits of docs/reference.md. Each is a table row that begins with its name.
+import { EVENTS_BY_AREA } from '../src/text/events/events.ts';
+import * as wire from '../src/wire/errors.ts';
+import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './errors.ts';
+import { FEATURES } from './features.ts';
+import { code, sentence, table } from './markdown.ts';
+
+const CLASSES = {
+  retriable: wire.CLASS_RETRIABLE,
+  'outcome unknown': wire.CLASS_OUTCOME_UNKNOWN,
+  fatal: wire.CLASS_FATAL,
+  redirect: wire.CLASS_REDIRECT,
+};
+
+/** Turns the commands, flags and page names of a log line into code and links. */
+function asMarkdown(text) {
+  const anchor = (heading) => heading.toLowerCase().replaceAll(' ', '-');
+  return text
+    .replace(
+      /"([^"]+)" in docs\/(\S+\.md)/g,
+      (_, heading, page) => `[${heading}](${page}#${anchor(heading)})`,
+    )
+    .replace(/docs\/(\S+\/(\S+)\.md)/g, '[$2]($1)')
+    .replace(/"(sidelog [^"]+)"|(--[a-z-]+)/g, (_, command, flag) => code(command ?? flag));
+}
+
+function eventSection([area, events]) {
+  const warnings = [];
+  const others = [];
+  for (const [name, { message, remedy }] of Object.entries(events)) {
+    if (remedy === undefined) others.push([code(name), asMarkdown(message)]);
+    else warnings.push([code(name), asMarkdown(`${message} ${sentence(remedy)}`)]);
+  }
+  return [
+    `### ${area} events`,
+    table(['warning or error', 'meaning and remedy'], warnings),
+    table(['info or debug', 'meaning'], others),
+  ].join('\n\n');
+}
+
+export const eventSections = () => Object.entries(EVENTS_BY_AREA).map(eventSection).join('\n\n');
+
+const explained = ({ meaning, remedy }) => `${meaning} ${remedy}`;
+
+function errorTable(errors) {
+  const rows = Object.entries(errors).map(([name, explanation]) => [code(name), explained(explanation)]);
+  return table(['code', 'meaning and remedy'], rows);
+}
+
+export function errorSections() {
+  const rows = [...wire.ERROR_TABLE].map(([number, { name, class: bits }]) => {
+    const classes = Object.keys(CLASSES).filter((word) => bits & CLASSES[word]);
+    return [code(name), [number, ...classes].join(', '), explained(PROTOCOL_ERRORS[name])];
+  });
+  return [
+    table(['code', 'number, class', 'meaning and remedy'], rows),
+    '### Errors of signed links',
+    errorTable(HTTP_ERRORS),
+    '### Errors of the libraries',
+    errorTable(LIBRARY_ERRORS),
+    '### Errors of the SQS API',
+    errorTable(SQS_ERRORS),
+  ].join('\n\n');
+}
+
+export function featureTable() {
+  const rows = FEATURES.map(({ mask, name, meaning }) => [code(name), Math.log2(mask), meaning]);
+  return table(['feature', 'bit', 'adds'], rows);
+}

@@ -1,0 +1,22 @@
+// The tables of metrics and status warnings in docs/reference.md.
+import { METRICS } from '../src/monitor/metrics/scrape.ts';
+import { WARNINGS } from '../src/monitor/warnings.ts';
+
+const code = (text) => `\`${text}\``;
+const row = (cells) => `| ${cells.join(' | ')} |`;
+const table = (head, rows) => [row(head), `${'|---'.repeat(head.length)}|`, ...rows.map(row)].join('\n');
+
+export function metricsTable() {
+  const rows = METRICS.map(({ name, type, labels, help }) => [
+    code(name),
+    type,
+    labels.map(code).join(' '),
+    help,
+  ]);
+  return table(['Metric', 'Type', 'Labels', 'Meaning'], rows);
+}
+
+export function alertsTable() {
+  const rows = WARNINGS.map(({ phrases, explanation }) => [phrases.map(code).join('<br>'), explanation]);
+  return table(['The message contains', 'Meaning and remedy'], rows);
+}

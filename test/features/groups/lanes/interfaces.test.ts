@@ -1,0 +1,115 @@
+// The settings and lane statistics of fair groups in the client, the command, HTTP and the metrics.
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { describeGroup } from '../../../../src/cli/groups/describe.ts';
+import { Reader, Writer } from '../../../../src/wire/bytes.ts';
+import { descriptionOf } from '../../../../src/wire/described-groups.ts';
+import { GROUPS_MAX } from '../../../../src/wire/groups.ts';
+import { inspectGroupsResponse } from '../../../../src/wire/jobs.ts';
+import { ReadAheadPause } from '../../../../src/wire/lanes.ts';
+import { send } from '../../../http/support.ts';
+import { withClient } from '../../../support/clients.ts';
+import { run, serve, temporaryFolder, until } from '../../../support/sidecar.ts';
+import { withSidecar } from '../../../client/groups/support.ts';
+
+const test = suite('features/groups/lanes/interfaces');
+withSidecar(test);
+
+const jobsOf = (...keys) => keys.map((key) => ({ key, value: 'job' }));
+
+function lanesKnown(client, log, count) {
+  return until(async () => (await client.groups.describe(log, 'g')).laneCount === count, 30_000);
+}
+
+test('the command changes only the settings that it is given', async ({ server, client }) => {
+  const group = (verb, ...flags) => run(['group', verb, 'default', 'g', ...flags, '--to', server.address]);
+  for (const [command, code, expected] of [
+    ['create --fair --max-held-per-key 5', 0, [true, 5]],
+    ['create', 0, [true, 5]],
+    ['alter --fair --no-fair', 2, [true, 5]],
+    ['alter --max-held-per-key none', 0, [true, 0]],
+    ['alter --no-fair', 0, [false, 0]],
+  ]) {
+    assert.is((await group(...command.split(' '))).code, code, command);
+    const { fair, maxHeldPerKey } = await client.groups.describe('default', 'g');
+    assert.equal([fair, maxHeldPerKey], expected, command);
+  }
+});
+
+test('any key is shown as text, and no metric has a key', async ({ server, client, jobs }) => {
+  const keys = ['acme', '\x1b[2J\n\u202e', '(no key)', undefined, Buffer.of(0xff), '€'.repeat(100)];
+  const records = keys.flatMap((key, i) => jobsOf(...Array(keys.length - i).fill(key)));
+  const log = await jobs(records, { fair: true });
+  await lanesKnown(client, log, keys.length);
+  const description = await client.groups.describe(log, 'g');
+  const table = describeGroup(description).split('WAITING  RUNNING  KEY\n')[1].split('\n\n')[0];
+  assert.equal(table.trimEnd().replace(/ +/g, ' ').split('\n'), [
+    '6 0 acme',
+    '5 0 "\\u001b[2J\\n\\u202e"',
+    '4 0 "(no key)"',
+    '3 0 (no key)',
+    '2 0 /w== (base64)',
+    `1 0 "${'€'.repeat(85)}" (truncated)`,
+  ]);
+  assert.equal(
+    (await send(`http://${server.address}/v1/logs/${log}/groups/g`)).json.lanes,
+    description.lanes,
+  );
+  const metrics = await (await fetch(`http://${server.address}/metrics`)).text();
+  assert.match(metrics, `sidelog_group_lanes{log="${log}",group="g"} 6\n`);
+  assert.match(metrics, `sidelog_group_read_ahead_paused{log="${log}",group="g"} 0\n`);
+  assert.not.match(metrics + (await (await fetch(`http://${server.address}/status`)).text()), 'acme');
+});
+
+test('the largest statistics fit in a response, and a pause is explained', async ({ client, jobs }) => {
+  const lane = { key: Buffer.alloc(65_535, 'k'), waiting: 10_000_000, running: 1 };
+  const group = {
+    ...(await client.groups.describe(await jobs([]), 'g')),
+    flags: 0,
+    blocked: 0,
+    blockedReason: '',
+    resultsMs: 1_000,
+    readAheadPause: ReadAheadPause.MEMORY,
+    lanes: Array(50).fill(lane),
+  };
+  for (const count of [1, GROUPS_MAX]) {
+    const w = new Writer();
+    inspectGroupsResponse.write(w, { logUid: Buffer.alloc(16), groups: Array(count).fill(group) });
+    const decoded = descriptionOf('jobs', inspectGroupsResponse.read(new Reader(w.view())).groups.at(-1));
+    assert.equal([decoded.readAheadPaused, decoded.lanes.length], ['memory', count === 1 ? 10 : 0]);
+    assert.match(describeGroup(decoded), /read-ahead +paused at the node's memory budget/);
+  }
+});
+
+test('only an identity with consume sees the keys', async () => {
+  const tokens = { worker: `sl_0123456789ab_${'a'.repeat(43)}`, app: `sl_0123456789ac_${'b'.repeat(43)}` };
+  const hashOf = (token) => createHash('sha256').update(token).digest('hex');
+  const lines = Object.entries(tokens).map(
+    ([name, token]) => `${token.slice(3, 15)}, ${name}, ${hashOf(token)}, never\n`,
+  );
+  const [tokenFile, policyFile] = ['tokens.csv', 'policy.csv'].map((name) => join(temporaryFolder(), name));
+  writeFileSync(tokenFile, lines.join(''));
+  writeFileSync(policyFile, 'p, worker, *, consume\np, app, *, produce\np, app, *, admin\n');
+  const { address } = await serve({
+    args: ['--no-local-identity', '--tokens', tokenFile, '--policy', policyFile],
+  });
+  await withClient({ address, token: tokens.app }, async (client) => {
+    await client.groups.create('default', 'g', { fair: true });
+    await client.produce('default', jobsOf('acme'));
+    await lanesKnown(client, 'default', 1);
+    assert.equal((await client.groups.describe('default', 'g')).lanes, []);
+  });
+  for (const [name, token] of Object.entries(tokens)) {
+    const headers = { Authorization: `Bearer ${token}` };
+    const { lanes } = await (await fetch(`http://${address}/v1/logs/default/groups/g`, { headers })).json();
+    assert.equal(
+      lanes.map(({ key }) => key),
+      name === 'worker' ? ['acme'] : [],
+    );
+  }
+});
+
+test.run();
