@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TestCluster } from '../support/cluster.ts';
+import { publicFields } from '../support/public-fields.ts';
 import { freePort, run, serve, temporaryFolder } from '../support/sidecar.ts';
 import { hasModules, untilHealthy } from './release.ts';
 
@@ -32,6 +33,8 @@ export function exportLines({ library }) {
   return [...Object.keys(library), ...codes].map((name) => `export ${name}`);
 }
 
+const ENTRY = /client[\\/]client\.d\.ts$/;
+
 /** Members of the classes and interfaces that the library's declarations export. */
 export function memberLines({ file }) {
   const folder = join(dirname(file), 'types');
@@ -49,12 +52,20 @@ export function memberLines({ file }) {
     if (body === undefined) return [];
     return [...membersOf(parent), ...matches(body, /^ {4}(?:readonly |get )?(\w+)\??[(:<]/gm)];
   };
-  const entry = read(/client[\\/]client\.d\.ts$/);
+  const entry = read(ENTRY);
   const exported = [
     ...matches(entry, /^export (?:type )?\{(.*)\}/gm).flatMap((list) => list.match(/\w+/g)),
     ...matches(entry + read(/client[\\/]types\.d\.ts$/), /^export (?:declare class|interface) (\w+)/gm),
   ];
-  return exported.flatMap((name) => membersOf(name).map((member) => `member ${name}.${member}`));
+  const written = exported.flatMap((name) => membersOf(name).map((member) => `${name}.${member}`));
+  // Only the compiler knows the members that derive from a table, but it does not list constructors.
+  const entryPath = paths.find((path) => ENTRY.test(path));
+  const privateNames = matches(read(/./), /^ {4}private (?:readonly )?(\w+)/gm);
+  const isPublic = (member) => /^\w+$/.test(member) && !privateNames.includes(member);
+  const known = [...publicFields(join(folder, entryPath)).keys()].filter((name) =>
+    isPublic(name.split('.')[1]),
+  );
+  return [...new Set([...written, ...known])].map((name) => `member ${name}`);
 }
 
 function fieldPaths(value, path = '') {

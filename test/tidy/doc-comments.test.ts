@@ -1,47 +1,14 @@
-// Asks the compiler which doc comments an editor finds in the built declarations (node build.mjs --all).
-import { writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { API, SymbolFlags, TypeFlags } from 'typescript/unstable/sync';
+// Asks the compiler which doc comments an editor finds in the built declarations.
+import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GROUP_SETTING_TABLE } from '../../src/wire/group-setting-table.ts';
 import { GROUP_STATISTICS } from '../../src/wire/statistics.ts';
-import { temporaryFolder } from '../support/sidecar.ts';
+import { publicFields } from '../support/public-fields.ts';
 
 const test = suite('tidy/doc-comments');
 
-/** Returns the fields of all exported types and constants, by names such as `GroupSummary.backlog`. */
-function readFields() {
-  const entry = resolve('dist/types/client/client.d.ts');
-  const config = join(temporaryFolder(), 'tsconfig.json');
-  writeFileSync(config, JSON.stringify({ files: [entry], compilerOptions: { lib: ['es2023'], types: [] } }));
-  const api = new API({ cwd: process.cwd() });
-  try {
-    const [{ program, checker }] = api.updateSnapshot({ openProjects: [config] }).getProjects();
-    const fields = new Map();
-    for (const exported of checker.getExportsOfModule(
-      checker.getSymbolAtLocation(program.getSourceFile(entry)),
-    )) {
-      const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-      const isConstant = symbol.flags & SymbolFlags.Variable;
-      const type = isConstant ? checker.getTypeOfSymbol(symbol) : checker.getDeclaredTypeOfSymbol(symbol);
-      if (type.flags & TypeFlags.Union) continue;
-      for (const field of checker.getPropertiesOfType(type)) {
-        // Only a field that was written out has a value declaration.
-        const isDerived = field.valueDeclaration === undefined;
-        fields.set(`${exported.name}.${field.name}`, {
-          isDerived,
-          doc: field.getDocumentationComment(checker),
-        });
-      }
-    }
-    return fields;
-  } finally {
-    api.close();
-  }
-}
-
-const fields = readFields();
+const fields = publicFields(resolve('dist/types/client/client.d.ts'));
 const docOf = (name) => fields.get(name).doc;
 
 test("a field that derives from a table has its row's description", () => {

@@ -90,7 +90,7 @@ export const PACKAGES: Readonly<Record<string, RegExp>> = {
   zod: /^src\/start\/config\.ts$/,
   uvu: /^(test|conformance)\//,
   esbuild: /^(conformance\/selftest|test\/(fuzz|sim|planted))\//,
-  typescript: /^test\/tidy\//,
+  typescript: /^test\/(tidy\/|support\/public-fields\.ts$)/,
   sidelog: /^test\/cli\/package\.test\.ts$/,
 };
 
