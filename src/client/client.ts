@@ -85,10 +85,9 @@ export { JobIdError } from '../wire/job-id.ts';
 export { JobFailedError } from './tasks/queue.ts';
 export type { Task } from './tasks/task.ts';
 export type * from './tasks/types.ts';
-export type { Forwards, ForwardSkipOptions, ForwardStatus, ForwardWaitOptions } from './forwards/forwards.ts';
-export type {
-  ForwardDeadLetter, ForwardDeadLetterOptions, ForwardDeadLetterPage, ForwardLetterResult, ForwardRetryOptions,
-} from './forwards/forwards.ts';
+export type { Forwards, ForwardSkipOptions, ForwardWaitOptions } from './forwards/forwards.ts';
+export type { ForwardDeadLetterOptions, ForwardRetryOptions } from './forwards/forwards.ts';
+export type { ForwardDeadLetter, ForwardDeadLetterPage, ForwardLetterResult, ForwardStatus } from '../wire/described-forwards.ts';
 export type { FollowKeyOptions, KeyFollower } from './key-follower.ts';
 export type { FetchKeyOptions, FetchKeyResult, KeyConditions, KeyIndexStatus } from './keys.ts';
 export type { LogAdmin } from './logs.ts';

@@ -27,7 +27,7 @@ let serverAheadMs = 0;
 
 function later(ms: number, then: () => void): void {
   clearTimeout(timer);
-  timer = setTimeout(then, ms);
+  timer = window.setTimeout(then, ms);
 }
 
 function wanted(): typeof asked {

@@ -1,5 +1,6 @@
 // What the server tells the page, as the events of /events (http/live.ts). It is no interface for other programs: page and
 // server are built together.
+import type { ScheduleSummary } from '../wire/described-schedules.ts';
 import type { FORWARD_STATISTICS, GROUP_STATISTICS, Monitored } from '../wire/statistics.ts';
 
 /** Observations since the start: how many, their sum in milliseconds, and how many took more than 100 ms. */
@@ -77,13 +78,8 @@ export interface GroupView extends Omit<Monitored<typeof GROUP_STATISTICS>, 'old
   readonly isStale?: boolean;
 }
 
-export interface ScheduleView {
+export interface ScheduleView extends ScheduleSummary {
   readonly log: string;
-  readonly pending: number;
-  /** Unix ms. */
-  readonly nextDue: number | null;
-  readonly lateMs: number;
-  readonly blocked: string | null;
   /** The log's leader does not respond, so these values are old or unknown. */
   readonly isStale?: boolean;
 }

@@ -16,6 +16,16 @@ export type JobLocation =
   | { readonly state: 'appended'; readonly offset: number }
   | { readonly state: 'pending' | 'canceled'; readonly scheduleId: number };
 
+/** The response of `GET /v1/jobs/{id}`. */
+export interface ResolvedJobId {
+  readonly log: string;
+  readonly logUid: string;
+  readonly group: string | null;
+  readonly state: JobLocation['state'];
+  readonly offset: number | null;
+  readonly scheduleId: number | null;
+}
+
 /** @throws JobIdError */
 export async function locateJob(id: string, source: JobLog): Promise<JobLocation> {
   const ref = decodeJobId(id);

@@ -11,6 +11,9 @@ export const LAYERS: readonly string[] = [
   'raft/', 'segment/', 'index/', 'files/', 'text/', 'wire/',
 ];
 
+/** The declarations of responses. Their files use Node's API, so the dashboard imports only types from them. */
+export const PAGE_TYPES: readonly string[] = ['wire/described-', 'wire/job-search/described.ts', 'wire/job-locator.ts', 'wire/lanes.ts'];
+
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'wire/': ['wire/'],
@@ -44,7 +47,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     'monitor/', 'page/sight.ts', 'page/format.ts', 'page/push-state.ts', 'start/config.ts', 'start/start-checks.ts',
     'features/', 'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
   ],
-  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/task-format.ts', 'wire/task-steps.ts'],
+  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/task-format.ts', 'wire/task-steps.ts', ...PAGE_TYPES],
   'files/': ['files/', 'text/'],
   'text/': ['text/'],
 };

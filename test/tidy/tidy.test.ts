@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { globSync } from '../support/glob.mjs';
-import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, LAYERS, OUTSIDE, PACKAGES, ROOTS } from './rules.ts';
+import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, LAYERS, OUTSIDE, PACKAGES, PAGE_TYPES, ROOTS } from './rules.ts';
 
 const test = suite('tidy');
 
@@ -82,6 +82,19 @@ test('each folder imports only what the import table allows', () => {
     for (const target of imports(source).filter((name) => name.startsWith('.'))) {
       const resolved = normalize(join(dirname(path), target));
       if (!startsWithAny(resolved, IMPORT_TABLE[row]!)) findings.push(`${source.path}: imports ${resolved}; ${row} may import ${IMPORT_TABLE[row]!.join(', ')}`);
+    }
+  }
+  none(findings);
+});
+
+test("the dashboard runs none of Node's API, although its types are visible there", () => {
+  const findings: string[] = [];
+  for (const source of product.filter(({ path }) => path.startsWith('src/page/'))) {
+    const where = place(source, /\b(Buffer|process|global|require|setImmediate)[.(]|'node:/);
+    if (where !== null) findings.push(`${where}: a browser does not have this`);
+    for (const name of valueImports(source)) {
+      const resolved = normalize(join(dirname(source.path), name)).slice('src/'.length);
+      if (startsWithAny(resolved, PAGE_TYPES)) findings.push(`${source.path}: must import ${resolved} with "import type"`);
     }
   }
   none(findings);

@@ -1,6 +1,6 @@
 // `sidelog forward …`: monitors and controls the forwards of a running server.
 import { ErrorCode, SidelogError } from '../../client/client.ts';
-import type { ForwardStatus } from '../../client/forwards/forwards.ts';
+import type { ForwardStatus } from '../../wire/described-forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
 import { orphanOf } from '../../wire/forward-control.ts';

@@ -1,5 +1,5 @@
 // `sidelog forward dead`, `retry-dead` and `discard-dead`.
-import type { ForwardDeadLetter, ForwardLetterResult } from '../../client/forwards/forwards.ts';
+import type { ForwardDeadLetter, ForwardLetterResult } from '../../wire/described-forwards.ts';
 import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX } from '../../wire/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption } from '../connection.ts';

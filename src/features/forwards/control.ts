@@ -7,56 +7,13 @@
 // - POSITION_MISMATCH: the forward has nothing to skip, or is at a different offset
 // - INVALID_ARGUMENT: the call does not apply to this forward
 // - the errors of any request: NO_LEADER, TIMEOUT, OFFSET_OUT_OF_RANGE, …
-import type { FORWARD_STATES } from '../../wire/forward-states.ts';
+import type {
+  ForwardDeadLetterPage,
+  ForwardLetterResult,
+  ForwardStatus,
+} from '../../wire/described-forwards.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { ForwardSettings } from './settings.ts';
-import type { ForwardStatistics } from '../../wire/statistics.ts';
-
-export type ForwardState = (typeof FORWARD_STATES)[number];
-
-/** Plain data that can be shown as JSON. It holds no secret. */
-export interface ForwardStatus extends ForwardStatistics {
-  readonly name: string;
-  readonly log: string;
-  /** Empty if the forward is no longer in the settings. */
-  readonly target: string;
-  readonly deadLetterLog: string;
-  readonly state: ForwardState;
-  /** The name of the node that leads the log; '' = unknown. */
-  readonly leader: string;
-  /**
-   * Why the forward is retrying or held, or else a warning, as one printable line. Empty if there is no
-   * problem. The upstream's response text is included only for identities that may consume the log.
-   */
-  readonly lastError: string;
-  /** Unix ms; 0 = never. */
-  readonly lastErrorAt: number;
-}
-
-export interface DeadLetterInfo {
-  /** The offset in the dead-letter log, which identifies the dead letter. */
-  readonly letter: number;
-  /** The offset of the original record in the forwarded log. */
-  readonly offset: number;
-  /** Unix ms. */
-  readonly deadAt: number;
-  readonly reason: string;
-  /**
-   * The upstream's response status. This field and `answer`, the response text, are empty if there was none.
-   */
-  readonly status: string;
-  readonly answer: string;
-  readonly isQueued: boolean;
-  /** The size of the record's value in bytes. `preview` is the start of the value as text. */
-  readonly size: number;
-  readonly preview: string;
-}
-
-export interface DeadLetterPage {
-  readonly letters: readonly DeadLetterInfo[];
-  /** The `from` of the next page, or null on the last page. An empty page may still have a next page. */
-  readonly next: number | null;
-}
 
 /**
  * Selects the dead letters in `letters`, or all waiting ones if it is omitted. `limit` keeps only the oldest
@@ -66,20 +23,6 @@ export interface LetterChoice {
   readonly letters?: readonly number[] | undefined;
   readonly limit?: number | undefined;
 }
-
-export interface LetterCounts {
-  /** The number of dead letters that this call queued or discarded. */
-  readonly letters: number;
-  /**
-   * Dead letters that were skipped because they hold no record, belong to another forward, are newer than a
-   * restored log, or were named but are no longer waiting.
-   */
-  readonly skipped: number;
-  /** Partly accepted dead letters that were left out because the call did not name them. */
-  readonly partlyAccepted: number;
-}
-
-export type LetterResult = ForwardStatus & LetterCounts;
 
 export interface ForwardWait {
   readonly timeoutMs: number;
@@ -156,9 +99,18 @@ export interface ForwardControl {
    * Lists the waiting and queued dead letters, starting at `from`. Requires consume on both the forwarded log
    * and the dead-letter log.
    */
-  deadLetters(identity: Identity, name: string, from?: number, limit?: number): Promise<DeadLetterPage>;
+  deadLetters(
+    identity: Identity,
+    name: string,
+    from?: number,
+    limit?: number,
+  ): Promise<ForwardDeadLetterPage>;
   /** Queues dead letters, each of which is then sent once more. */
-  retryDead(identity: Identity, name: string, choice: LetterChoice): Promise<LetterResult>;
+  retryDead(identity: Identity, name: string, choice: LetterChoice): Promise<ForwardLetterResult>;
   /** Marks dead letters as no longer waiting. They remain in the dead-letter log. */
-  discardDead(identity: Identity, name: string, letters: readonly number[] | 'all'): Promise<LetterResult>;
+  discardDead(
+    identity: Identity,
+    name: string,
+    letters: readonly number[] | 'all',
+  ): Promise<ForwardLetterResult>;
 }

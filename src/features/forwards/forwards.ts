@@ -15,15 +15,17 @@ import type { Identity } from '../../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
 import { stillConfigured } from './changes.ts';
 import type {
-  DeadLetterPage,
+  ForwardDeadLetterPage,
+  ForwardStatus,
+  ForwardLetterResult,
+} from '../../wire/described-forwards.ts';
+import type {
   ForwardControl,
   ForwardSkip,
   ForwardSkipResult,
-  ForwardStatus,
   ForwardWait,
   ForwardWaitResult,
   LetterChoice,
-  LetterResult,
 } from './control.ts';
 import type { Engine } from './engine.ts';
 import { ForwardService } from './leader-service.ts';
@@ -197,7 +199,7 @@ export class Forwards implements ForwardControl {
     name: string,
     from = 0,
     most = LETTERS_LISTED_MAX,
-  ): Promise<DeadLetterPage> {
+  ): Promise<ForwardDeadLetterPage> {
     const { node, service } = this.#options;
     const log = await this.#logOf(identity, name, Op.LIST_FORWARD_LETTERS);
     this.#permissions.checkRead(identity, Op.LIST_FORWARD_LETTERS, log);
@@ -207,12 +209,20 @@ export class Forwards implements ForwardControl {
     return listLettersAtLeader(service, identity, { log, forward: name, from, limit });
   }
 
-  retryDead(identity: Identity, name: string, { letters, limit }: LetterChoice): Promise<LetterResult> {
+  retryDead(
+    identity: Identity,
+    name: string,
+    { letters, limit }: LetterChoice,
+  ): Promise<ForwardLetterResult> {
     if (letters === undefined) return this.#changeLetters(identity, name, LetterChange.RETRY_ALL, [], limit);
     return this.#changeLetters(identity, name, LetterChange.RETRY_NAMED, letters, limit);
   }
 
-  discardDead(identity: Identity, name: string, letters: readonly number[] | 'all'): Promise<LetterResult> {
+  discardDead(
+    identity: Identity,
+    name: string,
+    letters: readonly number[] | 'all',
+  ): Promise<ForwardLetterResult> {
     if (letters === 'all') return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, []);
     return this.#changeLetters(identity, name, LetterChange.DISCARD_NAMED, letters);
   }
@@ -223,7 +233,7 @@ export class Forwards implements ForwardControl {
     change: LetterChange,
     letters: readonly number[],
     limit = NONE,
-  ): Promise<LetterResult> {
+  ): Promise<ForwardLetterResult> {
     const { node, service } = this.#options;
     const permissions = this.#permissions;
     const log = await this.#logOf(identity, forward, Op.CHANGE_FORWARD_LETTERS);

@@ -5,7 +5,7 @@ import type { Operation } from '../../wire/operation.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
-import type { DeadLetterPage } from './control.ts';
+import type { ForwardDeadLetterPage } from '../../wire/described-forwards.ts';
 import type {
   ChangeLettersRequest,
   ChangeRequest,
@@ -47,7 +47,7 @@ export async function listLettersAtLeader(
   service: NodeService,
   identity: Identity,
   request: ListLettersRequest,
-): Promise<DeadLetterPage> {
+): Promise<ForwardDeadLetterPage> {
   return (await ask(service, identity, ops.LIST_FORWARD_LETTERS, request)).page!;
 }
 

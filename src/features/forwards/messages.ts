@@ -4,7 +4,7 @@
 import { answer, bytes, layout, listOf, name, oneOf, str, u32, u64, u64OrNone } from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import { splitQuote } from '../../wire/older-sentences.ts';
-import type { DeadLetterPage, ForwardStatus, LetterCounts } from './control.ts';
+import type { ForwardDeadLetterPage, ForwardStatus, LetterCounts } from '../../wire/described-forwards.ts';
 import { NO_LETTER_STATS, type QuotingStatus } from './status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
@@ -66,7 +66,7 @@ export interface LeaderReport {
    * if it confirmed after the request arrived. Missing if the upstream cannot be queried.
    */
   readonly checkedAgoMs?: number;
-  readonly page?: DeadLetterPage;
+  readonly page?: ForwardDeadLetterPage;
   readonly counts?: LetterCounts;
 }
 

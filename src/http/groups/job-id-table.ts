@@ -4,7 +4,7 @@ import { JOB_ACTIONS } from '../../wire/described-groups.ts';
 import { statusOf } from '../../wire/described-schedules.ts';
 import { ErrorCode, errorName } from '../../wire/errors.ts';
 import { decodeJobId, JobIdError } from '../../wire/job-id.ts';
-import { foreignJobId, groupOfJobIds, locateJob } from '../../wire/job-locator.ts';
+import { foreignJobId, groupOfJobIds, locateJob, type ResolvedJobId } from '../../wire/job-locator.ts';
 import { NONE } from '../../wire/limits.ts';
 import { CHANGE_JOB, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, RUN_SCHEDULED } from '../../wire/operations/schedules.ts';
@@ -20,15 +20,6 @@ import type { RouteEntry, RouteTable } from '../route-table.ts';
 import { refuseOptionsInBody } from './group-routes.ts';
 
 type Action = keyof typeof JOB_ACTIONS;
-
-interface Location {
-  readonly log: string;
-  readonly logUid: string;
-  readonly group: string | null;
-  readonly state: 'pending' | 'appended' | 'canceled';
-  readonly offset: number | null;
-  readonly scheduleId: number | null;
-}
 
 /** A malformed id also gets 404, because a schema cannot express the checksum. */
 const ERROR_CODES = {
@@ -62,7 +53,7 @@ async function change(call: Call, action: Action): Promise<void> {
 }
 
 /** Returns false if the record is no longer pending. */
-async function changeScheduled(logs: Logs, job: Location, action: Action): Promise<boolean> {
+async function changeScheduled(logs: Logs, job: ResolvedJobId, action: Action): Promise<boolean> {
   if (action !== 'cancel' && action !== 'run') throw wrongState('the job is scheduled, not dead');
   const request = { log: job.log, logUid: Buffer.from(job.logUid, 'hex'), ids: [job.scheduleId!] };
   const { outcomes } = await (action === 'run'
@@ -76,7 +67,7 @@ function wrongState(message: string): HttpError {
   return new HttpError(409, message, {}, { code: errorName(ErrorCode.WRONG_STATE) });
 }
 
-async function locationOf(call: Call): Promise<Location> {
+async function locationOf(call: Call): Promise<ResolvedJobId> {
   try {
     return await resolve(call.logs, call.names['id']!);
   } catch (error) {
@@ -85,7 +76,7 @@ async function locationOf(call: Call): Promise<Location> {
   }
 }
 
-async function resolve(logs: Logs, id: string): Promise<Location> {
+async function resolve(logs: Logs, id: string): Promise<ResolvedJobId> {
   const { logUid } = decodeJobId(id);
   const uid = Buffer.from(logUid, 'hex');
   const log = logs.list('', '', Infinity).find((one) => one.logUid.equals(uid))?.log;

@@ -1,5 +1,6 @@
 // The report of forwards and the spool. Only the leader of a log reports its forwards.
-import type { ForwardControl, ForwardStatus } from '../../features/forwards/control.ts';
+import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardControl } from '../../features/forwards/control.ts';
 import { counted } from '../../page/format.ts';
 import type { ForwardView } from '../../page/sight.ts';
 import { FORWARD_STATES, REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';

@@ -136,5 +136,5 @@ async function send(change: PendingChange, amount: number): Promise<void> {
   }
   const reported = describeCounts(change, result);
   show('outcome', badge('good', reported.length > 0 ? `${done}: ${reported}.` : `${done}.`));
-  outcomeTimer = setTimeout(clearOutcome, SUCCESS_SHOWN_MS);
+  outcomeTimer = window.setTimeout(clearOutcome, SUCCESS_SHOWN_MS);
 }

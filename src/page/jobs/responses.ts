@@ -1,87 +1,34 @@
-// The fields that the dashboard reads from the JSON API's responses.
-import type { ForwardStatistics, GroupStatistics } from '../../wire/statistics.ts';
+// The JSON API's responses, under the dashboard's names. Most of them derive from the server's declarations.
+import type {
+  ForwardDeadLetter,
+  ForwardDeadLetterPage,
+  ForwardStatus,
+} from '../../wire/described-forwards.ts';
+import type { GroupDescription, JobDescription } from '../../wire/described-groups.ts';
+import type { ScheduleSummary } from '../../wire/described-schedules.ts';
+import type { StatusFacts } from '../../wire/described-status.ts';
+import type { CauseCount, FoundJobs } from '../../wire/job-search/described.ts';
+import type { LaneDescription } from '../../wire/lanes.ts';
 import type { Encoded } from '../value.ts';
 
-export interface Group extends GroupStatistics {
-  readonly log: string;
-  readonly group: string;
-  readonly byKey: boolean;
-  readonly leaseMs: number;
-  readonly maxAttempts: number;
-  readonly delayMs: number;
-  readonly maxDelayMs: number;
-  readonly deadLog: string;
-  readonly paused: boolean;
-  readonly maxHeld: number;
-  readonly maxHeldPerKey: number;
-  readonly fair: boolean;
-  readonly lanes: readonly Lane[];
-  readonly readAheadPaused: string | null;
-  readonly rateLimit: number;
-  readonly ratePerMs: number;
-  readonly timeoutMs: number;
-  readonly resultsMs: number;
-  readonly isolation: boolean;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly blocked: string | null;
-  readonly workers: readonly {
-    readonly name: string;
-    readonly identity: string;
-    readonly held: number;
-    readonly silentMs: number;
-  }[];
-}
+export type Group = GroupDescription;
+export type Job = Omit<JobDescription, 'outcome' | 'dueAt'>;
 
-export interface Job {
-  readonly offset: number;
-  readonly state: 'not-reached' | 'waiting' | 'held' | 'delayed' | 'dying' | 'dead' | 'finished';
-  readonly attempts: number;
-  readonly leftMs: number;
-  readonly blocks: number;
-  readonly worker: string | null;
-  readonly heldSince: number | null;
-  readonly diedAt: number | null;
-  readonly letterOffset: number | null;
-  readonly reason: string | null;
-  readonly error: string;
-}
-
-export interface JobStatus extends Job {
-  readonly outcome: 'done' | 'dead' | 'canceled' | 'discarded' | 'lost' | 'unknown' | null;
-  readonly resultState: 'present' | 'empty' | 'missing' | 'forbidden' | null;
-  readonly resultError: string | null;
-  readonly claimedAt: number | null;
-  readonly settledAt: number | null;
-  readonly snoozeReason?: string;
+export interface JobStatus extends StatusFacts {
   readonly resultBase64?: string;
   /** The source text of the response's field `result`. */
   readonly resultJson?: string | undefined;
 }
 
-export interface JobKey {
-  readonly key: string | null;
-  readonly keyBase64?: string;
-  readonly keyTruncated?: boolean;
-}
-
-export interface Lane extends JobKey {
-  readonly waiting: number;
-  readonly running: number;
-}
-
+export type JobKey = Pick<LaneDescription, 'key' | 'keyBase64'> & { readonly keyTruncated?: boolean };
+export type Lane = JobKey & Pick<LaneDescription, 'waiting' | 'running'>;
 export type FoundJob = Job & JobKey;
 
-export interface SearchPage {
-  readonly jobs: readonly FoundJob[];
-  readonly scanned: number;
-  readonly next: string | null;
-}
+export type SearchPage = Omit<FoundJobs, 'jobs'> & { readonly jobs: readonly FoundJob[] };
 
-export interface SummaryPage {
+export interface SummaryPage extends Pick<FoundJobs, 'selection' | 'next'> {
   readonly count: number;
-  readonly causes: readonly { readonly cause: string; readonly count: number }[];
-  readonly selection: string | null;
-  readonly next: string | null;
+  readonly causes: readonly CauseCount[];
 }
 
 export interface BulkResult {
@@ -106,9 +53,7 @@ export interface RecordList {
   readonly upToDate: boolean;
 }
 
-export interface ScheduledPage {
-  readonly pending: number;
-  readonly blocked: string | null;
+export interface ScheduledPage extends ScheduleSummary {
   readonly records: readonly (Content & { readonly id: number; readonly due: number })[];
   readonly cursor: string | null;
 }
@@ -118,26 +63,6 @@ export interface JobPage {
   readonly next: number | null;
 }
 
-export interface Forward extends ForwardStatistics {
-  readonly name: string;
-  readonly log: string;
-  readonly target: string;
-  readonly deadLetterLog: string;
-  readonly state: string;
-  readonly lastError: string;
-}
-
-export interface Letter {
-  readonly letter: number;
-  readonly offset: number;
-  readonly deadAt: number;
-  readonly reason: string;
-  readonly status: string;
-  readonly answer: string;
-  readonly isQueued: boolean;
-}
-
-export interface LetterPage {
-  readonly letters: readonly Letter[];
-  readonly next: number | null;
-}
+export type Forward = ForwardStatus;
+export type Letter = ForwardDeadLetter;
+export type LetterPage = ForwardDeadLetterPage;

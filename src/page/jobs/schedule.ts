@@ -1,5 +1,6 @@
 // The lists of a log's scheduled records and crons. They are tabs of each queue of the log, and have a
 // screen of their own for a log without a queue.
+import type { CronStatus } from '../../wire/described-cron.ts';
 import { Failure, logPath, request } from '../api.ts';
 import {
   badge,
@@ -31,18 +32,7 @@ const CRON_COLUMNS = [
   PAYLOAD,
 ];
 
-interface Cron {
-  readonly name: string;
-  readonly expression: string | null;
-  readonly everyMs: number | null;
-  readonly zone: string;
-  readonly nextDue: number;
-  readonly runs: number;
-  readonly missed: number;
-  readonly skipped: number;
-  readonly blocked: string | null;
-  readonly record?: Content;
-}
+type Cron = CronStatus & { readonly record?: Content };
 
 type CronList = { readonly crons: readonly Cron[] };
 

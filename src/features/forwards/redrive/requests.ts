@@ -5,7 +5,11 @@
 import type { RedriveState } from '../../../replica/modules/forward-redrive.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
-import type { DeadLetterInfo, DeadLetterPage, LetterCounts } from '../control.ts';
+import type {
+  ForwardDeadLetter,
+  ForwardDeadLetterPage,
+  LetterCounts,
+} from '../../../wire/described-forwards.ts';
 import type { LetterOwner, OwnLetter } from '../letter-format.ts';
 import type { ForwardPosition } from '../position.ts';
 import { LetterLog } from './letter-log.ts';
@@ -37,11 +41,11 @@ export class LetterRequests {
   }
 
   /** Lists the waiting and queued dead letters, starting at `from`, with the permissions of `reader`. */
-  async list(from: number, limit: number, reader = this.#logs): Promise<DeadLetterPage> {
+  async list(from: number, limit: number, reader = this.#logs): Promise<ForwardDeadLetterPage> {
     const log = await this.#open(reader);
     if (log === null) return { letters: [], next: null };
     const owner = this.#ownerIn(log);
-    const letters: DeadLetterInfo[] = [];
+    const letters: ForwardDeadLetter[] = [];
     let size = 0;
     const next = await scan(log, owner, from, (letter) => {
       if (letter === null) return true;
@@ -159,7 +163,7 @@ async function scan(
   return log.end;
 }
 
-function infoOf(own: OwnLetter, state: RedriveState): DeadLetterInfo {
+function infoOf(own: OwnLetter, state: RedriveState): ForwardDeadLetter {
   const { letter, deadAt, reason, status, answer, record } = own;
   return {
     letter,

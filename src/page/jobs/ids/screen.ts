@@ -1,4 +1,5 @@
 // The screen of a job id. It shows a delayed job, and redirects to the job's page once the job is in its log.
+import type { ResolvedJobId } from '../../../wire/job-locator.ts';
 import { Failure, request } from '../../api.ts';
 import { badge, byId, type Child, element, facts, heading, show } from '../../dom.ts';
 import { hrefOf, linkTo, type Route, routeTo } from '../../route.ts';
@@ -10,20 +11,11 @@ import type { Loaded, Subject } from '../subject.ts';
 
 type ScheduledRecord = ScheduledPage['records'][number];
 
-interface JobLocation {
-  readonly log: string;
-  readonly logUid: string;
-  readonly group: string | null;
-  readonly state: 'pending' | 'appended' | 'canceled';
-  readonly offset: number | null;
-  readonly scheduleId: number | null;
-}
-
 export class JobIdScreen implements Subject {
   readonly #access = new PayloadAccess();
 
   async load({ job: id }: Route): Promise<Loaded | Failure> {
-    const job = await request<JobLocation>(`jobs/${encodeURIComponent(id!)}`);
+    const job = await request<ResolvedJobId>(`jobs/${encodeURIComponent(id!)}`);
     if (job instanceof Failure) return job;
     const { log, logUid, group, state, offset, scheduleId } = job;
     if (offset !== null) {
@@ -40,7 +32,7 @@ export class JobIdScreen implements Subject {
   }
 }
 
-function showDelayed(id: string, job: JobLocation, record: ScheduledRecord | null): void {
+function showDelayed(id: string, job: ResolvedJobId, record: ScheduledRecord | null): void {
   const { log, group, scheduleId } = job;
   const state =
     job.state === 'pending'
