@@ -1,8 +1,8 @@
 // The log events, error codes and feature bits of docs/reference.md. Each is a table row that begins with its name.
 import { EVENTS_BY_AREA } from '../src/text/events/events.ts';
 import * as wire from '../src/wire/errors.ts';
+import { FEATURE_TABLE } from '../src/wire/features.ts';
 import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './errors.ts';
-import { FEATURES } from './features.ts';
 import { code, sentence, table } from './markdown.ts';
 
 const CLASSES = {
@@ -64,6 +64,10 @@ export function errorSections() {
 }
 
 export function featureTable() {
-  const rows = FEATURES.map(({ mask, name, meaning }) => [code(name), Math.log2(mask), meaning]);
+  const rows = Object.values(FEATURE_TABLE).map(({ specName, bit, description }) => [
+    code(specName),
+    bit,
+    description,
+  ]);
   return table(['feature', 'bit', 'adds'], rows);
 }

@@ -1,41 +1,10 @@
 // Sends a declared op (wire/operation.ts). The declaration supplies the codecs, the retry rule and the feature
 // that the server must have.
 import { Reader } from '../wire/bytes.ts';
-import {
-  FEATURE_BUDGET,
-  FEATURE_CRON,
-  FEATURE_FAIR,
-  FEATURE_FOLLOW_KEY,
-  FEATURE_GROUPS,
-  FEATURE_IDEMPOTENCY,
-  FEATURE_JOB_SEARCH,
-  FEATURE_JOBS,
-  FEATURE_KEYS,
-  FEATURE_ORIGIN,
-  FEATURE_OUTCOMES,
-  FEATURE_SCHEDULE_IDS,
-  FEATURE_SCHEDULES,
-} from '../wire/features.ts';
 import { evaluate, type Operation } from '../wire/operation.ts';
 import { traitsOf } from '../wire/ops.ts';
 import { type CallSpec, type ClientContext, call } from './call.ts';
-import type { Feature } from './features.ts';
-
-const FEATURE_NAMES: Readonly<Record<number, Feature>> = {
-  [FEATURE_ORIGIN]: 'originCursor',
-  [FEATURE_GROUPS]: 'groups',
-  [FEATURE_JOBS]: 'jobs',
-  [FEATURE_OUTCOMES]: 'outcomes',
-  [FEATURE_SCHEDULES]: 'schedules',
-  [FEATURE_SCHEDULE_IDS]: 'scheduleIds',
-  [FEATURE_IDEMPOTENCY]: 'idempotencyKeys',
-  [FEATURE_KEYS]: 'keyIndex',
-  [FEATURE_CRON]: 'cron',
-  [FEATURE_BUDGET]: 'budget',
-  [FEATURE_FOLLOW_KEY]: 'followKey',
-  [FEATURE_FAIR]: 'fair',
-  [FEATURE_JOB_SEARCH]: 'jobSearch',
-};
+import { featureOfMask } from './features.ts';
 
 export interface InvokeOptions<Fields, Response, Result> {
   /** Converts the response. If it throws a FieldError, the response counts as malformed. */
@@ -79,7 +48,7 @@ export async function invoke<Fields extends object, Response, Result = Response>
     retry: mayRetry ? evaluate(operation.retry, fields) : 'never',
     timeoutMs,
     stallMs: options.stallMs,
-    feature: FEATURE_NAMES[operation.feature?.(fields) ?? traitsOf(op).feature],
+    feature: featureOfMask(operation.feature?.(fields) ?? traitsOf(op).feature),
     signal,
     followLog: options.followLog,
     fallBack: options.fallBack,

@@ -2,6 +2,7 @@
 // Offsets, sizes and times are whole numbers up to 2^53 − 1. Times are Unix milliseconds; a name that ends in
 // Ms is a duration. Byte arrays from the client are views of received memory: copy what you keep for long,
 // or a whole network chunk stays in memory.
+import type { FeatureFlags } from '../wire/features.ts';
 import type { KeyConditions } from './keys.ts';
 import type { RecordInput } from '../wire/record.ts';
 
@@ -98,31 +99,7 @@ export interface ServerInfo {
 }
 
 /** What older servers lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
-export interface ServerFeatures {
-  readonly originCursor: boolean;
-  readonly groups: boolean;
-  /** Altering groups, snoozing, and handling single jobs. */
-  readonly jobs: boolean;
-  /** The outcomes and results of jobs. */
-  readonly outcomes: boolean;
-  readonly schedules: boolean;
-  /** The status of a scheduled record, and canceling or replacing it by key. */
-  readonly scheduleIds: boolean;
-  readonly idempotencyKeys: boolean;
-  /** Reads by key and conditional appends. */
-  readonly keyIndex: boolean;
-  readonly cron: boolean;
-  /** The settings `budgetBytes` and `dropRead`, and `logs.settings`. */
-  readonly budget: boolean;
-  /** The server refuses an `appendId` that is reused with other keys or another number of records. */
-  readonly appendIdCheck: boolean;
-  /** A read by key can wait for new records. */
-  readonly followKey: boolean;
-  /** Groups have the settings `fair` and `maxHeldPerKey`, and report their lanes. */
-  readonly fair: boolean;
-  /** Jobs can be filtered, and retried, canceled or discarded in bulk. */
-  readonly jobSearch: boolean;
-}
+export interface ServerFeatures extends Omit<FeatureFlags, 'attempts'> {}
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
 export type DurabilityName = 'fsync' | 'interval' | 'memory';

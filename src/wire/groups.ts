@@ -366,7 +366,7 @@ export const claimRequest = layout(
 export const CLAIMED_ALONE = 1;
 /** Flag: the record was retried from the dead-letter log. */
 export const CLAIMED_RETRIED = 2;
-/** Flag of FEATURE_ATTEMPTS: an attempt was interrupted. Unlike CLAIMED_ALONE, it is also set without isolation. */
+/** Flag of FEATURE.attempts: an attempt was interrupted. Unlike CLAIMED_ALONE, it is also set without isolation. */
 export const CLAIMED_INTERRUPTED = 0x80;
 
 export interface ClaimedRecord {
@@ -522,7 +522,7 @@ const settlement: Codec<Settlement> = {
 };
 
 /**
- * FEATURE_ATTEMPTS: the attempts that are settled with AGAIN failed together, as when a push's app crashes. From
+ * FEATURE.attempts: the attempts that are settled with AGAIN failed together, as when a push's app crashes. From
  * active version 5, each job gets one such attempt back, and its later claims have CLAIMED_ALONE.
  */
 const interruptedTlv = marker(0x70, false);

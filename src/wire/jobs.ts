@@ -112,7 +112,7 @@ function hasFairness({ fair, maxHeldPerKey, laneCount, readAheadPause }: GroupDe
   return Boolean(fair || maxHeldPerKey || laneCount || readAheadPause);
 }
 
-/** Resets the fields that must not be sent to a client without FEATURE_FAIR. */
+/** Resets the fields that must not be sent to a client without FEATURE.fair. */
 export function withoutFairness(group: GroupDetails): GroupDetails {
   return { ...group, ...NO_FAIRNESS, lanes: [] };
 }

@@ -77,7 +77,7 @@ export const fetchKeyRequest = layout(
   {
     after: tlv(1, false, u64),
     logUid: logUidTlv,
-    /** How long to wait if the key has no record at or after `from`. It needs FEATURE_FOLLOW_KEY. */
+    /** How long to wait if the key has no record at or after `from`. It needs FEATURE.followKey. */
     maxWaitMs: tlv(3, false, u32),
   },
 );

@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FEATURE_BITS } from '../../conformance/wire/layouts.ts';
 import { LocalCode } from '../../src/client/errors.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
-import * as bits from '../../src/wire/features.ts';
+import { FEATURE, FEATURE_TABLE, FEATURES_KNOWN } from '../../src/wire/features.ts';
 import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from '../../reference/errors.ts';
-import { FEATURES } from '../../reference/features.ts';
 import { globSync } from '../support/glob.mjs';
 
 const test = suite('tidy/declarations');
@@ -47,17 +47,18 @@ test('the error types of SQS are explained', () => {
 });
 
 test('every feature bit is explained once, and offered', () => {
-  const masks = Object.entries(bits)
-    .filter(([name]) => name.startsWith('FEATURE_'))
-    .map(([, mask]) => mask);
+  const rows = Object.entries(FEATURE_TABLE);
+  for (const [, { description }] of rows) assert.match(description, /^[A-Z].+\.$/);
   assert.equal(
-    FEATURES.map(({ mask }) => mask),
-    masks.sort((a, b) => a - b),
+    rows.map(([, { bit }]) => bit),
+    [...rows.keys()],
   );
-  assert.is(
-    masks.reduce((sum, mask) => sum + mask),
-    bits.FEATURES_KNOWN,
-  );
+  assert.is(FEATURES_KNOWN, 2 ** rows.length - 1);
+});
+
+test('the feature bits have the names and values of the conformance suite', () => {
+  const rows = Object.entries(FEATURE_TABLE).map(([name, { specName }]) => [specName, BigInt(FEATURE[name])]);
+  assert.equal(Object.fromEntries(rows), FEATURE_BITS);
 });
 
 test.run();

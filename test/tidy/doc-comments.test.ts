@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FEATURE_TABLE } from '../../src/wire/features.ts';
 import { GROUP_SETTING_TABLE } from '../../src/wire/group-setting-table.ts';
 import { GROUP_STATISTICS } from '../../src/wire/statistics.ts';
 import { publicFields } from '../support/public-fields.ts';
@@ -16,6 +17,10 @@ test("a field that derives from a table has its row's description", () => {
     assert.is(docOf(`GroupSummary.${name}`), description);
     assert.is(docOf(`GroupDescription.${name}`), description);
   }
+});
+
+test("a feature of the server has its row's description", () => {
+  assert.is(docOf('ServerFeatures.jobSearch'), FEATURE_TABLE.jobSearch.description);
 });
 
 test('ErrorCode keeps the comments of LocalCode', () => {

@@ -12,7 +12,7 @@ import type { Waiting } from '../../serve/tasks.ts';
 import { NOT_QUEUED } from '../../serve/tasks.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
-import { FEATURE_ATTEMPTS, FEATURE_JOBS, FEATURE_OUTCOMES } from '../../wire/features.ts';
+import { FEATURE } from '../../wire/features.ts';
 import type { ClaimRequest, ClaimResponse } from '../../wire/groups.ts';
 import {
   CLAIM_BYTES_MAX,
@@ -126,10 +126,10 @@ abstract class Claim implements Fetching, Waiting {
     this.drop();
     // A client that has closed its side of the connection could not settle the records.
     const isWanted = !gone && !session.dead;
-    const timeoutMs = session.lacksFeature?.(FEATURE_JOBS) ? undefined : answer.timeoutMs;
-    const resultSizeMax = session.lacksFeature?.(FEATURE_OUTCOMES) ? undefined : answer.resultSizeMax;
+    const timeoutMs = session.lacksFeature?.(FEATURE.jobs) ? undefined : answer.timeoutMs;
+    const resultSizeMax = session.lacksFeature?.(FEATURE.outcomes) ? undefined : answer.resultSizeMax;
     const { leaseMs, maxAttempts, backlog, records, isAtLimit } = answer;
-    if (session.lacksFeature?.(FEATURE_ATTEMPTS)) {
+    if (session.lacksFeature?.(FEATURE.attempts)) {
       for (const record of records) record.flags &= ~CLAIMED_INTERRUPTED;
     }
     const sent = { leaseMs, maxAttempts, backlog, records: isWanted ? records : [], timeoutMs, isAtLimit };

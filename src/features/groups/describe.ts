@@ -5,7 +5,7 @@ import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { lacksVersion } from '../../serve/version.ts';
-import { FEATURE_FAIR } from '../../wire/features.ts';
+import { FEATURE } from '../../wire/features.ts';
 import { detailsOf, withoutFairness } from '../../wire/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/groups.ts';
@@ -50,7 +50,7 @@ async function describe(request: Request, replica: LogReplica, groups: LedGroup[
 }
 
 function forClient({ client }: Request, groups: Response['groups']): Response['groups'] {
-  return client.session.lacksFeature?.(FEATURE_FAIR) ? groups.map(withoutFairness) : groups;
+  return client.session.lacksFeature?.(FEATURE.fair) ? groups.map(withoutFairness) : groups;
 }
 
 /**

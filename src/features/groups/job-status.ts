@@ -2,7 +2,7 @@
 import { Errand } from '../../serve/client.ts';
 import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { FEATURE_ATTEMPTS } from '../../wire/features.ts';
+import { FEATURE } from '../../wire/features.ts';
 import { JobOutcome, type JobResult, missingResult, NO_RESULT, ResultKind } from '../../wire/job-outcomes.ts';
 import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from '../../wire/job-status.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
@@ -116,7 +116,7 @@ function fitted({ client }: Request, status: JobStatusResponse): JobStatusRespon
 
 /** Adapts the response to the features and the frame limit of the client's connection. */
 function forClient(request: Request, status: JobStatusResponse): JobStatusResponse {
-  const lacksAttempts = request.client.session.lacksFeature?.(FEATURE_ATTEMPTS);
+  const lacksAttempts = request.client.session.lacksFeature?.(FEATURE.attempts);
   return fitted(
     request,
     lacksAttempts ? { ...status, completion: undefined, snoozeReason: undefined } : status,

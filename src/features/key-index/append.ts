@@ -20,7 +20,7 @@ import { keyedRecordAt } from './records.ts';
 import { IndexNotReadyError, KeySearch, type Match } from './search.ts';
 
 export interface ConditionalRequest extends AppendIfRequest {
-  /** False for a client without FEATURE_APPEND_ID_CHECK, whose retries are recognized by their id alone. */
+  /** False for a client without FEATURE.appendIdCheck, whose retries are recognized by their id alone. */
   readonly checksAppendId: boolean;
 }
 

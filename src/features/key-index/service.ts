@@ -12,7 +12,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { sourcesOf } from '../../serve/sources.ts';
 import { ServiceTask } from '../../serve/tasks.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
-import { FEATURE_APPEND_ID_CHECK, FEATURE_FOLLOW_KEY } from '../../wire/features.ts';
+import { FEATURE } from '../../wire/features.ts';
 import { FETCH_KEY_LAST, KEY_PAGE_BYTES_MAX, type KeyIndexDescription } from '../../wire/keys.ts';
 import * as ops from '../../wire/operations/keys.ts';
 import { Compression, Op } from '../../wire/ops.ts';
@@ -80,7 +80,7 @@ export class KeyIndexService implements LeaderService {
     if (!request.allow(fields.log) || !mayConsume(fields.log) || !request.checkVersion()) return;
     request.atReplica((replica, deadlineMs) => {
       if (!sourcesOf(replica).every(mayConsume)) return undefined;
-      const append = { ...fields, checksAppendId: !client.session.lacksFeature?.(FEATURE_APPEND_ID_CHECK) };
+      const append = { ...fields, checksAppendId: !client.session.lacksFeature?.(FEATURE.appendIdCheck) };
       return this.#withIndexes(replica, (indexes) => indexes.append(replica, append, deadlineMs));
     });
   }
@@ -96,7 +96,7 @@ export class KeyIndexService implements LeaderService {
       return;
     }
     if (!request.checkVersion()) return;
-    if (fields.maxWaitMs && !client.session.lacksFeature?.(FEATURE_FOLLOW_KEY)) {
+    if (fields.maxWaitMs && !client.session.lacksFeature?.(FEATURE.followKey)) {
       this.#followKey(request);
       return;
     }

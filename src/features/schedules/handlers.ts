@@ -13,7 +13,7 @@ import { type HandlerSteps, handler, type LogRequest, type Reply } from '../../s
 import type { Handlers } from '../../serve/service.ts';
 import { Reader, Writer } from '../../wire/bytes.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
-import { FEATURE_SCHEDULE_IDS } from '../../wire/features.ts';
+import { FEATURE } from '../../wire/features.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogOperation, Requester } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/schedules.ts';
@@ -77,7 +77,7 @@ export function scheduleHandlers(schedules: ScheduleService): Handlers {
 
 function checkReplace({ fields, client }: LogRequest<wire.ScheduleRequest, wire.ScheduleResponse>): void {
   if (!wire.isReplace(fields)) return;
-  if (client.session.lacksFeature?.(FEATURE_SCHEDULE_IDS)) throw new FieldError('flags');
+  if (client.session.lacksFeature?.(FEATURE.scheduleIds)) throw new FieldError('flags');
   if (fields.idempotencyKey !== undefined) return;
   const message = 'replacing a scheduled record needs its idempotency key';
   throw new FieldError('flags', ErrorCode.INVALID_ARGUMENT, { message });

@@ -1,5 +1,5 @@
 // The ops about consumer groups and their jobs.
-import { FEATURE_FAIR, FEATURE_GROUPS, FEATURE_JOBS } from '../features.ts';
+import { FEATURE } from '../features.ts';
 import * as settings from '../group-settings.ts';
 import * as groups from '../groups.ts';
 import * as jobs from '../jobs.ts';
@@ -27,7 +27,7 @@ function versionOfSettings(changes: settings.GroupChanges): RequiredVersion | nu
 }
 
 function featureOfSettings({ changes }: settings.AlterGroupRequest): number {
-  return changes.fair === undefined && changes.maxHeldPerKey === undefined ? FEATURE_JOBS : FEATURE_FAIR;
+  return changes.fair === undefined && changes.maxHeldPerKey === undefined ? FEATURE.jobs : FEATURE.fair;
 }
 
 function groupName({ group }: { group: string }): AuditFields {
@@ -203,7 +203,7 @@ export const SETTLE = logOperation({
   permission: 'consume',
   version: (fields) => (snoozes(fields) ? needs(3, 'snooze') : NEEDS_GROUPS),
   retry: 'always',
-  feature: (fields) => (snoozes(fields) ? FEATURE_JOBS : FEATURE_GROUPS),
+  feature: (fields) => (snoozes(fields) ? FEATURE.jobs : FEATURE.groups),
   audit: groupName,
 });
 
@@ -214,7 +214,7 @@ export const EXTEND = logOperation({
   permission: 'consume',
   version: ({ leaseMs }) => (leaseMs === undefined ? NEEDS_GROUPS : needs(3, 'an extension with a length')),
   retry: 'always',
-  feature: ({ leaseMs }) => (leaseMs === undefined ? FEATURE_GROUPS : FEATURE_JOBS),
+  feature: ({ leaseMs }) => (leaseMs === undefined ? FEATURE.groups : FEATURE.jobs),
   audit: groupName,
 });
 

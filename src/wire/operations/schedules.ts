@@ -1,5 +1,5 @@
 // The ops about scheduled records.
-import { FEATURE_SCHEDULE_IDS, FEATURE_SCHEDULES } from '../features.ts';
+import { FEATURE } from '../features.ts';
 import { listForAudit, logOperation, needs, type Permission, type Requester } from '../operation.ts';
 import { Op } from '../ops.ts';
 import * as wire from '../schedules.ts';
@@ -23,7 +23,7 @@ export const SCHEDULE = logOperation({
   permission: 'produce',
   version: (fields) => (wire.isReplace(fields) ? NEEDS_REPLACE : NEEDS_SCHEDULES),
   retry: (fields) => (fields.idempotencyKey === undefined || wire.isReplace(fields) ? 'certain' : 'always'),
-  feature: (fields) => (wire.isReplace(fields) ? FEATURE_SCHEDULE_IDS : FEATURE_SCHEDULES),
+  feature: (fields) => (wire.isReplace(fields) ? FEATURE.scheduleIds : FEATURE.schedules),
   audit: null,
 });
 
