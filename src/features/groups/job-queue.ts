@@ -17,7 +17,7 @@ import { LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire
 import { OUT_OF_TURN_MAX } from '../../wire/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import { mayCrashWorker, needsIsolation } from './isolation.ts';
-import type { Lane } from './lanes/lane.ts';
+import type { JobLane } from './lanes/lane.ts';
 import { Lanes, offsetOf, SKIPPED_PAGES_MAX } from './lanes/lanes.ts';
 import type { Slot } from './slots.ts';
 import { Slots } from './slots.ts';
@@ -220,7 +220,7 @@ export class JobQueue {
   }
 
   /** Reserves the first unopened job of a lane. `openPicked` must follow before `claim`. */
-  pickUnopened(lane: Lane): void {
+  pickUnopened(lane: JobLane): void {
     this.#countPick(false);
     this.slots.lanes!.take(lane);
   }
@@ -267,7 +267,7 @@ export class JobQueue {
   }
 
   /** Like `abandon`, for the first unopened job of a lane. */
-  abandonUnopened(lane: Lane, error: string): void {
+  abandonUnopened(lane: JobLane, error: string): void {
     const offset = offsetOf(lane);
     this.pickUnopened(lane);
     this.openPicked([{ offset, key: lane.key }], UNKNOWN_WORKER);

@@ -18,7 +18,7 @@ import { seriesOf } from '../../wire/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';
 import type { ScheduledEntry } from './core/entries.ts';
 import { EntryKind } from './core/entries.ts';
-import type { Journal } from './journal.ts';
+import type { ScheduleJournal } from './journal.ts';
 
 const LOOK_EVERY_MS = 5_000;
 const AT_BUDGET_EVERY_MS = 500;
@@ -29,7 +29,7 @@ const AT_BUDGET_EVERY_MS = 500;
 const SMALL_COPY_SIZE = 1024 * 1024;
 
 export class ScheduleCompactor {
-  readonly #journal: Journal;
+  readonly #journal: ScheduleJournal;
   #isRunning = false;
   #lookedMs = -Infinity;
   #compactedMs: number;
@@ -37,7 +37,7 @@ export class ScheduleCompactor {
   #compactedBytes = 0;
   #tidyBytes = 0;
 
-  constructor(journal: Journal) {
+  constructor(journal: ScheduleJournal) {
     this.#journal = journal;
     this.#compactedMs = journal.service.clockMs;
   }

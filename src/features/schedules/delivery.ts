@@ -14,7 +14,7 @@ import { BATCH_RECORDS_MAX, BATCH_SIZE_DEFAULT } from '../../wire/limits.ts';
 import { seriesOf } from '../../wire/schedule-log.ts';
 import { NO_SLOT } from './core/slots.ts';
 import { addToRuns, CHANGE_RUNS_MAX } from './history.ts';
-import type { Journal } from './journal.ts';
+import type { ScheduleJournal } from './journal.ts';
 import type { EnterRequest, EnterResponse } from './messages.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 
@@ -41,7 +41,7 @@ export interface DeliveryPorts {
 export class Delivery {
   /** Why the last attempt failed, or '' if it succeeded. */
   failure = '';
-  readonly #journal: Journal;
+  readonly #journal: ScheduleJournal;
   readonly #ports: DeliveryPorts;
   /** The target's cursor as of the last response, or null if it must be queried. */
   #cursor: ScheduleCursor | null = null;
@@ -53,7 +53,7 @@ export class Delivery {
   #resumeAtMs = 0;
   #warnAtMs = Infinity;
 
-  constructor(journal: Journal, ports: DeliveryPorts) {
+  constructor(journal: ScheduleJournal, ports: DeliveryPorts) {
     this.#journal = journal;
     this.#ports = ports;
   }

@@ -44,7 +44,7 @@ export interface Found {
 
 const LOST: Found = { entry: null, record: Buffer.alloc(0) };
 
-export class Journal {
+export class ScheduleJournal {
   readonly service: NodeService;
   readonly context: NodeContext;
   readonly replica: LogReplica;

@@ -7,7 +7,7 @@ import * as wire from '../../wire/schedules.ts';
 import type { RequestKey } from './core/keys.ts';
 import { NO_SLOT } from './core/slots.ts';
 import type { KnownKey } from './finished-keys.ts';
-import type { Journal } from './journal.ts';
+import type { ScheduleJournal } from './journal.ts';
 import type { AskRequest } from './messages.ts';
 
 export type Stored = Omit<wire.ScheduleResponse, 'logUid'>;
@@ -21,14 +21,14 @@ const NOT_YOURS =
   'another identity scheduled the record with this idempotency key: ask an administrator of the log';
 
 /** Finds a key that is pending, or that finished within the key window. */
-export function findKey({ book, finishedKeys }: Journal, hash: number): KnownKey | null {
+export function findKey({ book, finishedKeys }: ScheduleJournal, hash: number): KnownKey | null {
   const pending = book.keys.find(hash);
   return pending === null ? finishedKeys.find(hash) : { ...pending, isCanceled: false };
 }
 
 /** Returns the response or the error for a request whose key is in use, or null if the key is free. */
 export function repeatOf(
-  journal: Journal,
+  journal: ScheduleJournal,
   request: wire.ScheduleRequest,
   identity: Identity,
   nowMs: number,
@@ -56,7 +56,7 @@ export interface KeyedRecords {
 
 /** Calls `decide` in the same turn in which it looks up the key, so that no other request can intervene. */
 export async function withRecordsOf<Result>(
-  journal: Journal,
+  journal: ScheduleJournal,
   { by, isAdmin }: AskRequest,
   hash: number,
   decide: (records: KeyedRecords) => Promise<Result>,
@@ -76,7 +76,7 @@ export async function withRecordsOf<Result>(
 
 /** Returns why the records cannot be replaced, or null if they can. */
 export function refusalOfReplace(
-  journal: Journal,
+  journal: ScheduleJournal,
   { key, ids, isForeign }: KeyedRecords,
 ): ProtocolError | null {
   if (isForeign) return new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message: NOT_YOURS });

@@ -11,7 +11,7 @@ import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
 import * as wire from '../../wire/schedules.ts';
 import { Delivery } from './delivery.ts';
-import { Journal } from './journal.ts';
+import { ScheduleJournal } from './journal.ts';
 import type { AskRequest, EnterRequest, EnterResponse } from './messages.ts';
 import * as requests from './requests.ts';
 import type { IdleSummary } from './idle-summary.ts';
@@ -39,7 +39,7 @@ export interface LeaderPorts {
 
 /** The components that depend on one load of the log. They are replaced together. */
 interface Parts {
-  readonly journal: Journal;
+  readonly journal: ScheduleJournal;
   readonly delivery: Delivery;
   readonly compactor: ScheduleCompactor;
   /** The log's start offset when it was loaded. */
@@ -187,7 +187,7 @@ export class ScheduleLeader implements LeaderTask {
 
   #begin(): Parts {
     const { service, enter } = this.#ports;
-    const journal = new Journal(service, this.#replica, this.#keepsFrom);
+    const journal = new ScheduleJournal(service, this.#replica, this.#keepsFrom);
     const wentBack = (next: number): boolean => {
       if (next >= this.#keepsFrom) return false;
       this.#keepsFrom = next;

@@ -16,7 +16,7 @@ import { NO_SLOT } from './core/slots.ts';
 import type { Delivery } from './delivery.ts';
 import { hashOfKey, identify } from './finished-keys.ts';
 import { recordCanceled } from './history.ts';
-import type { Journal } from './journal.ts';
+import type { ScheduleJournal } from './journal.ts';
 import { type KeyedRecords, refusalOfReplace, repeatOf, type Stored, withRecordsOf } from './keyed.ts';
 import type { AskRequest } from './messages.ts';
 
@@ -42,7 +42,11 @@ interface Addition {
   readonly identity: ReturnType<typeof identify>;
 }
 
-export async function add(journal: Journal, ask: AskRequest, request: wire.ScheduleRequest): Promise<Stored> {
+export async function add(
+  journal: ScheduleJournal,
+  ask: AskRequest,
+  request: wire.ScheduleRequest,
+): Promise<Stored> {
   journal.checkWrites();
   const records = recordsOf(request.batch);
   checkSize(journal, records, ask.by);
@@ -61,7 +65,7 @@ export async function add(journal: Journal, ask: AskRequest, request: wire.Sched
   return repeat ?? NOT_STORED;
 }
 
-async function replace(journal: Journal, addition: Addition, old: KeyedRecords): Promise<Stored> {
+async function replace(journal: ScheduleJournal, addition: Addition, old: KeyedRecords): Promise<Stored> {
   const refusal = refusalOfReplace(journal, old);
   if (refusal === null && addition.ask.mayStore) return store(journal, addition, old.ids);
   await journal.confirmed();
@@ -70,7 +74,7 @@ async function replace(journal: Journal, addition: Addition, old: KeyedRecords):
 }
 
 /** `replaced` are the waiting ids of one request, in order. One entry cancels them and adds the records. */
-async function store(journal: Journal, addition: Addition, replaced: number[]): Promise<Stored> {
+async function store(journal: ScheduleJournal, addition: Addition, replaced: number[]): Promise<Stored> {
   const { ask, request, records, identity } = addition;
   const nowMs = nowMsOf(journal);
   const { due, delayMs } = timingOf(journal, request, nowMs);
@@ -90,7 +94,7 @@ async function store(journal: Journal, addition: Addition, replaced: number[]): 
   return { flags: replaces === undefined ? 0 : wire.SCHEDULE_REPLACED, firstId, count, due };
 }
 
-function nowMsOf({ context }: Journal): number {
+function nowMsOf({ context }: ScheduleJournal): number {
   const nowMs = context.dueClock.nowMs();
   if (nowMs !== null) return Math.floor(nowMs);
   throw new ProtocolError(ErrorCode.BEHIND, { message: CLOCK_UNSET, retryAfterMs: 1_000 });
@@ -109,7 +113,7 @@ function recordsOf(batch: Buffer): Buffer {
  * Checks the uncompressed size. Records are delivered uncompressed, and until then are stored in an entry
  * that replicas and segments must accept.
  */
-function checkSize({ context: { maxBatchBytes } }: Journal, records: Buffer, by: string): void {
+function checkSize({ context: { maxBatchBytes } }: ScheduleJournal, records: Buffer, by: string): void {
   const entrySizeMax = Math.min(maxBatchBytes + ENTRY_EXTRA_SIZE, BATCH_SIZE_MAX);
   const limit = Math.min(maxBatchBytes, entrySizeMax - ENTRY_HEAD_SIZE_MAX - Buffer.byteLength(by));
   if (BATCH_HEADER_SIZE + records.length <= limit) return;
@@ -118,7 +122,10 @@ function checkSize({ context: { maxBatchBytes } }: Journal, records: Buffer, by:
 }
 
 /** Copies the target's budget and idempotency key window to the schedule log. */
-function followTarget({ replica, finishedKeys }: Journal, { budgetBytes, keyWindowMs }: AskRequest): void {
+function followTarget(
+  { replica, finishedKeys }: ScheduleJournal,
+  { budgetBytes, keyWindowMs }: AskRequest,
+): void {
   if (replica.overlay.stream.rules.budgetBytes !== budgetBytes) {
     replica.propose({ type: ControlType.BUFFER, rules: { budgetBytes, dropRead: false } });
   }
@@ -130,7 +137,7 @@ function followTarget({ replica, finishedKeys }: Journal, { budgetBytes, keyWind
  * that it cannot end early, and its length is stored, so that it cannot end late.
  */
 function timingOf(
-  { context, hasVersion4 }: Journal,
+  { context, hasVersion4 }: ScheduleJournal,
   request: wire.ScheduleRequest,
   nowMs: number,
 ): Pick<ScheduledEntry, 'due' | 'delayMs'> {
@@ -147,7 +154,7 @@ function dueOf({ flags, time }: wire.ScheduleRequest, nowMs: number): number {
   throw new FieldError('time', ErrorCode.INVALID_ARGUMENT, { message, limit: wire.AHEAD_MS_MAX });
 }
 
-function checkRoom({ book, replica, context, target }: Journal, count: number, size: number): void {
+function checkRoom({ book, replica, context, target }: ScheduleJournal, count: number, size: number): void {
   const remedy = `wait until some are due, or cancel some with "sidelog schedule cancel ${target}"`;
   let message = '';
   if (book.table.size + count > wire.PENDING_MAX) {
@@ -160,11 +167,19 @@ function checkRoom({ book, replica, context, target }: Journal, count: number, s
   if (message !== '') throw new ProtocolError(ErrorCode.STORAGE_FULL, { message, retryAfterMs: 1_000 });
 }
 
-export function cancel(journal: Journal, ask: AskRequest, ids: number[]): Promise<wire.ScheduledOutcomes> {
+export function cancel(
+  journal: ScheduleJournal,
+  ask: AskRequest,
+  ids: number[],
+): Promise<wire.ScheduledOutcomes> {
   return change(journal, ask, ids, (granted) => appendCancel(journal, granted));
 }
 
-export function cancelByKey(journal: Journal, ask: AskRequest, key: Buffer): Promise<wire.ScheduledOutcomes> {
+export function cancelByKey(
+  journal: ScheduleJournal,
+  ask: AskRequest,
+  key: Buffer,
+): Promise<wire.ScheduledOutcomes> {
   return withRecordsOf(journal, ask, hashOfKey(key), async ({ ids, isForeign }) => {
     if (ids.length === 0 || isForeign) {
       await journal.confirmed();
@@ -177,13 +192,13 @@ export function cancelByKey(journal: Journal, ask: AskRequest, key: Buffer): Pro
   });
 }
 
-function appendCancel(journal: Journal, ids: number[]): void {
+function appendCancel(journal: ScheduleJournal, ids: number[]): void {
   journal.append([{ kind: EntryKind.CANCELED, ids }]);
   if (journal.hasVersion4) recordCanceled(journal.replica, ids);
 }
 
 /** A schedule log knows no offsets, so it reports an appended record as UNKNOWN. */
-export async function stateOf(journal: Journal, id: number): Promise<number> {
+export async function stateOf(journal: ScheduleJournal, id: number): Promise<number> {
   journal.checkLead();
   let state: number = ScheduledState.PENDING;
   if (journal.book.table.find(id) === NO_SLOT) {
@@ -195,7 +210,7 @@ export async function stateOf(journal: Journal, id: number): Promise<number> {
 }
 
 export function run(
-  journal: Journal,
+  journal: ScheduleJournal,
   delivery: Delivery,
   ask: AskRequest,
   ids: number[],
@@ -210,7 +225,7 @@ export function run(
 }
 
 async function change(
-  journal: Journal,
+  journal: ScheduleJournal,
   { by, isAdmin }: AskRequest,
   ids: number[],
   write: (granted: number[]) => void,
@@ -237,7 +252,7 @@ async function change(
  * Cancels all waiting records in batches, so that other requests can run. Records scheduled meanwhile are
  * kept.
  */
-export async function cancelAll(journal: Journal): Promise<wire.ScheduledOutcomes> {
+export async function cancelAll(journal: ScheduleJournal): Promise<wire.ScheduledOutcomes> {
   const { table } = journal.book;
   const all = new Float64Array(table.waiting).map((_, place) => table.idAt(table.waitingAt(place)));
   let count = 0;
@@ -259,7 +274,7 @@ export async function cancelAll(journal: Journal): Promise<wire.ScheduledOutcome
 }
 
 export async function list(
-  journal: Journal,
+  journal: ScheduleJournal,
   { afterDue, afterId, maxRecords, id: only }: wire.ListScheduledRequest,
 ): Promise<Pick<wire.ListScheduledResponse, 'flags' | 'records'>> {
   const { table } = journal.book;

@@ -1,7 +1,7 @@
 // Decides which lane goes next, among the lanes that have a job that may start. In a fair group, that is the lane
 // with the fewest running jobs, and ties take turns. In any other group, it is the lane with the lowest offset.
 import { Heap } from '../heap.ts';
-import type { Lane } from './lane.ts';
+import type { JobLane } from './lane.ts';
 
 /** One in this many picks serves the lane that has waited longest, so that long-held jobs cannot starve their key. */
 const LONGEST_WAIT_EVERY = 10;
@@ -10,10 +10,10 @@ const RANK_PER_HELD = 2 ** 32;
 
 export class LaneOrder {
   readonly #isFair: boolean;
-  readonly #heap = new Heap<Lane>();
+  readonly #heap = new Heap<JobLane>();
   /** The ends of a linked list of the same lanes, sorted by turn. */
-  #earliest: Lane | null = null;
-  #latest: Lane | null = null;
+  #earliest: JobLane | null = null;
+  #latest: JobLane | null = null;
   #turns = 0;
   #picks = 0;
 
@@ -21,18 +21,18 @@ export class LaneOrder {
     this.#isFair = isFair;
   }
 
-  get first(): Lane | undefined {
+  get first(): JobLane | undefined {
     const isTurnOfEarliest = this.#isFair && (this.#picks + 1) % LONGEST_WAIT_EVERY === 0;
     return isTurnOfEarliest ? (this.#earliest ?? undefined) : this.#heap.first;
   }
 
   /** Returns any lane that matches. */
-  find(matches: (lane: Lane) => boolean): Lane | undefined {
+  find(matches: (lane: JobLane) => boolean): JobLane | undefined {
     return this.#heap.find(matches);
   }
 
   /** Adds a lane or updates its position. `offset` is the lowest of its jobs that may start. */
-  list(lane: Lane, offset: number): void {
+  list(lane: JobLane, offset: number): void {
     const wasListed = lane.turn !== 0;
     if (!wasListed) this.#link(lane);
     const rank = this.#isFair ? lane.held * RANK_PER_HELD + lane.turn : offset;
@@ -42,7 +42,7 @@ export class LaneOrder {
     this.#heap.add(lane);
   }
 
-  unlist(lane: Lane): void {
+  unlist(lane: JobLane): void {
     if (lane.turn === 0) return;
     this.#heap.remove(lane);
     if (lane.earlier === null) this.#earliest = lane.later;
@@ -55,12 +55,12 @@ export class LaneOrder {
   }
 
   /** Counts a pick and unlists its lane, which gets the last turn when it is listed again. */
-  endTurn(lane: Lane): void {
+  endTurn(lane: JobLane): void {
     this.#picks++;
     this.unlist(lane);
   }
 
-  #link(lane: Lane): void {
+  #link(lane: JobLane): void {
     lane.turn = ++this.#turns;
     lane.earlier = this.#latest;
     if (this.#latest === null) this.#earliest = lane;

@@ -8,7 +8,7 @@ import type { JobQueue } from '../job-queue.ts';
 import { type Leader, roomUnder } from '../leader.ts';
 import type { ReadFailures } from '../read-failures.ts';
 import { claimedSizeOf, type Picked, type RecordLookup } from '../records.ts';
-import { Lane } from './lane.ts';
+import { JobLane } from './lane.ts';
 import { type Candidate, type Lanes, offsetOf } from './lanes.ts';
 import { Prefetcher } from './prefetcher.ts';
 import { ReadAhead } from './read-ahead.ts';
@@ -91,7 +91,7 @@ export class LanePicker {
       const follower = last === undefined ? undefined : this.#follower(last, below, rowsLeft > 0);
       const candidate = follower ?? (shareLeft > 0 ? this.#next(below, rowsLeft > 0) : undefined);
       if (candidate === undefined) break;
-      const isUnopened = candidate instanceof Lane;
+      const isUnopened = candidate instanceof JobLane;
       const record = isUnopened ? this.#firstRecordOf(candidate) : this.#host.recordOf(candidate);
       if (isUnopened) rowsLeft--;
       if (record === 'later') break;
@@ -145,7 +145,7 @@ export class LanePicker {
     return next !== undefined && offsetOf(next) < below ? next : undefined;
   }
 
-  #firstRecordOf(lane: Lane): RecordLookup {
+  #firstRecordOf(lane: JobLane): RecordLookup {
     const { records } = this.#leader;
     const { lanes } = this;
     const offset = offsetOf(lane);

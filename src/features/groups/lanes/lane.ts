@@ -2,7 +2,7 @@
 import type { HeapItem } from '../heap.ts';
 import type { OffsetRanges } from './offset-ranges.ts';
 
-export class Lane implements HeapItem {
+export class JobLane implements HeapItem {
   /** The hash of the key. The jobs without a key share the lane NO_KEY. */
   readonly key: number;
   /** The number of rows, and of held rows. Both include the jobs that are picked and are about to get a row. */
@@ -16,8 +16,8 @@ export class Lane implements HeapItem {
   place = 0;
   /** 0 while the lane is not listed. */
   turn = 0;
-  earlier: Lane | null = null;
-  later: Lane | null = null;
+  earlier: JobLane | null = null;
+  later: JobLane | null = null;
 
   constructor(key: number) {
     this.key = key;

@@ -8,7 +8,7 @@ import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/group
 import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups.ts';
 import { ReadAheadPause } from '../../../wire/lanes.ts';
 import { KeyedQueue } from './keyed-queue.ts';
-import { Lane } from './lane.ts';
+import { JobLane } from './lane.ts';
 import { LaneOrder } from './lane-order.ts';
 import { OffsetRanges } from './offset-ranges.ts';
 
@@ -24,10 +24,10 @@ const LANE_OVERHEAD_SIZE = 400;
 const NEARBY_JOBS = 1_024;
 
 /** A job that may start: a row, or the first unopened job of a lane. */
-export type Candidate = Row | Lane;
+export type Candidate = Row | JobLane;
 
 export function offsetOf(candidate: Candidate): number {
-  return candidate instanceof Lane ? candidate.unopened!.first : candidate.offset;
+  return candidate instanceof JobLane ? candidate.unopened!.first : candidate.offset;
 }
 
 export class Lanes {
@@ -43,12 +43,12 @@ export class Lanes {
   waitingLanes = 0;
   bytes = 0;
   readonly #group: GroupRows;
-  readonly #byKey = new Map<number, Lane>();
+  readonly #byKey = new Map<number, JobLane>();
   readonly #order: LaneOrder;
   /** The lanes whose first unopened job could not be read, each with the time of the next attempt. */
-  readonly #postponed = new Map<Lane, number>();
+  readonly #postponed = new Map<JobLane, number>();
   /** The lanes that open no jobs because of DELAYED_PER_KEY_MAX. */
-  readonly #throttled = new Set<Lane>();
+  readonly #throttled = new Set<JobLane>();
   #reservesForIsolated = false;
   #clearedBelow = 0;
   /** The keys of the unopened jobs near the last canceled one, by offset. */
@@ -64,11 +64,11 @@ export class Lanes {
     return this.#byKey.size;
   }
 
-  get(key: number): Lane | undefined {
+  get(key: number): JobLane | undefined {
     return this.#byKey.get(key);
   }
 
-  all(): IterableIterator<Lane> {
+  all(): IterableIterator<JobLane> {
     return this.#byKey.values();
   }
 
@@ -122,7 +122,7 @@ export class Lanes {
 
   /** Returns the next job below `below`, excluding jobs that must run alone and repeatedly received messages. */
   next(below: number): Candidate | undefined {
-    const isWanted = (lane: Lane): boolean => this.#lowestOf(lane) < below;
+    const isWanted = (lane: JobLane): boolean => this.#lowestOf(lane) < below;
     for (;;) {
       let lane = this.#order.first;
       // A lane stays listed when the rows of other lanes make the group crowded.
@@ -138,7 +138,7 @@ export class Lanes {
   }
 
   /** Returns the lane if the FIFO receive that holds all its rows may also take its first unopened job. */
-  follower(key: number): Lane | undefined {
+  follower(key: number): JobLane | undefined {
     const lane = this.get(key)!;
     const isNext = key !== NO_KEY && lane.rows === lane.held && lane.unopened !== null;
     return isNext && this.admits(key) && !this.#postponed.has(lane) ? lane : undefined;
@@ -150,7 +150,7 @@ export class Lanes {
   }
 
   /** Removes the lane's first unopened job, and counts it as a held row. */
-  take(lane: Lane): void {
+  take(lane: JobLane): void {
     lane.rows++;
     lane.held++;
     this.#order.endTurn(lane);
@@ -210,16 +210,16 @@ export class Lanes {
     return new KeyedQueue((key) => this.#update(this.get(key)!));
   }
 
-  #laneOf(key: number): Lane {
+  #laneOf(key: number): JobLane {
     let lane = this.get(key);
     if (lane === undefined) {
-      lane = new Lane(key);
+      lane = new JobLane(key);
       this.#byKey.set(key, lane);
     }
     return lane;
   }
 
-  #deleteBelow(lane: Lane, below: number): void {
+  #deleteBelow(lane: JobLane, below: number): void {
     this.#account(lane, -1);
     lane.unopened!.deleteBelow(below);
     this.#account(lane, 1);
@@ -227,7 +227,7 @@ export class Lanes {
   }
 
   /** Subtracts the lane's unopened jobs from the totals before they change, or adds them afterward. */
-  #account(lane: Lane, sign: 1 | -1): void {
+  #account(lane: JobLane, sign: 1 | -1): void {
     const { size, bytes } = lane.unopened!;
     if (size === 0) {
       lane.unopened = null;
@@ -238,30 +238,30 @@ export class Lanes {
     this.bytes += sign * (LANE_OVERHEAD_SIZE + bytes);
   }
 
-  #roomOf({ key, held }: Lane): number {
+  #roomOf({ key, held }: JobLane): number {
     const { maxHeldPerKey } = this.fairness;
     return key === NO_KEY || maxHeldPerKey === 0 ? Infinity : maxHeldPerKey - held;
   }
 
-  #isThrottled({ rows, held }: Lane): boolean {
+  #isThrottled({ rows, held }: JobLane): boolean {
     if (rows - held < DELAYED_PER_KEY_MAX) return false;
     return this.fairness.fair && this.#group.size >= IN_FLIGHT_PER_GROUP_MAX / 2;
   }
 
-  #mayOpen(lane: Lane): boolean {
+  #mayOpen(lane: JobLane): boolean {
     if (lane.unopened === null || this.#isThrottled(lane)) return false;
     if (this.#postponed.size > 0 && this.#postponed.has(lane)) return false;
     return lane.rows === 0 || lane.key === NO_KEY || !this.#group.settings.byKey;
   }
 
   /** Returns the lowest offset among the lane's ready rows and the job that it may open, or Infinity. */
-  #lowestOf(lane: Lane): number {
+  #lowestOf(lane: JobLane): number {
     const ready = this.ready.firstOf(lane.key)?.offset ?? Infinity;
     return this.#mayOpen(lane) ? Math.min(ready, offsetOf(lane)) : ready;
   }
 
   /** Restores the invariants after any change to a lane. */
-  #update(lane: Lane): void {
+  #update(lane: JobLane): void {
     const { key } = lane;
     if (this.isolated.size === 0) this.#reservesForIsolated = false;
     const room = this.#roomOf(lane);

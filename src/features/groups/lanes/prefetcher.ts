@@ -5,7 +5,7 @@ import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import type { Leader } from '../leader.ts';
-import type { Lane } from './lane.ts';
+import type { JobLane } from './lane.ts';
 import type { Lanes } from './lanes.ts';
 import { COPY_OVERHEAD_SIZE, RecordCopies } from './record-copies.ts';
 
@@ -105,7 +105,7 @@ export class Prefetcher {
 
 /** Returns an equal share of each lane's first unopened jobs, sorted. Lanes with earlier turns have priority. */
 function nextOffsets(lanes: Lanes, countMax: number): Float64Array {
-  const turnOf = ({ turn }: Lane): number => turn || Number.MAX_SAFE_INTEGER;
+  const turnOf = ({ turn }: JobLane): number => turn || Number.MAX_SAFE_INTEGER;
   const waiting = [...lanes.all()].filter(({ unopened }) => unopened !== null);
   if (waiting.length > countMax) waiting.sort((a, b) => turnOf(a) - turnOf(b)).splice(countMax);
   const offsets: number[] = [];
