@@ -16,7 +16,7 @@ export interface Finding {
   readonly remedy: string;
 }
 
-export interface Diagnosis extends Finding {
+interface Diagnosis extends Finding {
   readonly note: string;
   readonly stopsWrites: boolean;
 }

@@ -41,7 +41,7 @@ export interface CallAnswer {
   readonly entry?: CatalogEntry | undefined;
 }
 
-export interface CatalogEntry {
+interface CatalogEntry {
   /**
    * A removed node becomes `unknown` once no log refers to it. A node that this catalog has not yet learned
    * of is also `unknown`.
@@ -72,7 +72,7 @@ export interface Called {
  * - `give-way`: the called node must retire;
  * - `report`: the histories have diverged, and only an operator can choose between them.
  */
-export type Meeting = 'same-history' | 'recovered' | 'give-way' | 'report';
+type Meeting = 'same-history' | 'recovered' | 'give-way' | 'report';
 
 export function judgeCall({ clusterId, hasLeader, expected }: Call, self: Called): Meeting {
   if (self.formerNodeIds.includes(expected.nodeId)) return 'recovered';

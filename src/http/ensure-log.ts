@@ -7,7 +7,7 @@ import type { HttpError } from './http-error.ts';
 /** The maximum number of attempts by a PUT when the log is created or deleted concurrently. */
 export const TRIES_MAX = 4;
 
-export interface Ensured {
+interface Ensured {
   readonly logUid: Buffer;
   /** The state of the existing log, or null if this call created it. */
   readonly found: LogState | null;

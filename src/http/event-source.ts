@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Headers, HttpError } from './http-error.ts';
 
-export const EVENTS_TYPE = 'text/event-stream';
+const EVENTS_TYPE = 'text/event-stream';
 /** Sets the delay before a reconnection, in milliseconds. Browsers wait 3 to 5 seconds by default. */
 export const RETRY_FIELD = 'retry: 1000\n';
 

@@ -29,7 +29,7 @@ export interface ReplicatedWork {
   readonly crons: readonly CronStats[];
 }
 
-export interface RemoteLogs {
+interface RemoteLogs {
   readonly facts: SidecarFacts;
   readonly service: LogService;
   /** The users' logs that this node does not lead. */

@@ -34,7 +34,7 @@ export function planMemory(processBytes: number | null): MemoryPlan {
 }
 
 /** The uses of memory that status and metrics report. */
-export const MEMORY_USES = [
+const MEMORY_USES = [
   'tails',
   'indexes',
   'records',

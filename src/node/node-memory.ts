@@ -11,7 +11,7 @@ import { MemoryBudget, type MemoryPlan } from './memory-budget.ts';
  */
 const TAIL_BYTES_MIN = 16 * 1024 * 1024;
 
-export interface NodeMemoryOptions {
+interface NodeMemoryOptions {
   readonly plan: MemoryPlan;
   /** The configured limit for unwritten data. A small budget lowers it. */
   readonly unwrittenBytesMax: number;

@@ -14,7 +14,7 @@ export interface SenderStats {
   readonly silent: SilentSender[];
 }
 
-export interface SilentSender {
+interface SilentSender {
   readonly log: string;
   readonly origin: string;
   readonly identity: string;

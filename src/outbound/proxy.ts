@@ -8,7 +8,7 @@ import { percentDecoded } from './redact.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-export interface ProxyVariable {
+interface ProxyVariable {
   readonly name: string;
   readonly value: string;
 }

@@ -23,7 +23,7 @@ export interface LogParts {
 }
 
 /** Reads from a segment that the log does not have open. Resolves with the number of bytes read. */
-export type ReadClosed = (segment: Segment, target: Buffer, position: number) => Promise<number>;
+type ReadClosed = (segment: Segment, target: Buffer, position: number) => Promise<number>;
 
 /** Consecutive batches of one segment. */
 export interface Stretch {
@@ -33,7 +33,7 @@ export interface Stretch {
 }
 
 /** Where the batch with the record `offset` is in its segment file. */
-export interface BatchPlace {
+interface BatchPlace {
   readonly offset: number;
   readonly position: number;
   readonly size: number;

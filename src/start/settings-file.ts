@@ -4,7 +4,7 @@ import { checkCharacters, linesOf } from '../text/lines.ts';
 import { Mapping, NESTING_MAX } from '../text/mapping.ts';
 import { LIST_ITEMS_MAX, yamlEntries } from '../text/yaml.ts';
 
-export interface FileEntry {
+interface FileEntry {
   readonly line: number;
   /** The key as written in the file. */
   readonly key: string;

@@ -47,7 +47,7 @@ export function decodeText(bytes: Buffer): string {
 }
 
 /** Ignores an incomplete code unit at the end. */
-export function decodeUtf16(bytes: Buffer, encoding: 'utf-16le' | 'utf-16be'): string {
+function decodeUtf16(bytes: Buffer, encoding: 'utf-16le' | 'utf-16be'): string {
   const whole = bytes.subarray(0, bytes.length - (bytes.length % 2));
   return (encoding === 'utf-16le' ? whole : Buffer.from(whole).swap16()).toString('utf16le');
 }

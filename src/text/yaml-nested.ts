@@ -4,7 +4,7 @@ import type { Line } from './lines.ts';
 import { Mapping, type MappingEntry, NESTING_MAX } from './mapping.ts';
 
 /** Reads a scalar that may be folded over several lines. Throws RangeError that names the line. */
-export type ScalarReader = (line: number, head: string, rest: readonly Line[]) => unknown;
+type ScalarReader = (line: number, head: string, rest: readonly Line[]) => unknown;
 
 const KEY = /^(?:"([^"]+)"|'([^']+)'|([\w.-]+(?:\/[\w.-]+)?))\s*:(?:\s+|$)/;
 const ITEM = /^-(?:\s+|$)/;

@@ -6,7 +6,7 @@
 import { checkCharacters, type Line, linesOf } from './lines.ts';
 import { nestedValue } from './yaml-nested.ts';
 
-export interface YamlEntry {
+interface YamlEntry {
   readonly line: number;
   readonly key: string;
   /**

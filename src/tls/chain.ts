@@ -7,7 +7,7 @@ import type { X509Certificate } from 'node:crypto';
 import { pem, sequence } from './der.ts';
 import { basicConstraintsOf, CLIENT_AUTH, pathLengthOf, SERVER_AUTH } from './x509.ts';
 
-export interface PathRules {
+interface PathRules {
   /** The authorities that the operator has configured, for any purpose. */
   readonly configured: readonly X509Certificate[];
   /** The certificates that the peer sent along with its own. */

@@ -10,7 +10,7 @@ const BACKLOG = 4096;
 /** Accepted connections that wait for the next Listener. Further ones are closed. */
 const WAITING_MAX = 128;
 
-export interface Acceptor {
+interface Acceptor {
   accept(socket: Socket, isUnix: boolean): void;
   acceptFailed(error: Error): void;
 }

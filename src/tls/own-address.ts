@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { type Address, formatAddress, isLoopback } from '../text/units.ts';
 import { fixedAddresses } from './hosts-file.ts';
 
-export interface OwnAddresses {
+interface OwnAddresses {
   readonly listen: Address;
   readonly advertise: Address | null;
 }

@@ -539,7 +539,6 @@ export const settleRequest = layout(
 /** A new lease length for this and later extensions. 0 ends the attempt as failed. Needs active version 3. */
 const leaseLengthTlv = tlv(0x11, true, zeroOr(u32, 'a lease', 1, LEASE_MS_MAX, ' ms'));
 
-export type ExtendRequest = Values<typeof extendRequest>;
 /**
  * Renews each lease for the length it was claimed with, and ties it to this connection. The request is safe
  * to repeat.

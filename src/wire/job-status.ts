@@ -9,7 +9,6 @@ import { logUidTlv } from './messages.ts';
 /** The server responds after this time even if the request allows more. The client then asks again. */
 export const STATUS_WAIT_MS_MAX = 5_000;
 
-export type JobStatusRequest = Values<typeof jobStatusRequest>;
 export const jobStatusRequest = layout({ ...oneJob, waitMs: u32 }, { logUid: logUidTlv });
 
 export type JobCompletion = Values<typeof jobCompletion>;

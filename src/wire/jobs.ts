@@ -235,7 +235,6 @@ export const changeJobRequest = layout(
   { logUid: logUidTlv },
 );
 
-export type DiscardDeadResponse = Values<typeof discardDeadResponse>;
 /** The request is `retryDeadRequest`, and `left` means the same as in `retryDeadResponse`. */
 export const discardDeadResponse = answer({ discarded: u32, left: u64 });
 

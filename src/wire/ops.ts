@@ -197,7 +197,6 @@ export const PLANE_RAFT_CONTROL = 0x52;
 export const PLANE_RAFT_BULK = 0x42;
 export const PLANE_GOSSIP = 0x47;
 export const MAJOR_VERSION = 1;
-export const MINOR_VERSION = 0;
 
 /** PRODUCE request flags. */
 export const PRODUCE_NO_FORWARD = 1;

@@ -106,7 +106,6 @@ export const cancelScheduledRequest = layout(
   { log: name, flags: flags(CANCEL_ALL), ids: idsField },
   { logUid: logUidTlv },
 );
-export type CancelScheduledRequest = Values<typeof cancelScheduledRequest>;
 
 export const runScheduledRequest = layout({ log: name, ids: idsField }, { logUid: logUidTlv });
 
@@ -159,7 +158,7 @@ export const listScheduledRequest = layout(
 export type ListScheduledRequest = Values<typeof listScheduledRequest>;
 
 /** `record` is one RECORD, encoded as in a batch. It is empty if the record is damaged on disk. */
-export const scheduledRecord = struct({ id: u64, due: u64, scheduledBy: str, record: bytes });
+const scheduledRecord = struct({ id: u64, due: u64, scheduledBy: str, record: bytes });
 export type ScheduledRecord = Values<typeof scheduledRecord>;
 
 export const listScheduledResponse = answer({

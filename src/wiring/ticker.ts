@@ -13,7 +13,7 @@ export const TICK_MS = 50;
  */
 export const REST_MS_MAX = 1005;
 
-export interface TickerPorts {
+interface TickerPorts {
   readonly turn: Pick<Turn, 'defer' | 'onBegin'>;
   monotonicMs(): number;
   /** Runs `task` after `ms`. Returns a function that cancels it. */

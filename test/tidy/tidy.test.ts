@@ -162,6 +162,19 @@ test('every source file is imported by another one, or is an entry', () => {
   none(product.filter(({ path }) => !imported.has(path) && !entries.has(path) && !path.startsWith('src/raft/')).map(({ path }) => `${path}: is never imported`));
 });
 
+test('every exported name is used somewhere', () => {
+  const counts = new Map<string, number>();
+  for (const { code } of sources) {
+    for (const word of code.match(/[A-Za-z_]\w*/g) ?? []) counts.set(word, (counts.get(word) ?? 0) + 1);
+  }
+  const declaration = /^export (?:async |abstract )?(?:function\*?|const|class|interface|type) (\w+)/gm;
+  const isPublic = (path: string): boolean => /^src\/client\/.*types\.ts$/.test(path);
+  none(product.filter(({ path }) => !isPublic(path)).flatMap(({ path, code }) => {
+    const names = [...code.matchAll(declaration)].map((match) => match[1]!);
+    return names.filter((name) => counts.get(name) === 1).map((name) => `${path}: nothing uses ${name}`);
+  }));
+});
+
 test('no file imports itself by way of others', () => {
   const findings: string[] = [];
   const known = new Map(product.map((source) => [source.path, source]));

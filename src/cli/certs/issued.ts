@@ -15,7 +15,7 @@ const COPY_NAME = /^(client|server)-[0-9a-f]{8}\.pem$/;
 /** Matches the Issued-To field. PEM parsers ignore text before the certificate. */
 const HEAD = /^Issued-To: (".*")\r?\n/;
 
-export interface PemFile {
+interface PemFile {
   readonly path: string;
   readonly text: string;
 }

@@ -13,7 +13,7 @@ const PORTION_SIZE = 1024 * 1024;
 const WAIT_MS = 20_000;
 const NEWLINE = Buffer.from('\n');
 
-export interface ExecPlan {
+interface ExecPlan {
   readonly log: string;
   readonly count: number;
   readonly follow: boolean;

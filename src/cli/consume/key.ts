@@ -7,7 +7,7 @@ import { isStdoutGone, whenStdoutGone, writeStdout } from '../stdout.ts';
 const PAGE_RECORDS = 1_000;
 const NEWLINE = Buffer.from('\n');
 
-export interface KeyPlan {
+interface KeyPlan {
   readonly log: string;
   readonly from: ReadFrom;
   /** Print only this many of the newest records. */

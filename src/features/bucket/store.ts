@@ -52,7 +52,7 @@ export interface ObjectStore {
  * - `refused`: the request was not executed, and an operator must act first (403, no such bucket, no
  *   credentials).
  */
-export type StoreFailure = 'unknown' | 'refused';
+type StoreFailure = 'unknown' | 'refused';
 
 export class StoreError extends Error {
   readonly failure: StoreFailure;

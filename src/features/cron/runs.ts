@@ -10,7 +10,7 @@ import { NONE } from '../../wire/limits.ts';
 import type { Timetable } from './timetable.ts';
 
 /** The record that stands for all overdue runs. */
-export interface DueRun {
+interface DueRun {
   /** The latest of the overdue times. */
   readonly due: number;
   /** The number of the other overdue times. */

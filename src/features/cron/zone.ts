@@ -6,7 +6,7 @@ import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { DAY_MS } from './expression.ts';
 
 /** How a zone's offset changes during one UTC day. No zone changes twice within two days. */
-export interface Transition {
+interface Transition {
   /** The first instant with the offset `afterMs`. If the offset does not change, this is the day's end. */
   readonly at: number;
   readonly beforeMs: number;

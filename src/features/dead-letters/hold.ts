@@ -12,12 +12,12 @@ import { HOLD_ORIGIN_SUFFIX, SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 
 const HOUR_MS = 3_600_000;
-export const HOLD_MS = 7 * 24 * HOUR_MS;
+const HOLD_MS = 7 * 24 * HOUR_MS;
 const RENEW_MS = HOUR_MS;
 const RETRY_MS = 2_000;
 const NO_BYTES = Buffer.alloc(0);
 
-export interface HoldPorts {
+interface HoldPorts {
   /** Must have been opened as SERVER_IDENTITY. */
   readonly logs: Logs;
   readonly clock: { nowMs(): number; monotonicMs(): number };

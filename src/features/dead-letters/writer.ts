@@ -16,7 +16,7 @@ import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { shortened } from '../../wire/shortened.ts';
 
 /** The records of a source that are waiting to be dead-lettered, according to its committed state. */
-export interface Dying {
+interface Dying {
   /**
    * Distinguishes this forward or group from an earlier one with the same name. It must change with a restore,
    * which reuses numbers and offsets. After a change, a write whose outcome was unknown is repeated.

@@ -101,7 +101,7 @@ export interface Joined {
   readonly isCompressed: boolean;
 }
 
-export interface JoinLimits {
+interface JoinLimits {
   /** The offset at which joining stops. It is a batch boundary. */
   readonly end: number;
   /** The maximum size of the joined batch. A single record may exceed it. */

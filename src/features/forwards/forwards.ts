@@ -39,7 +39,7 @@ import { StatusCollector } from './status-collector.ts';
 import type { Forward } from './upstream.ts';
 import { waitFor } from './wait.ts';
 
-export interface ForwardsOptions {
+interface ForwardsOptions {
   readonly node: Node;
   readonly service: NodeService;
   /** May be empty. The node then still handles requests about positions in the logs that it leads. */

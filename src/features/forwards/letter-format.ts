@@ -11,7 +11,7 @@ import type { SourceRecord } from './upstream.ts';
 export const PARTLY_ACCEPTED = 'partly accepted';
 
 /** Identifies a dead letter and the forward that writes it. */
-export interface LetterStamp {
+interface LetterStamp {
   readonly logUid: string;
   readonly target: string;
   readonly series: string;

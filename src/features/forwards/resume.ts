@@ -32,7 +32,7 @@ export interface FoundCursor {
  */
 export type CheckResult = 'fits' | 'differs' | 'gone';
 
-export type Resumption =
+type Resumption =
   /** Resume at the current position. */
   | { readonly kind: 'stay' }
   /** The upstream received records, but its response never advanced the position. */

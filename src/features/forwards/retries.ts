@@ -22,7 +22,7 @@ const RETRY_REMEDY = 'none if the cause passes; "sidelog forward list" shows the
  * `held` means that retrying will not help until an operator intervenes. `cloned` is like `held`, and is
  * fixed by a new origin.
  */
-export type FailureKind = 'retrying' | 'held' | 'cloned';
+type FailureKind = 'retrying' | 'held' | 'cloned';
 
 export interface Failure {
   readonly kind: FailureKind;

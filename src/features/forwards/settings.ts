@@ -37,7 +37,7 @@ export interface ForwardSettings {
 }
 
 export const REFUSAL_POLICIES = ['dead-letter', 'hold'] as const;
-export type RefusalPolicy = (typeof REFUSAL_POLICIES)[number];
+type RefusalPolicy = (typeof REFUSAL_POLICIES)[number];
 
 export const FORWARD_DEFAULTS = {
   budgetBytes: 2 ** 30,

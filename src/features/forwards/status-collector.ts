@@ -20,7 +20,7 @@ import type { Progress, QuotingStatus } from './status.ts';
 export const LEADER_TIMEOUT_MS = 5_000;
 const LOGS_AT_ONCE = 16;
 
-export type LogForwards = Pick<LeaderReport, 'logUid' | 'forwards' | 'checkedAgoMs'>;
+type LogForwards = Pick<LeaderReport, 'logUid' | 'forwards' | 'checkedAgoMs'>;
 
 export class StatusCollector {
   readonly #service: NodeService;

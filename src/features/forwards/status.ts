@@ -63,7 +63,7 @@ export function bareStatus(
   };
 }
 
-export interface LeaderFacts {
+interface LeaderFacts {
   readonly replica: LogReplica;
   readonly row: ForwardRow;
   /** Undefined if the forward is not in this node's settings. */

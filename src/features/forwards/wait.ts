@@ -17,7 +17,7 @@ interface Observation {
   readonly checkedAgoMs: number;
 }
 
-export interface WaitPorts {
+interface WaitPorts {
   clockMs(): number;
   sleep(untilMs: number): Promise<void>;
   /** Returns true once the node has stopped. */

@@ -41,7 +41,7 @@ const RESERVED_MS = 5_000;
 export type { SettleRequest };
 
 /** The status of a row, for display. */
-export interface RowStatus {
+interface RowStatus {
   /** A delayed row whose delay has ended is reported as waiting. */
   readonly state: RowState;
   readonly leftMs: number;

@@ -65,7 +65,7 @@ function upgrade(service: NodeService, { modules }: LogReplica): void {
 }
 
 /** A limit on rows, with the counts that it applies to. */
-export interface RowLimit {
+interface RowLimit {
   readonly isOfInFlight: boolean;
   readonly groupMax: number;
   readonly logMax: number;

@@ -36,7 +36,7 @@ export function isNamedWorker(id: number): boolean {
   return id > CONNECTION_ID_MAX;
 }
 
-export interface SeenWorker {
+interface SeenWorker {
   readonly worker: WorkerRef;
   readonly seenMs: number;
   /** True if the worker's connection has ended. */

@@ -5,7 +5,7 @@
 import { type Disk, DiskError, type DiskFile } from '../../index/disk.ts';
 
 /** Open files per node, normally and while descriptors are scarce. */
-export const OPEN_FILES_MAX = 64;
+const OPEN_FILES_MAX = 64;
 const OPEN_FILES_CROWDED = 4;
 
 interface FileOwner {

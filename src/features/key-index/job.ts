@@ -1,7 +1,7 @@
 // Background work of which at most one instance runs at a time. After a disk error it pauses until `resume`.
 import { DiskError } from '../../index/disk.ts';
 
-export interface JobOptions {
+interface JobOptions {
   readonly isDue: () => boolean;
   /** Does a bounded piece of the work. */
   readonly step: () => Promise<void>;

@@ -13,7 +13,7 @@ export interface IndexLimits {
   readonly recordCacheBytes: number;
 }
 
-export const KEY_INDEX_MEMORY_BYTES = 32 * 1024 * 1024;
+const KEY_INDEX_MEMORY_BYTES = 32 * 1024 * 1024;
 
 export const INDEX_LIMITS: IndexLimits = {
   hashBits: 64,

@@ -14,7 +14,6 @@ import { ROW_SIZE, type Rows } from './rows.ts';
 
 export const BLOCK_SIZE = 4096;
 export const BLOCK_ROWS = Math.floor((BLOCK_SIZE - 16) / ROW_SIZE);
-export const DIRECTORY_ENTRY_SIZE = 16;
 export const FOOTER_SIZE = 93;
 
 const COUNT_WORD = BLOCK_SIZE / 4 - 4;

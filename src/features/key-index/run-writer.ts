@@ -38,7 +38,7 @@ export function writeTable(context: IndexContext, table: Table, salt: Buffer): P
   return writeRun(context, { salt, coverage, gaps, rowsMax: table.rowCount, fill });
 }
 
-export interface MergeOptions {
+interface MergeOptions {
   readonly salt: Buffer;
   /** The first entry and record that the log's files still hold. Older rows are dropped. */
   readonly start: Pick<Coverage, 'firstIndex' | 'firstOffset'>;

@@ -10,7 +10,7 @@ const RENEWALS_PER_TTL = 8;
 const RECHECK_MS_MIN = 100;
 
 /** The part of `TrustedClock` that decides expiry. */
-export interface ExpiryClock {
+interface ExpiryClock {
   nowMs(): number;
   ageMs(stampMs: number): number;
 }

@@ -9,7 +9,7 @@ import { KeyOutcome, type ReadResponse } from './operations.ts';
 
 export type Page = Pick<ReadResponse, 'outcome' | 'offset' | 'nextOffset' | 'searchedTo' | 'batches'>;
 
-export interface PageRange {
+interface PageRange {
   /** The reader's offset in the stream. */
   readonly offset: number;
   /** The log offset at which the search begins. */

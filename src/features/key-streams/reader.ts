@@ -16,7 +16,7 @@ import {
   type ReadResponse,
 } from './operations.ts';
 
-export interface ReaderOptions {
+interface ReaderOptions {
   readonly logs: Pick<Logs, 'invoke' | 'invokeWithBatches' | 'draining'>;
   readonly log: string;
   readonly key: Buffer;

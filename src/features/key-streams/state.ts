@@ -6,7 +6,7 @@ import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/st
 import { Action, type ChangeRequest, KeyOutcome, type StreamDescription } from './operations.ts';
 
 /** The number of producers in a stream's state. Each other producer has a record under its own key. */
-export const PRODUCERS_IN_STATE = 4;
+const PRODUCERS_IN_STATE = 4;
 
 export interface StreamState extends StreamDescription {
   /** The last Stream-Seq, or ''. */

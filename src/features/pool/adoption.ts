@@ -11,7 +11,7 @@ import { type AdoptedNode, AdoptionError, type PoolPorts } from './ports.ts';
 const LOOK_MS_MIN = 50;
 const LOOK_MS_MAX = 2_000;
 
-export interface AdoptionOptions {
+interface AdoptionOptions {
   /** Cancels the adoption. The instance is released to other members. */
   readonly signal: AbortSignal;
   /** Decides whether to release the instance after nothing has been delivered for `stalledMs`. */

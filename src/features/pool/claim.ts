@@ -134,6 +134,6 @@ export class Claim {
   }
 }
 
-export function ignoreStoreError(error: unknown): void {
+function ignoreStoreError(error: unknown): void {
   if (!(error instanceof StoreError)) throw error;
 }

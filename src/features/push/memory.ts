@@ -19,7 +19,7 @@ const FIRST_RESULT_BYTES = 2 * RESULT_SIZE_MAX;
 const RESULT_DECAY = 0.9;
 
 /** The part of the node's MemoryBudget that pushes use. */
-export interface NodeBudget {
+interface NodeBudget {
   readonly plan: { readonly bufferBytes: number };
   readonly availableBytes: number;
   check(): void;

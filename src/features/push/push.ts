@@ -58,7 +58,7 @@ export interface PushSettings extends Fairness {
   readonly parallel: number;
 }
 
-export interface PushPorts {
+interface PushPorts {
   /** A connection to this node. The push closes it. */
   readonly link: Link;
   readonly endpoint: Endpoint;

@@ -22,7 +22,7 @@ const TIMEOUT_MS_DEFAULT = 600_000;
 const TOGETHER_MS = 250;
 const RESULTS = { again: 'failed', snooze: 'snoozed', dead: 'dead', release: 'released' } as const;
 
-export interface SenderEvents {
+interface SenderEvents {
   failed(failure: FailedAttempt): void;
   /** Called when a backoff may have begun or ended. */
   changed(): void;

@@ -26,7 +26,7 @@ const PAUSE_MS_MAX = 1_000;
 const WARN_AFTER_MS = 5_000;
 const NO_BYTES = Buffer.alloc(0);
 
-export interface DeliveryPorts {
+interface DeliveryPorts {
   /** Sends ENTER_SCHEDULED to the target's leader. */
   enter(request: EnterRequest): Promise<EnterResponse>;
   /** Called when the target has been deleted. */

@@ -24,7 +24,7 @@ const PREFLIGHT = {
 
 export const UNAVAILABLE = 'the server is temporarily unavailable: try again';
 
-export interface LinkHandler {
+interface LinkHandler {
   handle(request: IncomingMessage, response: ServerResponse, path: string): Promise<void>;
 }
 

@@ -30,7 +30,7 @@ interface Secrets {
   accepts(link: SignedLink): boolean;
 }
 
-export interface LinkPorts extends Omit<ApiPorts, 'isAdmin' | 'identify' | 'whenWithdrawn'> {
+interface LinkPorts extends Omit<ApiPorts, 'isAdmin' | 'identify' | 'whenWithdrawn'> {
   /** Returns a different object after the secret file has changed. */
   secrets(): Secrets;
 }

@@ -31,7 +31,7 @@ const QUERY_CODES = {
   TooManyEntriesInBatchRequest: `${QUERY_PREFIX}TooManyEntriesInBatchRequest`,
   UnsupportedOperation: `${QUERY_PREFIX}UnsupportedOperation`,
 } as const;
-export type ErrorType = keyof typeof QUERY_CODES;
+type ErrorType = keyof typeof QUERY_CODES;
 
 const STATUSES: Partial<Record<ErrorType, number>> = {
   AccessDeniedException: 403,

@@ -37,7 +37,7 @@ export function metricsOf<Source, Data>(
 /** Returns the rows of a feature that may be disabled. */
 export const ifEnabled = <Row>(row: Row | null): Row[] => (row === null ? [] : [row]);
 
-export class MetricTable<Source, Data, Row> implements Metrics<Source> {
+class MetricTable<Source, Data, Row> implements Metrics<Source> {
   readonly declared: Entry<Data>[];
   readonly #collect: (source: Source) => Data | null;
   readonly #labels: readonly (keyof Row & string)[];

@@ -6,7 +6,7 @@ import { metricsOf } from '../metrics/table.ts';
 import type { Report } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
 
-export interface MemoryStatus {
+interface MemoryStatus {
   /** The memory that the process may use, or null if there is no limit. */
   readonly budgetBytes: number | null;
   readonly residentBytes: number;

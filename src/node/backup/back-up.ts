@@ -21,7 +21,7 @@ const PAUSE_MS_MAX = 2_000;
 /** A busy node is often a few milliseconds behind, which is not worth a notice. */
 const ROUNDS_BEFORE_NOTICE = 3;
 
-export interface BackupPorts extends CopyPorts {
+interface BackupPorts extends CopyPorts {
   readonly monotonicMs: () => number;
   /** Called once if the backup has to wait for a replica. */
   readonly onWait?: (reason: string) => void;

@@ -56,13 +56,6 @@ interface Attempt {
   readonly isDeleted: boolean;
 }
 
-/** Copies all logs, without comparing the copies. Rejects with DiskError. */
-export async function copyLogs(ports: CopyPorts): Promise<CopiedLogs> {
-  const copier = new LogCopier(ports);
-  await copier.copy();
-  return copier.result();
-}
-
 export class LogCopier {
   readonly #ports: CopyPorts;
   readonly #exceptUid: string | undefined;

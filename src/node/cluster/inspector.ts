@@ -28,7 +28,7 @@ export type Silences = Readonly<Record<Id, { readonly silentMs: number; readonly
 /** The settings that should be the same on all nodes, keyed by flag. */
 export type SharedSettings = Readonly<Record<string, number>>;
 
-export interface LedLog {
+interface LedLog {
   readonly uid: Id;
   readonly figures: LogFigures | undefined;
   readonly voters: readonly number[];
@@ -56,7 +56,7 @@ export interface NodeReport {
   readonly settings?: SharedSettings;
 }
 
-export interface InspectorOptions extends ClusterParts {
+interface InspectorOptions extends ClusterParts {
   readonly settings: SharedSettings;
   silences(): Silences | null;
   notReady(): string | null;

@@ -36,7 +36,7 @@ type Cron = CronStatus & { readonly record?: Content };
 
 type CronList = { readonly crons: readonly Cron[] };
 
-export interface LoadedSchedule {
+interface LoadedSchedule {
   readonly tabs: Tab[];
   /** Null unless the route selects one of the two tabs. */
   readonly list: List | Failure | null;

@@ -26,7 +26,7 @@ export interface SetAsideNote {
   readonly lastOffset: number;
 }
 
-export interface SetAside extends SetAsideNote {
+interface SetAside extends SetAsideNote {
   /** Relative to the data directory. */
   readonly folder: string;
 }

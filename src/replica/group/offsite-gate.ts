@@ -4,7 +4,7 @@
 import type { OffsiteLog } from '../offsite.ts';
 import type { RaftReads } from './feed.ts';
 
-export interface GateEvents {
+interface GateEvents {
   stored(index: number, term: number): void;
   confirmed(ticket: number): void;
   refusalChanged(): void;

@@ -32,7 +32,7 @@ export type CronRow = Readonly<Values<typeof rowCodec>>;
 
 export const CronChangeType = { SET: 1, ADVANCE: 2, DELETE: 3, OVERLAP: 4 } as const;
 
-export type CronChange =
+type CronChange =
   | { readonly type: typeof CronChangeType.SET; readonly row: CronRow }
   | { readonly type: typeof CronChangeType.ADVANCE; readonly progress: CronProgress }
   | { readonly type: typeof CronChangeType.DELETE; readonly name: string }

@@ -127,7 +127,7 @@ const changeCodec: Codec<ForwardChange> = {
 };
 
 /** The forwards of one log. Rows are immutable: a change replaces the row. */
-export class ForwardTable implements ModuleState<ForwardChange> {
+class ForwardTable implements ModuleState<ForwardChange> {
   readonly #rows = new Map<string, ForwardRow>();
   readonly #redrives = new Map<string, RedriveState>();
 

@@ -39,7 +39,7 @@ export const handoffCodec = struct({
   catalogIndex: u64,
 });
 
-export class HandoffTable implements ModuleState<Handoff> {
+class HandoffTable implements ModuleState<Handoff> {
   readonly #rows = new Map<string, Handoff>();
 
   get isEmpty(): boolean {

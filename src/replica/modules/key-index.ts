@@ -4,7 +4,7 @@ import type { Reader, Writer } from '../../wire/bytes.ts';
 import { KEY_INDEX_VERSION } from '../../wire/keys.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
-export class KeyIndexSetting implements ModuleState<boolean> {
+class KeyIndexSetting implements ModuleState<boolean> {
   /** Null if the log never had an index. False tells a replica to delete any index files that it still has. */
   isEnabled: boolean | null = null;
 

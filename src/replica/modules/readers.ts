@@ -5,7 +5,7 @@ import type { ModuleStates } from './states.ts';
 
 export const GROUP_POSITION_PREFIX = 'group:';
 
-export interface ModuleReader {
+interface ModuleReader {
   readonly name: string;
   readonly offset: number;
   readonly lag: number;

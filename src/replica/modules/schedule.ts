@@ -19,7 +19,7 @@ export interface Checkpoint {
   readonly entered: ScheduleCursor;
 }
 
-export interface ScheduleChange extends Checkpoint {
+interface ScheduleChange extends Checkpoint {
   readonly series: string;
 }
 

@@ -16,7 +16,7 @@ import type { ModuleState, StateModule } from './module.ts';
 import { MODULES } from './states.ts';
 
 /** An entry must stay within the batch size that every replica accepts, whatever its settings. */
-export const CHANGE_SIZE_MAX = 48 * 1024;
+const CHANGE_SIZE_MAX = 48 * 1024;
 /** Module id and length. */
 const CHANGE_OVERHEAD_SIZE = 5;
 

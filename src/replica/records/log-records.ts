@@ -24,7 +24,7 @@ const DAMAGED = 'the records are damaged on disk';
  */
 const ENTRIES_MAX = 2_048;
 
-export interface LogRecordsOptions {
+interface LogRecordsOptions {
   /**
    * Whether the reader sees uncommitted records. A claim's entry follows its records, so it cannot be
    * committed without them, and both can share one sync. Such a reader must be used within one term of

@@ -77,7 +77,7 @@ export function httpRouteOf(
   return { url, proxy, tls, connectNote, credentials: httpCredentialsOf(options, url) };
 }
 
-export function httpCredentialsOf(options: ConnectionOptions, url: URL): Reread<HttpCredentials> {
+function httpCredentialsOf(options: ConnectionOptions, url: URL): Reread<HttpCredentials> {
   const { files } = options;
   const token = tokenOf(options);
   const fromFile = optional('headersFile', files.headersFile, parseHeaders);

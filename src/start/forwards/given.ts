@@ -45,7 +45,7 @@ export const FORWARD_SYNTAX: Syntax = {
 };
 
 /** A value and its source, which error messages name. */
-export interface GivenValue {
+interface GivenValue {
   readonly text: string;
   readonly source: string;
 }
@@ -57,7 +57,7 @@ export interface GivenForward {
   readonly values: Partial<Record<ForwardKey, GivenValue>>;
 }
 
-export interface GivenSource {
+interface GivenSource {
   readonly raw: unknown;
   readonly source: string;
 }

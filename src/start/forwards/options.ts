@@ -21,7 +21,7 @@ import { parseTarget, type Target } from './target.ts';
 import { Values, within } from './values.ts';
 
 const MIB = 1024 * 1024;
-export const FORWARD_TIMEOUT_MS_DEFAULT = 30_000;
+const FORWARD_TIMEOUT_MS_DEFAULT = 30_000;
 const TIMEOUT_MS_MAX = 600_000;
 const JOIN_RECORDS_DEFAULT = 100;
 const JOIN_RECORDS_MAX = 10_000;

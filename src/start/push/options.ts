@@ -9,7 +9,7 @@ import { Values, within } from '../forwards/values.ts';
 const PARALLEL_DEFAULT = 8;
 const PARALLEL_MAX = 256;
 
-export interface PushOptions extends ConnectionOptions {
+interface PushOptions extends ConnectionOptions {
   readonly settings: PushSettings;
   readonly target: HttpTarget;
   readonly keptHeaders: readonly string[];

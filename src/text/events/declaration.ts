@@ -1,7 +1,7 @@
 // The declaration of an event in the server's log.
 
 /** The logger adds each of these fields to a line, unless the caller supplies a field of the same name. */
-export interface EventDeclaration {
+interface EventDeclaration {
   /** One sentence that says what happened. */
   readonly message: string;
   /** The consequence of a warning or error, especially for writes. Omitted if the caller supplies it. */

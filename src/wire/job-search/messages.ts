@@ -112,7 +112,6 @@ export const changeJobsRequest = layout(
   { logUid: logUidTlv },
 );
 
-export type ChangeJobsResponse = Values<typeof changeJobsResponse>;
 export const changeJobsResponse = answer({
   changed: u32,
   /** The number of jobs whose state does not allow the action. */

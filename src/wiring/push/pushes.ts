@@ -30,7 +30,7 @@ const REQUESTS_SHARE = 0.5;
 /** The pattern with which a policy grants a permission on all logs. */
 const EVERY_LOG = '*';
 
-export interface PushHost {
+interface PushHost {
   readonly service: NodeService;
   readonly turn: Turn;
   readonly logger: Logger;

@@ -10,7 +10,7 @@ import type { RunningSidecar, Sidecar } from '../running.ts';
 import { within } from '../within.ts';
 import { StandbyState } from './state.ts';
 
-export type StartNode = (settings: Settings, tenure: Tenure) => Promise<RunningSidecar>;
+type StartNode = (settings: Settings, tenure: Tenure) => Promise<RunningSidecar>;
 
 /** Called whenever the process begins to wait as a standby, which can be long before its startup resolves. */
 export type OnStandby = (standby: Pick<Sidecar, 'stop'>) => void;

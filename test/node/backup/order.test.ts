@@ -4,12 +4,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { yieldTurn } from '../../../src/cli/offline/data-directory.ts';
 import { connect } from '../../../src/client/client.ts';
-import { copyLogs } from '../../../src/node/backup/copy-logs.ts';
 import { CopyOrder } from '../../../src/node/backup/copy-order.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
 import { ModuleStates } from '../../../src/replica/modules/states.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { seriesPrefix } from '../../../src/wire/schedule-log.ts';
+import { copyLogs } from '../../support/copy-logs.ts';
 import { Prng } from '../../support/prng.ts';
 import { endAll, serve, temporaryFolder, until } from '../../support/sidecar.ts';
 

@@ -4,11 +4,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newId, yieldTurn } from '../../../src/cli/offline/data-directory.ts';
 import { connect } from '../../../src/client/client.ts';
-import { copyLogs, nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
+import { nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
 import { LogFiles } from '../../../src/node/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { QUEUE_GROUP } from '../../../src/wire/groups.ts';
+import { copyLogs } from '../../support/copy-logs.ts';
 import { endAll, serve, temporaryFolder, until } from '../../support/sidecar.ts';
 
 const test = suite('node/backup/redrive');

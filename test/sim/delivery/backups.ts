@@ -3,10 +3,11 @@
 //   backup  a log's copy has let a record go as a dead letter, and the copy of the dead-letter log lacks it
 //
 // Only a single node promises that: in a cluster the two replicas on one node lag apart.
-import { type CopiedLogs, copyLogs } from '../../../src/node/backup/copy-logs.ts';
+import type { CopiedLogs } from '../../../src/node/backup/copy-logs.ts';
 import { LOGS, LogFiles } from '../../../src/node/files.ts';
 import { stateAt } from '../../../src/node/offline.ts';
 import type { ReplicaState } from '../../../src/replica/state.ts';
+import { copyLogs } from '../../support/copy-logs.ts';
 import { Prng } from '../../support/prng.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
 import { demand } from '../core/failure.ts';

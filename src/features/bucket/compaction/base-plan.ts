@@ -30,7 +30,7 @@ export interface LogPlan {
   newSnapshot: LoadedPart | null;
 }
 
-export interface PlanInput {
+interface PlanInput {
   readonly disk: Disk;
   readonly before: Base | null;
   /** Used only to look up the uid that each log had in `before`. */

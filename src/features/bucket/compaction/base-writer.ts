@@ -32,7 +32,7 @@ export function asOf({ number, clusterId, writer, flags, node, logs }: Ledger, t
   return { head: { number, clusterId: clusterId!, writer, flags }, node: node!, logs: new Map(logs), time };
 }
 
-export interface BaseWork {
+interface BaseWork {
   readonly requests: Requests;
   readonly before: Base | null;
   readonly plans: readonly LogPlan[];

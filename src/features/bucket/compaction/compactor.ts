@@ -32,7 +32,7 @@ const RETRY_MS_MAX = 60_000;
 /** Margin for the store's clock, which has a resolution of one second. */
 const DATE_SLACK_MS = 2_000;
 
-export interface CompactorParts {
+interface CompactorParts {
   readonly ports: BucketPorts;
   readonly limits: BucketLimits;
   readonly traffic: Traffic;
@@ -43,7 +43,7 @@ export interface CompactorParts {
 }
 
 /** A base that is planned but not yet written. The caller must call exactly one of `write` and `giveUp`. */
-export interface PlannedBase {
+interface PlannedBase {
   /**
    * Whether a new pack (upload) must precede this base (compacted state). True if the last pack already has a
    * base. Also true for a repair, because writing a pack proves that no other node has taken over.

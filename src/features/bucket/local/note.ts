@@ -8,7 +8,7 @@ import { count, either, id, listOf, oneOf, record, text } from '../format/shapes
 const FORMAT = 1;
 const FILE_SIZE_MAX = 64 * 1024;
 
-export interface BucketNote {
+interface BucketNote {
   readonly url: string;
   /**
    * The ids of the bucket owners whose uploads this directory contains: its own most recent ids, and that of

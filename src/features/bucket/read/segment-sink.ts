@@ -22,7 +22,7 @@ interface OpenSegment {
   size: number;
 }
 
-export interface SinkTarget {
+interface SinkTarget {
   readonly disk: Disk;
   /** The generation folder. */
   readonly directory: string;

@@ -24,7 +24,7 @@ const HANDOVER_BACKOFF = 4;
 /** Pauses take at most a third of the time, because the node that requested them may have died. */
 const PAUSE_CYCLE = 3;
 
-export interface ResponderParts {
+interface ResponderParts {
   readonly ports: BucketPorts;
   readonly traffic: Traffic;
   readonly tracker: Tracker;

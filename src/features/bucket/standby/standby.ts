@@ -36,7 +36,7 @@ const POLLS_PER_CLIENT = 30;
 
 const FORCE = `if that node no longer runs, delete ${STANDBY_FILE} in the data directory to force a takeover`;
 
-export interface StandbyParts {
+interface StandbyParts {
   readonly ports: BucketPorts;
   readonly traffic: Traffic;
   readonly pollMs: number;

@@ -16,7 +16,7 @@ import { ObjectBuilder } from './object-builder.ts';
 import type { PackWriter } from './pack-writer.ts';
 import type { CapturedLog, ConsistentCut } from './tracker.ts';
 
-export interface CutOptions {
+interface CutOptions {
   readonly nodeId: string;
   readonly ack: AckKind;
   readonly activeVersion: number;

@@ -26,7 +26,7 @@ const GAP_MS_MAX = 2_000;
  */
 const READ_FAILURES_BEFORE_WARNING = 4;
 
-export interface ShipperParts {
+interface ShipperParts {
   readonly ports: BucketPorts;
   readonly options: BucketOptions;
   readonly traffic: Traffic;

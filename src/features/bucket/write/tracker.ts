@@ -208,7 +208,7 @@ export class Tracker implements Offsite {
   }
 }
 
-export class TrackedLog implements OffsiteLog {
+class TrackedLog implements OffsiteLog {
   readonly offsite: Tracker;
   /** The log's reader, positioned at the end of the last cut. */
   readonly reader: LogReader;

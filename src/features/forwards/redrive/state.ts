@@ -108,7 +108,7 @@ export function noteRestore(state: RedriveState, row: ForwardRow, logUid: string
 }
 
 /** The two sequences in which dead letters are numbered. */
-export type Numbering = Exclude<keyof Restore, 'logUid'>;
+type Numbering = Exclude<keyof Restore, 'logUid'>;
 
 /**
  * A backup copies the dead-letter log after its source log, so it can contain dead letters that the restored

@@ -20,7 +20,7 @@ import { whyNotConnected } from './sidelog-advice.ts';
 const CONNECT_MS = 5_000;
 const WHO_SENDS = "allow it in the upstream's policy, or check the forward's tokenFile or tlsDir";
 
-export interface SidelogTarget {
+interface SidelogTarget {
   /** The log at the upstream. */
   readonly log: string;
   /** The timeout for one request. */

@@ -10,7 +10,7 @@ import { ATTEMPTS_MAX, contentOf } from '../../../wire/groups.ts';
 import { withContent } from '../records.ts';
 
 /** Identifies a dead letter by its sequence number and its source's log_uid. See `LetterLedger`. */
-export interface Death {
+interface Death {
   readonly number: number;
   /** '' if the dead letter carries no log_uid. */
   readonly logUid: string;

@@ -25,7 +25,7 @@ import type { Progress } from '../search/progress.ts';
 /** A bulk action lets other requests run after this many changes. */
 const SLICE_LENGTH = 100;
 
-export type Handling = 'retry' | 'discard';
+type Handling = 'retry' | 'discard';
 
 /** The progress of one request through the dead-letter log. */
 interface Scan {

@@ -18,7 +18,7 @@ const SEQUENTIAL_LANES_MAX = 16;
 const SCATTERED_READ_SIZE = 64 * 1024;
 
 /** The parts of the dispatcher that the picker uses. */
-export interface PickerHost {
+interface PickerHost {
   readonly schedule: JobQueue;
   readonly readFailures: ReadFailures;
   dispatch(): void;

@@ -12,7 +12,7 @@ const READS_AT_ONCE = 16;
 /** The time after which no further read starts, so that the write of the voids ends within its own limit. */
 const READING_MS_MAX = 5_000;
 
-export interface CheckedVoids {
+interface CheckedVoids {
   /** The first of the given jobs. The others must be checked again later. */
   readonly checked: PendingVoid[];
   readonly needed: PendingVoid[];

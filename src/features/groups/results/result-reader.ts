@@ -9,7 +9,7 @@ import { readRetained } from '../../../wire/session/keyed-logs.ts';
 import type { Leader } from '../leader.ts';
 import { parseResult, resultKey, type StoredResult, selectResult, voidOf } from './result-records.ts';
 
-export interface DoneResult extends JobResult {
+interface DoneResult extends JobResult {
   readonly completion?: JobCompletion | undefined;
 }
 

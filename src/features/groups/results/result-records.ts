@@ -16,7 +16,7 @@ const KIND_NAMES = new Map<ResultKind, string>([
 const KINDS = new Map(Array.from(KIND_NAMES, ([kind, name]) => [name, kind]));
 
 /** Distinguishes the jobs that have had one offset. A restore reuses offsets. */
-export interface JobIdentity {
+interface JobIdentity {
   readonly series: string;
   /** 0 if the job's record has been trimmed. */
   readonly appendTime: number;

@@ -16,7 +16,7 @@ import type { GroupRequest } from '../requests.ts';
 
 type Request = GroupRequest<{ log: string; group: string }>;
 
-export interface ResultsPlan {
+interface ResultsPlan {
   readonly resultsMs: number;
   /** The dead-letter log that the group will have. */
   readonly deadLog: string;

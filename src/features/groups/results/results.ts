@@ -20,7 +20,7 @@ import { ResultWriter } from './result-writer.ts';
 const VOIDS_AT_ONCE = 1_000;
 const VOID_RETRY_MS = 1_000;
 
-export interface Completion extends JobResult {
+interface Completion extends JobResult {
   readonly token: TokenParts;
 }
 

@@ -7,7 +7,7 @@
 const GAIN_BYTES_MIN = 4 * 1024 * 1024;
 export const SMALL_GAIN_EVERY_MS = 30_000;
 
-export interface Usage {
+interface Usage {
   /** The size of the segments from the first needed entry onward. */
   readonly keptBytes: number;
   readonly liveBytes: number;

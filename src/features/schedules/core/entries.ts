@@ -46,7 +46,7 @@ export interface ReleasedEntry {
   readonly ids: readonly number[];
 }
 
-export interface CanceledEntry {
+interface CanceledEntry {
   readonly kind: typeof EntryKind.CANCELED;
   readonly ids: readonly number[];
 }

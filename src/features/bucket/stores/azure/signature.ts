@@ -17,7 +17,7 @@ const STANDARD_HEADERS = [
   'range',
 ];
 
-export function stringToSign(request: StoreRequest, account: string): string {
+function stringToSign(request: StoreRequest, account: string): string {
   const { method, path, query = {}, body } = request;
   // A length of zero is signed as an empty line.
   const headers: Record<string, string> = {

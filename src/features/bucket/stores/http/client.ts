@@ -14,9 +14,9 @@ import { encodeQuery } from './url.ts';
 /** Stores reject a skew of 5 or 15 minutes. `Date` has whole seconds, and is stale when it is read. */
 const SKEW_MS = 60_000;
 const BACKOFF_MS_MIN = 50;
-export const BACKOFF_MS_MAX = 5_000;
+const BACKOFF_MS_MAX = 5_000;
 /** A throttled request is retried for this long before its caller sees an error. */
-export const THROTTLE_RETRY_MS = 8_000;
+const THROTTLE_RETRY_MS = 8_000;
 /** Bytes that are hashed in one turn of the event loop. */
 const SLICE_SIZE = 1024 * 1024;
 /** One retry corrects the clock, and one replaces the credentials. */

@@ -12,7 +12,7 @@ export interface Expiring {
 export type CredentialSource<Credentials> = (nowMs: number) => Promise<Credentials>;
 
 /** Within this time of expiry, credentials are refreshed in the background. */
-export const RENEW_AHEAD_MS = 300_000;
+const RENEW_AHEAD_MS = 300_000;
 /** Within this time of expiry, a request waits for new credentials. */
 const EXPIRED_AHEAD_MS = 10_000;
 /** The minimum interval between refreshes while cached credentials are still available. */

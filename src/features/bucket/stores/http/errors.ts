@@ -30,7 +30,7 @@ const TRANSIENT_CODES = [
 ];
 
 /** A field that the response lacks is ''. */
-export interface ErrorDocument {
+interface ErrorDocument {
   readonly code: string;
   readonly detail: string;
 }

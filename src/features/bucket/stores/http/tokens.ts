@@ -5,7 +5,7 @@ import { errorOf, type JsonObject, parseJson } from './errors.ts';
 import type { HttpRequest, HttpResponse } from './transport.ts';
 import { encodeQuery } from './url.ts';
 
-export const CREDENTIALS_SIZE_MAX = 64 * 1024;
+const CREDENTIALS_SIZE_MAX = 64 * 1024;
 
 export interface AccessToken extends Expiring {
   readonly token: string;

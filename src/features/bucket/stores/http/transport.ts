@@ -40,7 +40,7 @@ export interface StoreOptions {
   readonly lookUp?: Lookup;
 }
 
-export interface TransportOptions extends StoreOptions {
+interface TransportOptions extends StoreOptions {
   readonly tls?: TlsOptions;
   /** Takes precedence over the general advice for connection errors. */
   readonly advice?: Advice;

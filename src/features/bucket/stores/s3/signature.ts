@@ -10,7 +10,7 @@ export interface Credentials {
   readonly expiresMs?: number | undefined;
 }
 
-export interface UnsignedRequest {
+interface UnsignedRequest {
   readonly method: string;
   /** The path exactly as it is sent. See `encodePath`. */
   readonly path: string;
