@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Coroutine, cast
 
 from django.tasks import task_backends
 
@@ -12,7 +12,7 @@ from .. import Error, Queue, Record, Refused, TaskStatus
 from .._core.identity import pin_of_uid
 from .._core.scheduled import pending_record_of
 from .._core.wire import Duration
-from .._io.session import deadline_after
+from .._io.session import Session, deadline_after
 from .._streams import consume
 from .._tasks.ids import decode_job_id
 from .._tasks.job import run_inline
@@ -42,6 +42,15 @@ class BackendQueue(Queue):
         except Error as error:
             logger.warning("could not send task_finished for the canceled job %s: %s", job_id, error)
         return True
+
+    def create(self) -> None:
+        """Creates the queue if it is missing. Unlike `setup`, this changes no settings or crons."""
+        deadline = deadline_after(self._timeout)
+
+        def create_on(session: Session) -> Coroutine[Any, Any, object]:
+            return session.run(session.router.on_any_cluster(self._setup.create), deadline)
+
+        run_inline(self._on_session(create_on))
 
     def decided_status(self, job_id: str) -> TaskStatus:
         """Like `status`, but a job is already dead while the server writes its dead letter."""

@@ -117,8 +117,7 @@ class Relay:
         if self._window_checked_until.get(name, 0) > time.monotonic():
             return
         queue, client, timeout = self._store.queue(name), self._store.client, self._store.options.timeout
-        # Unlike `setup`, this leaves the queue's settings and crons to its workers.
-        client._run(client._dialer.router.on_any_cluster(queue._setup.create), timeout)
+        queue.create()
         wanted_ms = milliseconds("idempotency_window", self._backend.options["idempotency_window"], 30)
         window = client.describe_log(queue.log, timeout=timeout).idempotency_window
         if window is None or window < timedelta(milliseconds=wanted_ms):
