@@ -4,11 +4,11 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { proxyTo } from '../support/proxy.ts';
 import { send } from '../http/support.ts';
 import { Browser, hasBrowser } from '../page/browser.ts';
 import { blocksOf } from '../support/manual.ts';
 import { skipUnless, until } from '../support/sidecar.ts';
-import { startProxy } from './chat/delaying-proxy.ts';
 import { Observer } from './chat/observer.ts';
 import { ChatPage, install } from './chat/site.ts';
 import { hasPackages, killApps, TIMEOUT_MS } from './local-processes.ts';
@@ -46,6 +46,21 @@ function browserTest(title, body) {
 const messagesOf = (app, tenant) =>
   send(`${app.url}messages`, 'GET', undefined, { authorization: `Bearer ${tenant}-demo` });
 
+/** Delays the next request that contains `text`. Resolves with a function that delivers it. */
+async function delayRequest(proxy, text) {
+  let delayed = null;
+  proxy.onRequest = (chunk, { upstream }) => {
+    if (chunk.includes(text)) {
+      proxy.onRequest = null;
+      delayed = upstream;
+      upstream.cork();
+    }
+    upstream.write(chunk);
+  };
+  await until(() => delayed, TIMEOUT_MS);
+  return () => delayed.uncork();
+}
+
 async function startImport(app) {
   await page.open(app, 'globex');
   await page.browser.click('Import 10,000 documents');
@@ -60,7 +75,7 @@ async function describeGroup({ address }) {
 async function pauseReplies() {
   const site = await install(observer);
   const server = await site.startServer();
-  const proxy = await startProxy(site.address);
+  const proxy = await proxyTo(site.address);
   const first = await site.startApp('npm run app', proxy.address);
   await page.open(first);
   observer.pauseAt(POINTS.map((point) => ({ ...point, port: first.port })));
@@ -147,7 +162,7 @@ browserTest(
     const run = await pauseReplies();
     const { first, second } = run;
     // A resumed worker notices its expired lease by itself. Only the fence can stop a word that it has already sent.
-    const delaying = run.proxy.delay('output/');
+    const delaying = delayRequest(run.proxy, 'output/');
     observer.all(MIDDLE)[0].resume();
     const deliverStaleWord = await delaying;
     first.signal('SIGSTOP');

@@ -1,9 +1,9 @@
 // A default client of three real nodes whose leaders are killed under it, one after the other.
-import { createConnection, createServer } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { proxyTo } from '../support/proxy.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, serve, until } from '../support/sidecar.ts';
 
@@ -59,15 +59,9 @@ test('a worker whose node stops passing requests on extends its lease at the nex
   const server = await serve();
   let isCut = false;
   // Once cut, the proxy drops everything but PINGs, as a node without a path to the leader would.
-  const proxy = createServer((socket) => {
-    const upstream = createConnection(Number(server.address.split(':')[1]), '127.0.0.1');
-    for (const end of [socket, upstream]) end.on('error', () => undefined);
-    socket.on('data', (chunk) => (!isCut || chunk[4] === Op.PING) && upstream.write(chunk));
-    socket.on('close', () => upstream.destroy());
-    upstream.pipe(socket);
-  });
-  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-  const client = await connect([`127.0.0.1:${proxy.address().port}`, server.address]);
+  const proxy = await proxyTo(server.address);
+  proxy.onRequest = (chunk, { upstream }) => (!isCut || chunk[4] === Op.PING) && upstream.write(chunk);
+  const client = await connect([proxy.address, server.address]);
   const outcomes: string[] = [];
   try {
     await client.groups.create(LOG, 'g', { leaseMs: 15_000 });

@@ -1,11 +1,10 @@
 // Mistakes of an ordinary day, on real nodes: each is named in its own words by the commands that people ask.
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
+import { proxyTo } from '../support/proxy.ts';
 import { ClusterNode, TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 
@@ -87,20 +86,12 @@ test('swapped volumes and a setting that differs are notes; a stopped node is a 
 test('a node that no other reaches is not ready, although its own connections get out', async () => {
   const cluster = await TestCluster.prepare(3);
   const [hidden, n2, n3] = cluster.nodes;
-  const sockets: Socket[] = [];
-  const relay = createServer((near) => {
-    const far = connect(Number(hidden.address.split(':')[1]), '127.0.0.1');
-    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
-    near.pipe(far).pipe(near);
-  }).listen(0, '127.0.0.1');
-  await once(relay, 'listening');
-  const advertised = `127.0.0.1:${(relay.address() as AddressInfo).port}`;
+  const relay = await proxyTo(hidden.address);
   try {
-    await Promise.all([hidden.start(['--advertise', advertised]), n2.start(), n3.start()]);
+    await Promise.all([hidden.start(['--advertise', relay.address]), n2.start(), n3.start()]);
     await whenWell(n2);
   } finally {
     relay.close();
-    for (const socket of sockets) socket.destroy();
   }
   await says(
     ['status', '--to', hidden.address],

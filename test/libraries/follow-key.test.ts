@@ -5,7 +5,7 @@ import { testEachRelease } from '../releases/release.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, freeAddress, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
-import { proxyTo } from '../client/groups/support.ts';
+import { proxyTo } from '../support/proxy.ts';
 import { eventually, GO, Program, PYTHON } from './support.ts';
 
 const test = suite('libraries/follow-key');

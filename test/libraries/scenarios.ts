@@ -4,12 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
+import { proxyTo } from '../support/proxy.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../releases/builds.mjs';
 import { TestCluster } from '../support/cluster.ts';
 import * as real from '../support/sidecar.ts';
-import { proxyTo, withSidecar } from '../client/groups/support.ts';
+import { withSidecar } from '../client/groups/support.ts';
 import type { Language } from './support.ts';
-import { droppingProxy, eventually, Program } from './support.ts';
+import { eventually, Program } from './support.ts';
 
 async function recordsOf(client, log) {
   const records = [];
@@ -215,7 +216,7 @@ const LEASE_RULES = {
 
   async 'behind a proxy that drops connections, a job is given up long before its lease ends'(context) {
     const log = await context.jobs(['hold'], { leaseMs: 600_000 });
-    const proxy = await droppingProxy(context.server.port);
+    const proxy = await proxyTo(context.server.port);
     const worker = context.start(['work', log, 1], proxy.address);
     await worker.says('begin 0 1');
     proxy.drop();

@@ -1,8 +1,6 @@
 // Builds and runs program.py and program.go, which use the libraries as an app does.
 import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
-import type { Socket } from 'node:net';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { succeed } from '../clients/foreign.ts';
@@ -38,27 +36,6 @@ export const GO: Language = {
 export function eventually<T>(holds: () => T | Promise<T>) {
   // Many wait side by side, and most ask a server.
   return real.until(async () => (await holds()) || sleep(50, false), PATIENCE_MS);
-}
-
-/** After `drop` it ends its connections, and each new one right after it has accepted it. */
-export async function droppingProxy(port: number) {
-  const sockets: Socket[] = [];
-  let drops = false;
-  const server = createServer((near) => {
-    if (drops) return near.destroy();
-    const far = connect(port, '127.0.0.1');
-    sockets.push(near, far);
-    for (const socket of [near, far]) socket.on('error', () => undefined);
-    return near.pipe(far).pipe(near);
-  });
-  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
-  return {
-    address: `127.0.0.1:${server.address().port}`,
-    drop() {
-      drops = true;
-      for (const socket of sockets) socket.destroy();
-    },
-  };
 }
 
 /** A running program. */

@@ -5,6 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { serve } from '../../src/embedded.ts';
+import { proxyTo } from '../support/proxy.ts';
 import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('node/request-time');
@@ -22,24 +23,16 @@ async function dial(port: number): Promise<Socket> {
 
 /** A proxy in the server's process that can deliver a request in the middle of a long turn. */
 async function lateProxy(serverPort: number) {
-  const sockets: Socket[] = [];
-  let onRequest: ((bytes: Buffer, upstream: Socket) => void) | null = null;
-  const proxy = createServer(async (socket) => {
-    const upstream = await dial(serverPort);
-    sockets.push(socket, upstream);
-    socket.on('data', (bytes) => (onRequest === null ? upstream.write(bytes) : onRequest(bytes, upstream)));
-    upstream.pipe(socket);
-  });
+  const proxy = await proxyTo(serverPort);
   const blocker = createServer();
-  await Promise.all([proxy, blocker].map((server) => once(server.listen(0, '127.0.0.1'), 'listening')));
+  await once(blocker.listen(0, '127.0.0.1'), 'listening');
   const [[woken], waker] = await Promise.all([once(blocker, 'connection'), dial(blocker.address().port)]);
   const other = (await dial(serverPort)).resume();
-  sockets.push(woken, waker, other);
   /** Returns the result of `request`, and a time just before the request reached the server. */
   async function send<T>(request: () => Promise<T>): Promise<[T, number]> {
     let sentAt = 0;
-    onRequest = (bytes, upstream) => {
-      onRequest = null;
+    proxy.onRequest = (bytes, { upstream }) => {
+      proxy.onRequest = null;
       // The next turn finds three sockets readable, in this order. The first request makes the server read its clocks.
       other.write(
         `POST ${RECORDS}?after=1h HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${BODY.length}\r\n\r\n${BODY}`,
@@ -55,10 +48,10 @@ async function lateProxy(serverPort: number) {
     return [await request(), sentAt];
   }
   const close = (): void => {
-    for (const socket of sockets) socket.destroy();
+    for (const socket of [woken, waker, other]) socket.destroy();
     for (const server of [proxy, blocker]) server.close();
   };
-  return { address: `127.0.0.1:${proxy.address().port}`, send, close };
+  return { address: proxy.address, send, close };
 }
 
 test('a delay and an append time start after the request was sent, over both protocols', async () => {

@@ -4,9 +4,10 @@ import * as assert from 'uvu/assert';
 import { connect, JobError } from '../../../src/client/client.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
 import { Op } from '../../../src/wire/ops.ts';
+import { proxyTo } from '../../support/proxy.ts';
 import { withClient } from '../support.ts';
 import { freePort, serve, until } from '../../support/sidecar.ts';
-import { aborted, failureOf, gate, numbered, proxyTo, withSidecar } from './support.ts';
+import { aborted, failureOf, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/client');
 withSidecar(test, ['--max-batch', '64KiB', '--max-frame', '72KiB']);

@@ -6,8 +6,9 @@ import { pathToFileURL } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
+import { proxyTo } from '../../support/proxy.ts';
 import { BUILT, freePort, serve, until } from '../../support/sidecar.ts';
-import { block, gate, numbered, proxyTo, withSidecar } from './support.ts';
+import { block, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/leases');
 withSidecar(test);

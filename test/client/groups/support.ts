@@ -1,5 +1,4 @@
 // Shared by the tests of workers: one real server for a file, and a log with a group of its own for each test.
-import { connect as connectSocket, createServer } from 'node:net';
 import { connect } from '../../../src/client/client.ts';
 import { endAll, serve } from '../../support/sidecar.ts';
 
@@ -51,38 +50,6 @@ export function failureOf(promise) {
     () => Promise.reject(new Error('it should have failed')),
     (error) => error,
   );
-}
-
-/** Stands between a client and a port of loopback, and can hold back the bytes of either direction. */
-export async function proxyTo(port) {
-  const pairs = [];
-  const writes = [];
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = connectSocket({ port, host: '127.0.0.1', noDelay: true });
-    pairs.push({ near, far });
-    near.on('data', (chunk) => writes.push(chunk));
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ]) {
-      from.on('data', (chunk) => to.write(chunk));
-      from.on('error', () => undefined).on('close', () => to.destroy());
-    }
-  });
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  server.unref();
-  return {
-    address: `127.0.0.1:${server.address().port}`,
-    /** What the client has sent, as it arrived. */
-    writes,
-    holdRequests: () => pairs.at(-1).near.pause(),
-    holdAnswers: () => pairs.at(-1).far.pause(),
-    resume() {
-      pairs.at(-1).near.resume();
-      pairs.at(-1).far.resume();
-    },
-    cut: () => pairs.at(-1).near.destroy(),
-  };
 }
 
 /** Keeps the event loop from turning. */

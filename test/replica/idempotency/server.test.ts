@@ -7,11 +7,11 @@ import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/client.ts';
 import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { proxyTo } from '../../support/proxy.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
 import type { Server } from '../../support/sidecar.ts';
 import { endAll, run, serve, temporaryFolder } from '../../support/sidecar.ts';
-import { LossyProxy } from './lossy-proxy.ts';
 
 const test = suite('replica/idempotency/server');
 const GUIDE = 'docs/guides/exactly-once.md';
@@ -94,9 +94,12 @@ test('a stream and the spool store a repeated request once', async () => {
 });
 
 test('the client sends a request with a key again when its answer was lost', async () => {
-  const proxy = await LossyProxy.start(server.address);
+  const proxy = await proxyTo(server.address);
   const behind = await connect(proxy.address);
-  proxy.loseNextAnswer();
+  proxy.onResponse = (_, { upstream }) => {
+    proxy.onResponse = null;
+    upstream.destroy();
+  };
   const { baseOffset, duplicate } = await behind.produce('client', { value: 'a' }, { idempotencyKey: 'k' });
   assert.equal([baseOffset, duplicate, await endOf('client')], [0, true, 1]);
   const refusal = await behind

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { serve } from '../../../support/sidecar.ts';
 import { admin, DAY_MS, describeGroup, eventually, GROUP, JOURNAL, QUEUE, testEachLanguage } from './app.ts';
-import { loseResponse } from './proxy.ts';
+import { loseResponse } from './lose-response.ts';
 
 const test = suite('client/tasks/faults/creation');
 const REQUESTS_MIN = 6;

@@ -6,7 +6,7 @@ import { TestCluster, transferLeader } from '../../../support/cluster.ts';
 import { S3Mock } from '../../../support/s3-mock.ts';
 import { freeAddress, run, serve, temporaryFolder } from '../../../support/sidecar.ts';
 import { admin, describeGroup, eventually, JOURNAL, QUEUE, testEachLanguage } from './app.ts';
-import { loseResponse } from './proxy.ts';
+import { loseResponse } from './lose-response.ts';
 
 const test = suite('client/tasks/faults/recovery');
 const POINTS = ['start', 'in charge', 'after charge', 'in mail', 'after mail'];
