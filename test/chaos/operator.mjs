@@ -1,12 +1,13 @@
 // The chaos run with an operator: real nodes on loopback are restarted, replaced, added, removed, swapped,
 // restored and recovered in any order, while apps append. The operator waits for nothing but what the product
 // tells it: /readyz, and commands that exit 0. After each step every acked record must be at its offset.
-import { execFile, spawn } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { createWriteStream, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { BUILT as product, launch } from '../support/launcher.mjs';
 
 const LOG = 'default';
 const HOSTS = 5;
@@ -15,7 +16,6 @@ const FIRST_PORT = 18_411;
 const PATIENCE_MS = 90_000;
 const PADDING = 'x'.repeat(1000);
 
-const product = join(import.meta.dirname, '..', '..', 'dist', 'sidelog.cjs');
 const { connect } = createRequire(import.meta.url)(product);
 const home = mkdtempSync(join(tmpdir(), 'sidelog-operator-'));
 const secret = join(home, 'secret');
@@ -48,7 +48,7 @@ function start(host) {
   const flags = ['--node-name', host.name, '--listen', host.address, '--data-dir', host.dir];
   const cluster = ['--cluster-secret-file', secret, '--bootstrap-expect', '3', '--catch-up-rate', '2MiB'];
   const addresses = ['--join', members.map(({ address }) => address).join()];
-  host.process = spawn(process.execPath, [product, 'serve', ...flags, ...cluster, ...addresses], {
+  host.process = launch(process.execPath, [product, 'serve', ...flags, ...cluster, ...addresses], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   host.process.stderr.pipe(createWriteStream(join(home, `${host.name}.log`), { flags: 'a' }));

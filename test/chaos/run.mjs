@@ -7,7 +7,7 @@
 //
 // Every kind of fault occurs at least once, even if that takes longer than M minutes.
 // The seed decides about faults, not about time: a second run is another one. Ends with `N passed, N failed` (faults).
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { cpSync, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { BUILT as product, launch, whenReady } from '../support/launcher.mjs';
 import { readOptions } from '../support/run-options.mjs';
 import { buildSlowServer, fill, mountSmall, unmount } from './disks.mjs';
 import { Network, whyNoNetwork } from './hosts.mjs';
@@ -44,7 +45,8 @@ const SLOW_NODE = 3;
 const LOG = 'chaos';
 /** Once a fault is over, each writer gets an ack within this time. */
 const RECOVER_MS = 20_000;
-const product = join(import.meta.dirname ?? new URL('.', import.meta.url).pathname, '..', '..', 'dist', 'sidelog.cjs');
+/** A node may start on the slow disk, or on a lossy network. */
+const READY_MS = 300_000;
 const hungSyncs = fileURLToPath(new URL('../support/hung-syncs.cjs', import.meta.url));
 const { connect } = createRequire(import.meta.url)(product);
 const random = generator(Number(values.seed));
@@ -127,13 +129,10 @@ async function start(number) {
     '--tls-dir', number === 1 ? certs : join(certs, `n${number}`), '--join', addresses.join(), '--bootstrap-expect', '3',
   ];
   const [program, ...args] = network?.on(number, command) ?? command;
-  const node = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, SIDELOG_SLOW: slowSwitch } });
+  const node = launch(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, SIDELOG_SLOW: slowSwitch } });
   nodes.set(number, node);
   node.stderr.pipe(createWriteStream(join(home, `n${number}.log`), { flags: 'a' }));
-  await new Promise((resolve, reject) => {
-    node.stdout.once('data', resolve);
-    node.once('exit', (code) => reject(new Error(`n${number} has ended with ${code}; see ${home}/n${number}.log`)));
-  });
+  await whenReady(node, READY_MS).catch((error) => Promise.reject(new Error(`n${number}: ${error.message}; see ${home}/n${number}.log`)));
 }
 
 function dataDirectory(number) {

@@ -5,18 +5,18 @@
 //
 // --nodes: runtimes to take in turn, so that a log written through one index backend is opened by
 // the other. Ends with `N passed, N failed` (rounds).
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { BUILT as product, launch, whenReady } from '../support/launcher.mjs';
 import { readOptions } from '../support/run-options.mjs';
 import { Connection, Op, batch, createLog, fetch, initProducer, produce, readAck, readFetch, readInitProducer } from './wire.mjs';
 
 const LOG = 'crash';
 const SEGMENT_BYTES = 1024 * 1024;
-const READY_TIMEOUT_MS = 20_000;
 const STATUS_LOG_EXISTS = 201;
 const STATUS_SHUTTING_DOWN = 11;
 
@@ -37,7 +37,6 @@ const nodes = values.nodes.split(',').filter((path) => path === process.execPath
 const random = generator(Number(values.seed));
 const home = mkdtempSync(join(tmpdir(), 'sidelog-crash-'));
 const data = join(home, 'data');
-const product = join(import.meta.dirname ?? new URL('.', import.meta.url).pathname, '..', '..', 'dist', 'sidelog.cjs');
 
 /** What must be true: acked batches by base offset, what may or may not be there, what was seen. */
 const model = { acked: new Map(), unknown: new Map(), verifiedEnd: 0, verifiedHash: createHash('sha256'), seen: new Set(), lastOf: new Map() };
@@ -49,7 +48,6 @@ const idempotent = { producerId: 0, epoch: 0, seq: 0, pending: [] };
 console.log(`crash: ${rounds} rounds, seed ${values.seed}, ${nodes.length} runtime(s)`);
 const totals = { passed: 0, failed: 0 };
 process.on('exit', () => {
-  server?.child.kill('SIGKILL');
   if (!values.keep && totals.failed === 0) rmSync(home, { recursive: true, force: true });
 });
 for (let round = 1; round <= rounds; round++) {
@@ -106,29 +104,11 @@ async function finalCheck() {
 
 function start(round) {
   const node = nodes[round % nodes.length];
-  const child = spawn(node, [product, 'serve', '--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'warn'], { stdio: ['ignore', 'pipe', 'pipe'] });
-  let errors = '';
-  child.stderr.on('data', (chunk) => (errors += chunk));
-  const ended = new Promise((resolve) => child.once('exit', resolve));
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`not ready after ${READY_TIMEOUT_MS} ms: ${errors}`)), READY_TIMEOUT_MS);
-    let text = '';
-    child.stdout.on('data', (chunk) => {
-      text += chunk;
-      if (!text.includes('\n')) return;
-      clearTimeout(timer);
-      resolve({ child, ended, port: Number(JSON.parse(text.split('\n')[0]).address.split(':').at(-1)) });
-    });
-    ended.then((code) => {
-      clearTimeout(timer);
-      reject(new Error(`the server ended with ${code} before it was ready: ${errors}`));
-    });
-  });
+  return whenReady(launch(node, [product, 'serve', '--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'warn'], { stdio: ['ignore', 'pipe', 'pipe'] }));
 }
 
 async function kill() {
-  server.child.kill('SIGKILL');
-  await server.ended;
+  await server.end('SIGKILL');
 }
 
 async function open() {

@@ -8,11 +8,10 @@
 // others.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { readOptions } from '../support/run-options.mjs';
+import { home, serve } from '../support/script-processes.mjs';
 
 const PACKAGE = '@durable-streams/server-conformance-tests';
 const { suite } = readOptions({
@@ -22,19 +21,10 @@ const { suite } = readOptions({
   isValid: (values) => existsSync(join(values.suite, 'node_modules', PACKAGE)),
 });
 
-const home = mkdtempSync(join(tmpdir(), 'sidelog-streams-'));
-const product = join(import.meta.dirname ?? new URL('.', import.meta.url).pathname, '..', '..', 'dist', 'sidelog.cjs');
-const server = spawn(process.execPath, [product, 'serve', '--listen', '127.0.0.1:0', '--data-dir', join(home, 'data'), '--http-origin', '*', '--log-level', 'error'], {
-  stdio: ['ignore', 'pipe', 'inherit'],
-});
-process.on('exit', () => {
-  server.kill('SIGKILL');
-  rmSync(home, { recursive: true, force: true });
-});
+const server = await serve(['--listen', '127.0.0.1:0', '--data-dir', join(home, 'data'), '--http-origin', '*']);
 
 const report = join(home, 'report.json');
-const [ready] = await once(createInterface(server.stdout), 'line');
-const url = `http://${JSON.parse(ready).address}`;
+const url = `http://${server.address}`;
 const created = await fetch(`${url}/v1/logs/keyed`, { method: 'PUT', headers: { 'Content-Type': 'application/json' }, body: '{"keyIndex":true}' });
 if (!created.ok) throw new Error(await created.text());
 // The suite appends /v1/stream/NAME to the base URL. In the second run, that whole path becomes a key.

@@ -1,47 +1,25 @@
 // The built file as a user runs it: servers on ephemeral ports with data in temporary folders, commands
 // with their input and output, and what /proc says of a process. Everything is ended and removed at the
 // end of the process, also when a test fails.
-import { spawn } from 'node:child_process';
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
+import { BUILT, endAll, exitOf, launch, temporaryFolderIn, whenReady } from './launcher.mjs';
 
-/** SIDELOG_BUILT: another built file than the one of `npm run build`. */
-export const BUILT = resolve(process.env['SIDELOG_BUILT'] ?? 'dist/sidelog.cjs');
-const READY_TIMEOUT_MS = 20_000;
+export { BUILT, endAll, exitOf };
+
 /** No command of the tests takes longer. */
 const RUN_TIMEOUT_MS = 30_000;
 
-const children = new Set<ChildProcess>();
-const folders: string[] = [];
-
-process.on('exit', () => {
-  for (const child of children) child.kill('SIGKILL');
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
-});
-
-/** For `test.after`: ends what a failed test left running, which would keep this process alive. */
-export async function endAll(): Promise<void> {
-  const left = [...children];
-  for (const child of left) child.kill('SIGKILL');
-  await Promise.all(left.map(exitOf));
-}
-
 /** A folder that is gone after the tests. */
 export function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'sidelog-test-'));
-  folders.push(folder);
-  return folder;
+  return temporaryFolderIn();
 }
 
 /** The same in memory where there is such a place: for tests of many files that are not about the disk. */
 export function memoryFolder(): string {
-  if (!existsSync('/dev/shm')) return temporaryFolder();
-  const folder = mkdtempSync('/dev/shm/sidelog-test-');
-  folders.push(folder);
-  return folder;
+  return existsSync('/dev/shm') ? temporaryFolderIn('/dev/shm') : temporaryFolder();
 }
 
 export interface RunOptions {
@@ -110,13 +88,10 @@ export function spawnSidelog(args: readonly string[], options: RunOptions = {}):
   if (options.openFiles !== undefined) command.unshift('sh', '-c', `ulimit -n ${options.openFiles}; exec "$0" "$@"`);
   if (options.hosts !== undefined) command.unshift('unshare', '--mount', 'sh', '-c', `mount --bind ${options.hosts} /etc/hosts && exec "$0" "$@"`);
   if (options.netns !== undefined) command.unshift('ip', 'netns', 'exec', options.netns);
-  const child = spawn(command[0]!, command.slice(1), {
+  return launch(command[0]!, command.slice(1), {
     env: cleanEnvironment(options.env), cwd: options.cwd, stdio: options.stdio ?? ['pipe', 'pipe', 'pipe'],
     ...(options.uid === undefined ? {} : { uid: options.uid, gid: options.gid }),
   });
-  children.add(child);
-  child.once('exit', () => children.delete(child));
-  return child;
 }
 
 /** Runs `sidelog ARGS` to its end; one that does not end is killed (code null). */
@@ -138,12 +113,6 @@ function collect(stream: NodeJS.ReadableStream | null): Promise<Buffer> {
   const chunks: Buffer[] = [];
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   return new Promise((done) => stream.on('close', () => done(Buffer.concat(chunks))));
-}
-
-/** Resolves with the exit code, null after a signal. */
-export function exitOf(child: ChildProcess): Promise<number | null> {
-  if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve(child.exitCode);
-  return new Promise((done) => child.once('exit', (code) => done(code)));
 }
 
 export interface Server {
@@ -173,30 +142,7 @@ export async function serve(options: ServeOptions = {}): Promise<Server> {
   const listen = options.listen === null ? [] : ['--listen', options.listen ?? '127.0.0.1:0'];
   const child = spawnSidelog(['serve', '--data-dir', dataDir, ...listen, ...(options.args ?? [])], options);
   child.stdin?.end();
-  const output = { stdout: '', stderr: '' };
-  child.stderr?.on('data', (chunk: Buffer) => (output.stderr += chunk.toString('utf8')));
-  const line = await new Promise<string>((done, fail) => {
-    const timer = setTimeout(() => fail(new Error(`not ready after ${READY_TIMEOUT_MS} ms: ${output.stderr}`)), READY_TIMEOUT_MS);
-    child.stdout?.on('data', (chunk: Buffer) => {
-      output.stdout += chunk.toString('utf8');
-      const end = output.stdout.indexOf('\n');
-      if (end >= 0) done(output.stdout.slice(0, end));
-      if (end >= 0) clearTimeout(timer);
-    });
-    child.once('close', (code) => {
-      clearTimeout(timer);
-      fail(new Error(`ended with ${code}: ${output.stderr}`));
-    });
-  });
-  const ready = JSON.parse(line) as Record<string, unknown>;
-  const address = ready['address'] as string;
-  return {
-    child, dataDir, ready, output, address, pid: child.pid!, port: Number(address.slice(address.lastIndexOf(':') + 1)),
-    end(signal = 'SIGTERM') {
-      child.kill(signal);
-      return exitOf(child);
-    },
-  };
+  return { ...(await whenReady(child)), dataDir };
 }
 
 /** Resident bytes of a process; null where there is no /proc. */

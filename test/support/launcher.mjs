@@ -1,0 +1,71 @@
+// Starts the processes of tests and scripts, and waits for servers. When this process exits, also after a failure,
+// it kills the others and removes the temporary folders. This file needs no build step.
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+/** The program under test. SIDELOG_BUILT names another file than that of `npm run build`. */
+export const BUILT = resolve(process.env.SIDELOG_BUILT ?? 'dist/sidelog.cjs');
+const READY_TIMEOUT_MS = 20_000;
+
+const children = new Set();
+const folders = [];
+
+process.on('exit', () => {
+  for (const child of children) child.kill('SIGKILL');
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+});
+
+export function temporaryFolderIn(parent = tmpdir()) {
+  const folder = mkdtempSync(join(parent, 'sidelog-test-'));
+  folders.push(folder);
+  return folder;
+}
+
+/** Takes the arguments of `spawn`. */
+export function launch(program, args, options) {
+  const child = spawn(program, args, options);
+  children.add(child);
+  child.once('exit', () => children.delete(child));
+  return child;
+}
+
+/** Resolves with the exit code, or with null after a signal. */
+export function exitOf(child) {
+  if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve(child.exitCode);
+  return new Promise((done) => child.once('exit', done));
+}
+
+/** For `test.after`: kills what a failed test has left running, which would keep this process alive. */
+export async function endAll() {
+  const left = [...children];
+  for (const child of left) child.kill('SIGKILL');
+  await Promise.all(left.map(exitOf));
+}
+
+/**
+ * Resolves when `child`, which runs `sidelog serve`, has printed its ready line. Rejects with its stderr if it
+ * exits first. Collects its stdout, and its stderr if that is a pipe.
+ */
+export async function whenReady(child, timeoutMs = READY_TIMEOUT_MS) {
+  const output = { stdout: '', stderr: '' };
+  child.stderr?.on('data', (chunk) => (output.stderr += chunk));
+  let timer;
+  const line = await new Promise((done, fail) => {
+    timer = setTimeout(() => fail(new Error(`not ready after ${timeoutMs} ms: ${output.stderr}`)), timeoutMs);
+    child.stdout?.on('data', (chunk) => {
+      output.stdout += chunk;
+      const end = output.stdout.indexOf('\n');
+      if (end >= 0) done(output.stdout.slice(0, end));
+    });
+    child.once('close', (code) => fail(new Error(`ended with ${code}: ${output.stderr}`)));
+  }).finally(() => clearTimeout(timer));
+  const ready = JSON.parse(line);
+  const { address } = ready;
+  const end = (signal = 'SIGTERM') => {
+    child.kill(signal);
+    return exitOf(child);
+  };
+  return { child, ready, output, address, pid: child.pid, port: Number(address.split(':').at(-1)), end };
+}
