@@ -2,44 +2,25 @@
 // copies if there is none, and talks to its leader. The servers are named n0, n1, n2. Prints one JSON object {rps, p50ms}.
 //
 //   node jetstream.mjs '{"ports":[4222,4223,4224],"connections":1,"window":256,"valueSize":100,"warmMs":500,"runMs":3000}'
-import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { createReplicated, greeting, publication } from './support/nats.mjs';
+import { dial } from './support/queues/line.mjs';
 
 const { ports, connections, window, valueSize, warmMs, runMs } = JSON.parse(process.argv[2]);
 /** An ack is one JSON object without another in it. */
 const ACK_END = '}'.charCodeAt(0);
 
-const publish = (subject, inbox, text) => `PUB ${subject} ${inbox} ${text.length}\r\n${text}\r\n`;
-
-function open(port, inbox) {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-  socket.write(`CONNECT {"verbose":false}\r\nSUB ${inbox} 1\r\n`);
-  return socket;
-}
-
-async function leaderPort() {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    let said = '';
-    const socket = open(ports[0], 'made').on('data', (chunk) => (said += chunk)).on('error', () => {});
-    socket.write(publish('$JS.API.STREAM.CREATE.s', 'made', JSON.stringify({ name: 's', num_replicas: 3, storage: 'file' })));
-    await delay(300);
-    socket.destroy();
-    const leader = /"leader":"n(\d)"/.exec(said);
-    if (leader !== null) return ports[leader[1]];
-  }
-  throw new Error('the stream gets no leader');
-}
-
-const port = await leaderPort();
+const port = await createReplicated(ports, '$JS.API.STREAM.CREATE.s', { name: 's', num_replicas: 3, storage: 'file' });
 const fromMs = performance.now() + warmMs;
 const waits = [];
 let acked = 0;
 for (let i = 0; i < connections; i++) {
   const inbox = `${process.pid}-${i}`;
-  const one = publish('s', inbox, 'x'.repeat(valueSize));
+  const one = publication('s', inbox, 'x'.repeat(valueSize));
   const all = Buffer.from(one.repeat(window));
   const sentMs = new Float64Array(window);
-  const socket = open(port, inbox);
+  const socket = dial(port);
+  socket.write(greeting(inbox));
   let [slot, isGreeted] = [0, false];
   socket.on('data', (chunk) => {
     const nowMs = performance.now();

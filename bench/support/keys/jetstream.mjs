@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freeAddress, residentMiB } from '../../processes.mjs';
+import { NatsConnection } from '../nats.mjs';
 import {
   forEachConcurrently,
   HISTORY_LENGTH,
@@ -34,7 +35,7 @@ export class JetStream {
     const port = (await freeAddress()).split(':')[1];
     writeFileSync(path, `jetstream { store_dir: ${JSON.stringify(this.#folder)}, ${settings} }\n`);
     this.server = this.#processes.start(this.#program, ['-c', path, '-a', '127.0.0.1', '-p', port]);
-    this.#connection = new Connection(await whenReady(() => openSocket(port)));
+    this.#connection = new NatsConnection(await whenReady(() => openSocket(port)));
   }
 
   /** A sync per message would take hours, so the server loads without it and is then restarted. */
@@ -96,81 +97,5 @@ export class JetStream {
   async end() {
     this.#connection.close();
     await this.#processes.stop(this.server);
-  }
-}
-
-/** Requests and replies of the NATS text protocol. What one turn sends goes out in one write. */
-class Connection {
-  #socket;
-  #pending = new Map();
-  #nextId = 0;
-  #input = '';
-  #output = '';
-
-  constructor(socket) {
-    this.#socket = socket.setEncoding('latin1').on('data', (text) => this.#receive(text));
-    this.#send('CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB r.* 1\r\n');
-  }
-
-  publish(subject, body) {
-    this.#send(`PUB ${subject} ${body.length}\r\n${body}\r\n`);
-  }
-
-  /** Resolves with the bodies of the replies. */
-  request(subject, body, { header, isBatch = false } = {}) {
-    const inbox = `r.${this.#nextId++}`;
-    if (header === undefined) {
-      this.publish(`${subject} ${inbox}`, body);
-    } else {
-      const head = `NATS/1.0\r\n${header}\r\n\r\n`;
-      this.#send(
-        `HPUB ${subject} ${inbox} ${head.length} ${head.length + body.length}\r\n${head}${body}\r\n`,
-      );
-    }
-    return new Promise((resolve, reject) =>
-      this.#pending.set(inbox, { resolve, reject, isBatch, bodies: [] }),
-    );
-  }
-
-  close() {
-    this.#socket.destroy();
-  }
-
-  #send(text) {
-    if (this.#output === '') process.nextTick(() => this.#flush());
-    this.#output += text;
-  }
-
-  #flush() {
-    this.#socket.write(this.#output, 'latin1');
-    this.#output = '';
-  }
-
-  #receive(text) {
-    const input = this.#input + text;
-    let at = 0;
-    for (let lineEnd = input.indexOf('\r\n'); lineEnd >= 0; lineEnd = input.indexOf('\r\n', at)) {
-      const [verb, inbox, ...sizes] = input.slice(at, lineEnd).split(' ');
-      const isMessage = verb === 'MSG' || verb === 'HMSG';
-      const start = lineEnd + 2;
-      const end = isMessage ? start + Number(sizes.at(-1)) : lineEnd;
-      if (end + 2 > input.length) break;
-      if (verb === 'PING') this.#send('PONG\r\n');
-      const bodyStart = verb === 'HMSG' ? start + Number(sizes.at(-2)) : start;
-      if (isMessage) this.#deliver(inbox, input.slice(start, bodyStart), input.slice(bodyStart, end));
-      at = end + 2;
-    }
-    this.#input = input.slice(at);
-  }
-
-  /** The status 204 ends a batch. Every other status is an error. */
-  #deliver(inbox, head, body) {
-    const request = this.#pending.get(inbox);
-    const hasStatus = head.startsWith('NATS/1.0 ');
-    if (!hasStatus) request.bodies.push(body);
-    if (!hasStatus && request.isBatch) return;
-    this.#pending.delete(inbox);
-    if (hasStatus && !head.startsWith('NATS/1.0 204')) request.reject(new Error(head.trim()));
-    else request.resolve(request.bodies);
   }
 }

@@ -8,7 +8,15 @@ export const VALUE = 'v'.repeat(100);
  * What is sent in one tick leaves in one write.
  */
 export function openLine(port, parse) {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+  return lineOn(dial(port), parse);
+}
+
+export function dial(port) {
+  return connect({ port, host: '127.0.0.1', noDelay: true });
+}
+
+/** The same as `openLine`, on a socket that the caller has opened. */
+export function lineOn(socket, parse) {
   let rest = null;
   socket.on('data', (chunk) => {
     const buffer = rest === null ? chunk : Buffer.concat([rest, chunk]);
