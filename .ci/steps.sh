@@ -11,20 +11,13 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/fetch/common.sh
-source .ci/fetch/libraries.sh
-source .ci/fetch/test-runners.sh
-source .ci/fetch/task-guides.sh
-source .ci/fetch/codegen.sh
-source .ci/fetch/pydantic.sh
-source .ci/fetch/web-servers.sh
-source .ci/fetch/django.sh
-source .ci/fetch/site.sh
+for file in .ci/fetch/*.sh; do [[ $file == */common.sh ]] || source "$file"; done
 
 chosen=" $* "
 names=$(sed -nE 's/^ *(step|beside|compute) ([a-z0-9-]+) .*/\2/p' "$script")
 for name; do
   if ! grep -qxF -- "$name" <<< "$names"; then
-    echo "usage: $script [STEP...]"$'\n'"steps:" $names >&2
+    echo "usage: $script ${usage:-[STEP...]}"$'\n'"steps:" $names >&2
     exit 2
   fi
 done

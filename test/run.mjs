@@ -1,20 +1,15 @@
-// Builds the product if its sources have changed, and every test file. Runs each file in a process of its own,
-// several at a time (runner/pool.mjs), and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
-//
-//   node test/run.mjs [WORD...]   only files whose path contains one of the words
-//   --all                         type-check the sources first
-//   --quick, --slow, --long       without words: only the files of that tier (slow.mjs)
-//   --built                       run what the last call built (to test another Node version)
-//   --build-only                  build the product if its sources have changed, and run nothing
+// Builds the product if its sources have changed, and the selected test files. Runs each file in a process of its
+// own, several at a time (runner/pool.mjs), and ends with one line `N passed, N failed, N skipped`, counted from what
+// the suites printed. `--help` lists the options.
 import { spawn, spawnSync } from 'node:child_process';
+import { readArguments } from './runner/arguments.mjs';
 import { countsOf } from './runner/counts.mjs';
 import { commandFor } from './runner/isolation.mjs';
 import { runAll } from './runner/pool.mjs';
 import { endedChildrenMs } from './runner/processor-time.mjs';
 import { buildIfChanged } from './runner/product.mjs';
+import { tierOf } from './runner/selection.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
-import { globSync } from './support/glob.mjs';
-import { tierOf } from './slow.mjs';
 import { existsSync } from 'node:fs';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
@@ -30,28 +25,22 @@ const END_TIMEOUT_MS = 90_000;
 const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
 
-const flags = process.argv.slice(2).filter((arg) => arg.startsWith('--'));
-const words = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
-const tiers = flags.filter((flag) => ['--quick', '--slow', '--long'].includes(flag));
+const { flags, sources, notes, isSelection } = readArguments(process.argv.slice(2));
 const started = Date.now();
 
-if (flags.includes('--all')) {
+if (flags.includes('all')) {
   step('type-check', [process.execPath, 'node_modules/typescript/bin/tsc', '--noEmit', '-p', '.']);
   step('type-check of the page', [process.execPath, 'node_modules/typescript/bin/tsc', '-p', 'src/page']);
 }
 
-const product = flags.includes('--built') ? 'all' : buildIfChanged();
-if (flags.includes('--build-only')) process.exit(product === 'all' ? 0 : 1);
+const product = flags.includes('built') ? 'all' : buildIfChanged();
+if (flags.includes('build-only')) process.exit(product === 'all' ? 0 : 1);
 // Most selected tests need only the program, so they still run, and the failed build counts as one failure.
-if (product === 'nothing' || (product === 'program' && words.length === 0)) fail('build');
+if (product === 'nothing' || (product === 'program' && !isSelection)) fail('build');
 
-const sources = globSync('test', '.test.ts')
-  .concat(globSync('conformance', '.test.ts'))
-  .filter(isWanted)
-  .sort();
 const outputs = sources.map((path) => `build/${path.replace(/\.ts$/, '.mjs')}`);
 
-if (!flags.includes('--built')) {
+if (!flags.includes('built')) {
   const { bundle } = await import('./runner/bundle.mjs');
   await bundle(sources);
 }
@@ -64,20 +53,17 @@ const queue = [...built.filter(isFirst), ...built.filter((path) => !isFirst(path
 endedChildrenMs(); // of the builds
 await runAll(queue, runAndCount);
 
-if (words.length === 0) {
+if (!isSelection) {
   const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
   console.log(`\ncostliest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
 }
+if (notes.length > 0) console.log(`\n${notes.join('\n')}`);
 if (product !== 'all') console.log('\nFAIL node build.mjs --all; its errors are at the top');
 console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 // An exit would cut off what a pipe has not taken yet.
-process.stdout.write('', () => process.exit(totals.failed > 0 || totals.passed + totals.skipped === 0 ? 1 : 0));
-
-function isWanted(path) {
-  if (words.length > 0) return words.some((word) => path.includes(word));
-  return tiers.length === 0 || tiers.includes(`--${tierOf(path)}`);
-}
+const hasRunNothing = sources.length > 0 && totals.passed + totals.skipped === 0;
+process.stdout.write('', () => process.exit(totals.failed > 0 || hasRunNothing ? 1 : 0));
 
 async function runAndCount(path) {
   const began = Date.now();

@@ -144,5 +144,3 @@ fetch_releases() {
   said=$(node test/releases/prebuild.mjs) || return
   [[ $said != *'# skipped: '* ]] || { echo "${said#*'# skipped: '}" && return 1; }
 }
-
-source .ci/fetch/containers.sh

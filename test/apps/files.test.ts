@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { tierOf } from '../slow.mjs';
+import { tierOf } from '../runner/selection.mjs';
 
 const test = suite('apps/files');
 

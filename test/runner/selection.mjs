@@ -1,0 +1,74 @@
+// Looks up paths in the table of areas (test/areas.mjs).
+import { readFileSync } from 'node:fs';
+import { AREAS } from '../areas.mjs';
+
+/** Its checks read the whole tree, so every change selects it. */
+const ALWAYS = 'conventions';
+/** `.ci/long` runs these only when they are named, or with SIDELOG_CI_FULL=1. */
+const ON_REQUEST = ['conformance-mutants'];
+
+const ROWS = Object.entries(AREAS).map(([name, row]) => ({
+  name,
+  sources: [],
+  slow: [],
+  long: [],
+  simulations: [],
+  steps: [],
+  ...row,
+}));
+
+const testNameOf = (path) => path.replace(/\.test\.ts$/, '');
+
+/** Returns how many characters of `path` the row matches, or 0 if it does not match. */
+function matchLength({ sources, tests, slow, long }, path) {
+  if ([...tests, ...slow, ...long].includes(testNameOf(path))) return path.length;
+  const prefixes = [...sources, ...tests.filter((entry) => entry.endsWith('/'))];
+  return Math.max(0, ...prefixes.filter((prefix) => path.startsWith(prefix)).map(({ length }) => length));
+}
+
+/** Returns the names of the areas that a path belongs to, or none if the table does not cover it. */
+export function areasOf(path) {
+  const lengths = ROWS.map((row) => matchLength(row, path));
+  const longest = Math.max(1, ...lengths);
+  return ROWS.filter((_, index) => lengths[index] === longest).map(({ name }) => name);
+}
+
+/** A file that the table does not name is quick. */
+export function tierOf(path) {
+  const name = testNameOf(path);
+  if (ROWS.some(({ long }) => long.includes(name))) return 'long';
+  return ROWS.some(({ slow }) => slow.includes(name)) ? 'slow' : 'quick';
+}
+
+/** Returns the names of the steps of `.ci/run` or `.ci/long`, in their order. */
+export function stepsIn(script) {
+  return readFileSync(script, 'utf8').match(/(?<=^ *(?:step|beside|compute) )[a-z0-9-]+(?= )/gm);
+}
+
+/** The checks that a set of changed paths calls for. A path without an area may affect anything. */
+export class Selection {
+  #rows;
+
+  constructor(paths) {
+    /** The first changed path that has no area, or undefined. */
+    this.sharedPath = paths.find((path) => areasOf(path).length === 0);
+    const names = new Set([ALWAYS, ...paths.flatMap(areasOf)]);
+    this.#rows = ROWS.filter(({ name }) => this.sharedPath !== undefined || names.has(name));
+    this.areas = this.#rows.map(({ name }) => name);
+  }
+
+  hasTest(path) {
+    return this.sharedPath !== undefined || areasOf(path).some((name) => this.areas.includes(name));
+  }
+
+  /** The selected steps of `.ci/run`, except for simulations, of which `.ci/long` runs more. */
+  get gateSteps() {
+    return stepsIn('.ci/run').filter((step) => this.#rows.some(({ steps }) => steps.includes(step)));
+  }
+
+  get longSteps() {
+    const names = this.#rows.flatMap(({ simulations, steps }) => [...simulations, ...steps]);
+    if (this.#rows.some(({ long }) => long.length > 0)) names.push('tests');
+    return stepsIn('.ci/long').filter((step) => names.includes(step) && !ON_REQUEST.includes(step));
+  }
+}

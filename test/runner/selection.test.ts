@@ -1,0 +1,118 @@
+// What `--changed` selects. The commands run in a small repository that has the real runner, table and scripts.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { temporaryFolder } from '../support/sidecar.ts';
+import { areasOf, Selection, stepsIn, tierOf } from './selection.mjs';
+
+const test = suite('runner/selection');
+
+const CRON = 'test/features/cron/node.test.ts';
+const SLOW_CRON = 'test/features/cron/interfaces.test.ts';
+const RAFT = 'test/raft/quorum.test.ts';
+const TIDY = 'test/tidy/tidy.test.ts';
+
+function repository() {
+  const cwd = temporaryFolder();
+  // A variable such as GIT_DIR would redirect the commands to another repository.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')));
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.invalid'];
+  const git = (...args) => execFileSync('git', [...identity, ...args], { cwd, env, stdio: 'pipe' });
+  const write = (path, text = '') => {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), text);
+  };
+  const commit = () => {
+    git('add', '--all');
+    git('commit', '--no-gpg-sign', '--no-verify', '--message', 'change');
+  };
+  const run = (program, ...args) => spawnSync(program, args, { cwd, env, encoding: 'utf8' });
+  const runner = (...args) => run(process.execPath, 'test/run.mjs', ...args);
+  const listed = (...args) => runner('--list', ...args).stdout.match(/.+/g) ?? [];
+  for (const path of ['.ci', 'test/run.mjs', 'test/areas.mjs', 'test/runner', 'test/support/glob.mjs']) {
+    cpSync(path, join(cwd, path), { recursive: true, filter: (source) => !source.endsWith('.test.ts') });
+  }
+  for (const path of [CRON, SLOW_CRON, RAFT, TIDY, 'src/raft/election.ts']) write(path, path);
+  git('init', '--initial-branch=main');
+  commit();
+  return { cwd, git, write, commit, run, runner, listed };
+}
+
+test('a path belongs to the rows that match most of it', () => {
+  assert.equal(areasOf('src/http/server.ts'), ['http']);
+  assert.equal(areasOf('src/http/sqs/queues.ts'), ['sqs']);
+  assert.equal(areasOf('src/features/dead-letters/hold.ts'), ['groups', 'forwards']);
+  assert.equal(areasOf('test/cli/serve.test.ts'), ['startup']);
+  assert.equal(areasOf('test/cli/server-flag.test.ts'), ['cli']);
+});
+
+test('a test file that the table does not list is quick', () => {
+  assert.equal([areasOf('test/new/a.test.ts'), tierOf('test/new/a.test.ts')], [[], 'quick']);
+});
+
+test('an area selects its simulations, external suites and long tests', () => {
+  const { gateSteps, longSteps } = new Selection(['src/features/forwards/engine.ts']);
+  assert.equal(gateSteps, ['lint', 'exporters']);
+  assert.equal(longSteps, ['mix', 'forwards', 'tests', 'recipes']);
+});
+
+test('a path without a row selects everything', () => {
+  const selection = new Selection(['src/features/cron/a.ts', 'test/support/sidecar.ts']);
+  assert.ok(selection.hasTest(RAFT) && selection.hasTest('test/new/a.test.ts'));
+  assert.equal(
+    selection.longSteps,
+    stepsIn('.ci/long').filter((step) => step !== 'conformance-mutants'),
+  );
+});
+
+test('--changed finds new, committed, moved and deleted files', () => {
+  const { cwd, git, write, commit, listed } = repository();
+  git('checkout', '-b', 'topic');
+  write('src/features/cron/a new fïle.ts');
+  assert.equal(listed('--quick', '--changed'), [CRON, TIDY]);
+  assert.equal(listed('--slow', '--changed'), [SLOW_CRON]);
+  commit();
+  assert.equal(listed('--quick', '--changed'), []);
+  assert.equal(listed('--quick', '--changed', 'main'), [CRON, TIDY]);
+  git('mv', 'src/raft/election.ts', 'src/features/cron/election.ts');
+  assert.equal(listed('--quick', '--changed'), [CRON, RAFT, TIDY]);
+  rmSync(join(cwd, 'src/features/cron/election.ts'));
+  assert.equal(listed('--quick', '--changed'), [RAFT, TIDY]);
+});
+
+test('--changed ignores what the base has gained since the branch left it', () => {
+  const { git, write, commit, listed } = repository();
+  git('branch', 'topic');
+  write('src/raft/election.ts', 'changed on main');
+  commit();
+  git('checkout', 'topic');
+  write('src/features/cron/a.ts');
+  assert.equal(listed('--quick', '--changed', 'main'), [CRON, TIDY]);
+});
+
+test('a mistake in the arguments runs nothing, and says what is wrong', () => {
+  const { run, runner } = repository();
+  const mistakes = [
+    [runner('--chnged'), 'unknown option --chnged'],
+    [runner('--changed', 'mian'), '"mian" is none'],
+    [runner('--changed', 'main', 'raft/'), 'accepts one commit'],
+    [runner('crom/'), 'no test file has a path that contains crom/'],
+    [run('.ci/long', '--changed', 'mian'), '"mian" is none'],
+    [run('.ci/run', '--changed', 'main'), 'usage: .ci/run [STEP...]'],
+  ];
+  for (const [{ status, stderr }, text] of mistakes) {
+    assert.match(stderr, text);
+    assert.is(status, 2);
+  }
+});
+
+test('.ci/long --changed runs nothing if no long check applies', () => {
+  const { run, write } = repository();
+  write('CHANGELOG.md');
+  const { status, stdout } = run('.ci/long', '--changed', 'main');
+  assert.equal([status, stdout], [0, 'No long check applies to these changes.\n']);
+});
+
+test.run();
