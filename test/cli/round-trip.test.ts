@@ -129,7 +129,7 @@ test('positions are put, got, compared, listed and deleted', async () => {
   assert.is((await sidelog(['position', 'get', 'positions', 'p'])).stdout, '{"log":"positions","name":"p","offset":2}\n');
   const stale = await sidelog(['position', 'put', 'positions', 'p', '1', '--expected', '0']);
   assert.is(stale.code, 1);
-  assert.match((await sidelog(['position', 'list', 'positions'])).stdout, /^\{"name":"p","offset":2,"updated":\d+,"lag":0\}\n$/);
+  assert.match((await sidelog(['position', 'list', 'positions'])).stdout, /^\{"name":"p","offset":2,"updated":\d+,"lag":0,"lost":0\}\n$/);
   assert.is((await sidelog(['position', 'get', 'positions', 'pp'])).stderr, 'sidelog: log "positions" has no position "pp"; did you mean p?\n');
   assert.is((await sidelog(['position', 'put', 'positions', 'p', 'none'])).code, 0);
   const gone = await sidelog(['position', 'get', 'positions', 'p']);
