@@ -14,8 +14,8 @@ import { existsSync } from 'node:fs';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
-/** The same for the long tier, whose proofs wait for minutes by design. */
-const LONG_FILE_TIMEOUT_MS = 600_000;
+/** The same for the long tier. Some of its files need minutes of processor time, and share two cores with five others. */
+const LONG_FILE_TIMEOUT_MS = 1_200_000;
 /**
  * A file that has printed its totals and then does not end has left something open, often after a failure.
  * The limit includes the deletion of its data directories, which is slow on a busy disk.
