@@ -103,6 +103,8 @@ export class TrustedClock {
   #startupGapMs = 0;
   /** A long gap at startup that most servers agreed on, and the `passedMs` until which `ageMs` excludes it. */
   #agreedGap: { readonly lengthMs: number; readonly untilMs: number } | null = null;
+  /** A short step back at startup that most servers agreed on, and the `passedMs` until which `stampMs` ignores it. */
+  #agreedStepBack: { readonly lengthMs: number; readonly untilMs: number } | null = null;
   /** The records before the last step that counted after ten minutes. */
   #lateStamps: LateStamps = { fromMs: 0, toMs: -1, passedMs: 0 };
   #suspect = false;
@@ -157,6 +159,14 @@ export class TrustedClock {
    */
   appendTimeMs(): number {
     return this.nowMs() + Math.max(0, Math.floor(Math.min(this.#startupGapMs, this.#aheadMs)));
+  }
+
+  /**
+   * The stamp for something that expires by `ageMs`. If most servers start with an earlier date, it continues from the
+   * stored time for ten minutes. Otherwise the stamp would seem old as soon as their clocks were corrected.
+   */
+  stampMs(): number {
+    return this.nowMs() + Math.ceil(this.#agreedStepBack?.lengthMs ?? 0);
   }
 
   /** Monotonic milliseconds, read as often as `nowMs`: for deadlines. */
@@ -215,7 +225,7 @@ export class TrustedClock {
     return this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs);
   }
 
-  /** The time that has certainly passed since `nowMs` returned `stampMs`, on this node or another. */
+  /** The time that has certainly passed since `stampMs` returned this stamp, on this node or another. */
   ageMs(stampMs: number): number {
     const ageMs = this.passedMs() - this.passedAt(stampMs);
     // A more recent stamp was made after the gap.
@@ -227,7 +237,7 @@ export class TrustedClock {
   store(): StoredTime {
     this.observe();
     return {
-      nowMs: Math.floor(this.#nowMs),
+      nowMs: Math.floor(this.#nowMs + (this.#agreedStepBack?.lengthMs ?? 0)),
       passedMs: Math.ceil(this.#passedMs),
       putBackMs: Math.ceil(this.#putBackMs),
       doubt: this.#doubt.store(),
@@ -306,6 +316,10 @@ export class TrustedClock {
   #adopt(agreedMs: number): void {
     const lengthMs = agreedMs - this.#nowMs;
     if (lengthMs > STARTUP_GAP_MS_MAX) this.#agreedGap = { lengthMs, untilMs: this.#passedMs + CLOCK_SUSPECT_MS };
+    // The stored time may be the wrong one, and a stamp that is years ahead would never expire.
+    if (this.#source === 'kept' && -lengthMs > CLOCK_JUMP_MS && -lengthMs <= STARTUP_GAP_MS_MAX) {
+      this.#agreedStepBack = { lengthMs: -lengthMs, untilMs: this.#passedMs + CLOCK_SUSPECT_MS };
+    }
     this.#nowMs = agreedMs;
     this.#source = 'agreed';
   }
@@ -341,6 +355,7 @@ export class TrustedClock {
 
   #believe(): void {
     if (this.#agreedGap !== null && this.#passedMs >= this.#agreedGap.untilMs) this.#agreedGap = null;
+    if (this.#agreedStepBack !== null && this.#passedMs >= this.#agreedStepBack.untilMs) this.#agreedStepBack = null;
     this.#startupGapMs = 0;
     this.#aheadMs = 0;
     this.#doubt.clear();

@@ -63,7 +63,9 @@ export interface ReplicaClock {
   passedMsMax(): number;
   /** The latest `passedMs` at which a record with this append time can have been written. */
   passedAt(appendTimeMs: number): number;
-  /** The time that has certainly passed since `nowMs` returned `stampMs`. */
+  /** The stamp for something that expires by `ageMs`. It is never earlier than `nowMs`. */
+  stampMs(): number;
+  /** The time that has certainly passed since `stampMs` returned this stamp. */
   ageMs(stampMs: number): number;
 }
 

@@ -83,7 +83,7 @@ function adding(replica: LogReplica, key: KeyOfRequest, answer: FirstAnswer): Ke
   replica.context.counters.keysEvicted += evicted;
   const { digest, fingerprint } = key;
   const { first, count, time } = answer;
-  const row = rowOf({ digest, fingerprint, storedAt: replica.context.clock.nowMs(), first, count, time });
+  const row = rowOf({ digest, fingerprint, storedAt: replica.context.clock.stampMs(), first, count, time });
   return { dropped: expired + evicted, windowMs: 0, row };
 }
 

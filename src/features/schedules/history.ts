@@ -25,7 +25,7 @@ export function historyChangeOf(replica: LogReplica, runs: IdRun[], offset: numb
   const isExpired = (run: number): boolean => clock.ageMs(history.timeOf(run)) >= HISTORY_MS;
   let dropped = Math.max(0, history.size + runs.length - HISTORY_RUNS_MAX);
   while (dropped < history.size && isExpired(dropped)) dropped++;
-  return { dropped, time: clock.nowMs(), offset, runs };
+  return { dropped, time: clock.stampMs(), offset, runs };
 }
 
 /** Stages canceled ids on a schedule log. The entry that cancels them must have been appended. */

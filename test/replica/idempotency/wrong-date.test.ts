@@ -1,4 +1,4 @@
-// Idempotency keys in a simulated cluster whose nodes all restart with a date in the future.
+// Idempotency keys in a simulated cluster whose nodes all restart with the same wrong date.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CLOCK_SUSPECT_MS } from '../../../src/node/clock.ts';
@@ -28,19 +28,29 @@ async function append(story) {
   return receipt.baseOffset;
 }
 
-async function appendAndRestartInFuture() {
+async function startCluster() {
   const story = await new Story(3).start();
   await story.create(story.nodes[0], 'orders');
   const window = { log: 'orders', windowMs: DAY_MS };
   await story.call(story.nodes[0], Op.SET_KEY_WINDOW, setKeyWindowRequest, window, emptyResponse);
-  await append(story);
+  return story;
+}
+
+/** Runs long enough for each node to store its time, and restarts all of them with their clocks moved. */
+async function restart(story, jumpMs) {
   await story.pass(30);
   kill(...story.nodes);
   for (const node of story.nodes) {
-    node.clock.jumpWall(40 * DAY_MS);
+    node.clock.jumpWall(jumpMs);
     node.start();
   }
   await story.pass(10);
+}
+
+async function appendAndRestartInFuture() {
+  const story = await startCluster();
+  await append(story);
+  await restart(story, 40 * DAY_MS);
   return story;
 }
 
@@ -59,6 +69,28 @@ test('a key survives if the date is corrected within ten minutes', async () => {
   assert.is(await append(story), 0, 'while the correction is unconfirmed');
   await story.pass(90);
   assert.is(await append(story), 0, 'after the correction');
+});
+
+for (const restarts of [1, 2]) {
+  test(`a key that was stored after ${restarts} startups with a past date survives the correction`, async () => {
+    const story = await startCluster();
+    await restart(story, -2 * DAY_MS);
+    if (restarts === 2) await restart(story, 0);
+    assert.is(await append(story), 0);
+    await restart(story, 2 * DAY_MS);
+    assert.is(await append(story), 0);
+    await restart(story, DAY_MS);
+    assert.is(await append(story), 1, 'its window has passed');
+  });
+}
+
+test('an earlier date that has lasted ten minutes begins the windows of new keys', async () => {
+  const story = await startCluster();
+  await restart(story, -2 * DAY_MS);
+  await story.pass(SUSPECT_SECONDS);
+  assert.is(await append(story), 0);
+  await restart(story, DAY_MS);
+  assert.is(await append(story), 1);
 });
 
 test.run();
