@@ -2,6 +2,9 @@
 // pass its unit tests, and then behave differently in dist/sidelog.cjs.
 import { readFile } from 'node:fs/promises';
 
+const VARIABLES = /^(export )?(?:let|var) ([^;]+)/gm;
+const CONSTANTS = /^(?:async )?(?:const|function\*?|class) [\w$]+/gm;
+
 /**
  * Returns each violation with its 1-based line number. Only statements at the start of a line count, which is
  * where the top-level statements of a formatted file are.
@@ -14,10 +17,12 @@ export function violationsOf(source) {
   const listed = [...source.matchAll(/^export \{([^}]*)\}(?! from)/gm)].flatMap(([, names]) =>
     names.split(',').map((name) => name.trim().split(' ')[0]),
   );
-  for (const { 1: exported, 2: name, index } of source.matchAll(
-    /^(export )?(?:let|var) ([\w$]+|[[{].*[\]}])/gm,
-  )) {
-    if (exported === undefined && !listed.includes(name)) continue;
+  const isConstant = (name) =>
+    source.match(CONSTANTS)?.some((declaration) => declaration.endsWith(` ${name}`));
+  for (const { 1: exported, 2: declarators, index } of source.matchAll(VARIABLES)) {
+    const words = declarators.match(/[\w$]+/g);
+    const name = exported ? words[0] : words.find((word) => listed.includes(word) && !isConstant(word));
+    if (name === undefined) continue;
     report(
       index,
       `the exported variable ${name} must be a const, because other chunks get a copy of its value`,

@@ -14,6 +14,8 @@ const linesOf = (...lines) => violationsOf(lines.join('\n')).map(({ line }) => l
 test('each way to export a variable is a violation', () => {
   assert.equal(linesOf('export let a = 0;', 'export var b;', 'export let { c, d } = e;'), [1, 2, 3]);
   assert.equal(linesOf('const a = 0;', 'let b = 0;', 'export {', '  a,', '  b as c,', '};'), [2]);
+  assert.equal(linesOf('let a = 1, b = 2;', 'let { c } = d;', 'export { b, c };'), [1, 2]);
+  assert.equal(linesOf('export let {', '  a,', '} = b;'), [1]);
 });
 
 test('each way to import a source for its effects is a violation', () => {
@@ -22,6 +24,7 @@ test('each way to import a source for its effects is a violation', () => {
 
 test('private variables, constants and named imports are allowed', () => {
   const lines = ['let a = 0;', 'export const letter = () => a++;', "export { a } from './b.ts';"];
+  assert.equal(linesOf('const a = 0;', 'let b = a;', 'export { a };'), []);
   assert.equal(linesOf(...lines, "import { c } from './c.ts';", "import 'node:fs';"), []);
 });
 

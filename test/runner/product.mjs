@@ -13,7 +13,9 @@ function inputs() {
   );
   const specification = globSync('docs', '.md').filter((path) => path.startsWith('docs/protocol'));
   const suite = globSync('conformance', '').filter((path) => !/\.test\.ts$|\/__pycache__\//.test(path));
-  return [...root, ...specification, ...suite, ...globSync('src', '')];
+  // The suite's self-test imports these.
+  const helpers = ['test/planted', 'test/support'].flatMap((folder) => globSync(folder, '.ts'));
+  return [...root, ...specification, ...suite, ...helpers, ...globSync('src', '')];
 }
 
 /** The executable of `npm run build:sea` is also in dist/, but is not an output of this build. */

@@ -55,6 +55,7 @@ test('a changed, added or deleted input causes one build', () => {
     () => rmSync(path('src/page/style.css')),
     () => write('docs/protocol-keys.md', 'new'),
     () => write('conformance/cases/a.ts', 'new'),
+    () => write('test/planted/bugs.ts', 'new'),
     () => write('package-lock.json', '{}'),
   ];
   for (const [index, change] of changes.entries()) {
