@@ -1,10 +1,11 @@
 // The areas of the project: which checks protect which sources, and in which tier each test file runs.
-// A path belongs to the rows that match most of it. tidy/areas.test.ts checks that the table is complete.
+// A path belongs to the rows that have its nearest folder. tidy/areas.test.ts checks that the table is complete.
 
 /**
  * Test files are named without `.test.ts`. Naming a file takes it out of the row that has its folder.
  * @typedef {object} Area
- * @property {string[]} [sources] Path prefixes. A change there selects the area, as does a change to its tests.
+ * @property {string[]} [sources] A change there selects the area, as does a change to its tests. An entry without a
+ *   final slash is a prefix of file names, and such a file also stays in the row of its folder.
  * @property {string[]} tests Folders and single files. `npm test` runs those that are not `slow` or `long`.
  * @property {string[]} [slow] Files that take more than about ten seconds. `.ci/run` adds them.
  * @property {string[]} [long] Tests at scale, and those that need large programs. `.ci/long` runs them.
@@ -51,6 +52,8 @@ export const AREAS = {
       'src/replica/modules/key-rows.ts',
       'src/replica/modules/keys.ts',
       'src/serve/idempotency.ts',
+      'src/wire/idempotency.ts',
+      'src/wire/operations/idempotency.ts',
     ],
     tests: ['test/replica/idempotency/'],
     slow: ['test/replica/idempotency/server'],
@@ -176,6 +179,11 @@ export const AREAS = {
       'src/features/dead-letters/',
       'src/replica/modules/group',
       'src/replica/modules/outcome',
+      'src/wire/group',
+      'src/wire/job',
+      'src/wire/described-groups.ts',
+      'src/wire/operations/groups.ts',
+      'src/wire/operations/outcomes.ts',
     ],
     tests: ['test/features/groups/'],
     slow: ['test/features/groups/cluster', 'test/features/groups/processes'],
@@ -184,7 +192,7 @@ export const AREAS = {
     steps: ['conformance', 'extension-mutants'],
   },
   'fair-groups': {
-    sources: ['src/features/groups/lanes/'],
+    sources: ['src/features/groups/lanes/', 'src/wire/lanes.ts'],
     tests: ['test/features/groups/lanes/'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
     simulations: ['fair'],
@@ -212,6 +220,9 @@ export const AREAS = {
       'src/client/forwards/',
       'src/http/forwards/',
       'src/replica/modules/forward',
+      'src/wire/forward',
+      'src/wire/described-forwards.ts',
+      'src/wire/operations/forwards.ts',
     ],
     tests: ['test/features/forwards/', 'test/external/forwards/'],
     slow: ['test/features/forwards/http/spool', 'test/features/forwards/operating'],
@@ -230,6 +241,9 @@ export const AREAS = {
       'src/client/schedules/',
       'src/http/schedules/',
       'src/replica/modules/schedule',
+      'src/wire/schedule',
+      'src/wire/described-schedules.ts',
+      'src/wire/operations/schedules.ts',
     ],
     tests: ['test/features/schedules/'],
     slow: [
@@ -249,6 +263,9 @@ export const AREAS = {
       'src/client/cron/',
       'src/http/cron/',
       'src/replica/modules/crons.ts',
+      'src/wire/cron.ts',
+      'src/wire/described-cron.ts',
+      'src/wire/operations/cron.ts',
     ],
     tests: ['test/features/cron/'],
     slow: ['test/features/cron/interfaces'],
@@ -256,7 +273,12 @@ export const AREAS = {
     simulations: ['cron'],
   },
   'key-index': {
-    sources: ['src/features/key-index/', 'src/replica/modules/key-index.ts'],
+    sources: [
+      'src/features/key-index/',
+      'src/replica/modules/key-index.ts',
+      'src/wire/keys.ts',
+      'src/wire/operations/keys.ts',
+    ],
     tests: ['test/features/key-index/', 'test/external/eventsourcing/', 'test/http/follow-key'],
     slow: ['test/features/key-index/append-id', 'test/features/key-index/requests'],
     long: [
@@ -269,7 +291,7 @@ export const AREAS = {
     steps: ['eventsourcing'],
   },
   streams: {
-    sources: ['src/features/key-streams/', 'src/http/streams/'],
+    sources: ['src/features/key-streams/', 'src/http/streams/', 'src/wire/stream'],
     tests: [
       'test/features/key-streams/',
       'test/durable-streams/',
@@ -354,13 +376,13 @@ export const AREAS = {
     steps: ['openapi', 'codegen'],
   },
   links: {
-    sources: ['src/http/links/'],
+    sources: ['src/http/links/', 'src/wire/signed-link.ts'],
     tests: ['test/http/links/'],
     slow: ['test/http/links/cluster-jobs'],
     long: ['test/http/links/browser', 'test/http/links/lifecycle'],
   },
   sqs: {
-    sources: ['src/http/sqs/'],
+    sources: ['src/http/sqs/', 'src/wire/move-tasks.ts'],
     tests: ['test/http/sqs/', 'test/external/sqs/'],
     slow: ['test/http/sqs/fair', 'test/http/sqs/nodes', 'test/http/sqs/rules-one-node'],
     long: ['test/http/sqs/rules-cluster', 'test/releases/sqs'],
@@ -391,7 +413,7 @@ export const AREAS = {
     steps: ['capabilities', 'released-libraries'],
   },
   tasks: {
-    sources: ['src/client/tasks/', 'clients/python/sidelog/_tasks/'],
+    sources: ['src/client/tasks/', 'clients/python/sidelog/_tasks/', 'src/wire/task', 'src/wire/job-id.ts'],
     tests: ['test/client/tasks/', 'test/sim/tasks/', 'test/manual/tasks/'],
     slow: ['test/client/tasks/replaced-cluster', 'test/client/tasks/scenarios/python-test-mode'],
     long: [

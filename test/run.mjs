@@ -11,6 +11,7 @@ import { buildIfChanged } from './runner/product.mjs';
 import { tierOf } from './runner/selection.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 
 /** A file that runs longer than this hangs: it is killed and counts as failed. */
 const FILE_TIMEOUT_MS = 240_000;
@@ -25,6 +26,7 @@ const END_TIMEOUT_MS = 90_000;
 const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
 
+process.chdir(join(import.meta.dirname, '..'));
 const { flags, sources, notes, isSelection } = readArguments(process.argv.slice(2));
 const started = Date.now();
 

@@ -36,21 +36,24 @@ export function readArguments(args) {
   let chosen = { sources: all.filter(isInTiers), notes: [] };
   if (flags.includes('changed')) chosen = chooseChanged(all, words, flags, isInTiers);
   else if (words.length > 0) chosen = chooseByWords(all, words);
-  if (flags.includes('list')) print(chosen.sources);
+  if (flags.includes('list')) {
+    for (const note of chosen.notes) console.error(note);
+    print(chosen.sources);
+  }
   return { ...chosen, flags, isSelection: words.length > 0 || flags.includes('changed') };
 }
 
 function chooseByWords(all, words) {
-  const sources = all.filter((path) => words.some((word) => path.includes(word)));
-  if (sources.length === 0) refuse(`no test file has a path that contains ${words.join(' or ')}`);
-  return { sources, notes: [] };
+  const unmatched = words.find((word) => !all.some((path) => path.includes(word)));
+  if (unmatched !== undefined) refuse(`no test file has a path that contains ${unmatched}`);
+  return { sources: all.filter((path) => words.some((word) => path.includes(word))), notes: [] };
 }
 
 function chooseChanged(all, [base = 'HEAD', ...others], flags, isInTiers) {
   if (others.length > 0) refuse('--changed accepts one commit, and no other words');
   const paths = changedSince(base);
   if (paths === null)
-    refuse(`--changed needs a git checkout, and a commit in its history; "${base}" is none`);
+    refuse(`the base of --changed must be a commit in this checkout's history, not "${base}"`);
   if (paths.length === 0) {
     console.error(
       `No file differs from ${base}. To test commits, name an earlier one, such as HEAD~1 or main.`,

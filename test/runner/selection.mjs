@@ -19,18 +19,23 @@ const ROWS = Object.entries(AREAS).map(([name, row]) => ({
 
 const testNameOf = (path) => path.replace(/\.test\.ts$/, '');
 
-/** Returns how many characters of `path` the row matches, or 0 if it does not match. */
-function matchLength({ sources, tests, slow, long }, path) {
-  if ([...tests, ...slow, ...long].includes(testNameOf(path))) return path.length;
-  const prefixes = [...sources, ...tests.filter((entry) => entry.endsWith('/'))];
-  return Math.max(0, ...prefixes.filter((prefix) => path.startsWith(prefix)).map(({ length }) => length));
+const isFolder = (entry) => entry.endsWith('/');
+
+/** Returns the length of the row's longest folder that contains `path`, or 0 if none does. */
+function folderLength({ sources, tests }, path) {
+  const folders = [...sources, ...tests].filter((entry) => isFolder(entry) && path.startsWith(entry));
+  return Math.max(0, ...folders.map(({ length }) => length));
 }
 
 /** Returns the names of the areas that a path belongs to, or none if the table does not cover it. */
 export function areasOf(path) {
-  const lengths = ROWS.map((row) => matchLength(row, path));
-  const longest = Math.max(1, ...lengths);
-  return ROWS.filter((_, index) => lengths[index] === longest).map(({ name }) => name);
+  const owners = ROWS.filter(({ tests, slow, long }) =>
+    [...tests, ...slow, ...long].includes(testNameOf(path)),
+  );
+  if (owners.length > 0) return owners.map(({ name }) => name);
+  const longest = Math.max(1, ...ROWS.map((row) => folderLength(row, path)));
+  const namesFile = ({ sources }) => sources.some((entry) => !isFolder(entry) && path.startsWith(entry));
+  return ROWS.filter((row) => folderLength(row, path) === longest || namesFile(row)).map(({ name }) => name);
 }
 
 /** A file that the table does not name is quick. */

@@ -40,10 +40,11 @@ function repository() {
   return { cwd, git, write, commit, run, runner, listed };
 }
 
-test('a path belongs to the rows that match most of it', () => {
+test('a path belongs to the rows of its nearest folder, and to those that name it', () => {
   assert.equal(areasOf('src/http/server.ts'), ['http']);
   assert.equal(areasOf('src/http/sqs/queues.ts'), ['sqs']);
   assert.equal(areasOf('src/features/dead-letters/hold.ts'), ['groups', 'forwards']);
+  assert.equal(areasOf('src/wire/cron.ts'), ['wire', 'cron']);
   assert.equal(areasOf('test/cli/serve.test.ts'), ['startup']);
   assert.equal(areasOf('test/cli/server-flag.test.ts'), ['cli']);
 });
@@ -92,14 +93,21 @@ test('--changed ignores what the base has gained since the branch left it', () =
   assert.equal(listed('--quick', '--changed', 'main'), [CRON, TIDY]);
 });
 
+test('the runner selects the same files from a subfolder', () => {
+  const { write, run } = repository();
+  write('src/features/cron/a.ts');
+  const command = 'cd src/raft && "$0" ../../test/run.mjs --list --quick --changed';
+  assert.is(run('sh', '-c', command, process.execPath).stdout, `${CRON}\n${TIDY}\n`);
+});
+
 test('a mistake in the arguments runs nothing, and says what is wrong', () => {
   const { run, runner } = repository();
   const mistakes = [
     [runner('--chnged'), 'unknown option --chnged'],
-    [runner('--changed', 'mian'), '"mian" is none'],
+    [runner('--changed', 'mian'), 'not "mian"'],
     [runner('--changed', 'main', 'raft/'), 'accepts one commit'],
-    [runner('crom/'), 'no test file has a path that contains crom/'],
-    [run('.ci/long', '--changed', 'mian'), '"mian" is none'],
+    [runner('raft/', 'crom/'), 'no test file has a path that contains crom/'],
+    [run('.ci/long', '--changed', 'mian'), 'not "mian"'],
     [run('.ci/run', '--changed', 'main'), 'usage: .ci/run [STEP...]'],
   ];
   for (const [{ status, stderr }, text] of mistakes) {
