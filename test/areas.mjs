@@ -475,7 +475,7 @@ export const AREAS = {
     sources: ['conformance/', 'docs/protocol'],
     tests: ['conformance/'],
     slow: ['conformance/test/cli', 'conformance/test/run'],
-    long: ['conformance/selftest', 'conformance/test/ending'],
+    long: ['conformance/selftest', 'conformance/test/ending', 'conformance/test/unknown-outcomes'],
     steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants'],
   },
   simulator: {

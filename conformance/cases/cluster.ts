@@ -7,7 +7,7 @@ import type { Answer, Client } from '../net/client.ts';
 import { batchOf } from '../wire/batch.ts';
 import { tlv, u64 } from '../wire/codec.ts';
 import { OUTCOME_UNKNOWN } from '../wire/errors.ts';
-import { describe, fetch, initProducer, listPositions, logUid, NONE, produce, put, readAll, values } from './help.ts';
+import { describe, fetch, initProducer, listPositions, logUid, NONE, produce, put, values } from './help.ts';
 import { owned, producerOf } from './idempotence.ts';
 import { clusterCase, IN_A_CHANGE } from './nodes.ts';
 import type { Led, Nodes } from './nodes.ts';
@@ -323,21 +323,29 @@ const changing = [
     { needs: ['hook:kill', 'hook:start'], exclusive: true, kills: ['batch:drop-last'] }, async (t, nodes) => {
       const how = t.target.hooks.has('powerloss') ? 'powerloss' : 'kill';
       let led = await nodes.log();
-      const wanted: string[] = [];
+      const acked: string[] = [];
+      const unknown = new Set<string>();
+      const checkRecords = async (leader: NodeEndpoint, when: string): Promise<void> => {
+        const held = await values(await nodes.at(leader), led.log);
+        t.equal(held.filter((value) => !unknown.has(value)), acked, `the acked records ${when}`);
+        t.equal(held.filter((value, i) => held.indexOf(value) !== i), [], `the records that are stored more than once ${when}`);
+      };
       for (let round = 0; round < 4; round++) {
-        for (let i = 0; i < 20; i++) {
-          wanted.push(`${round}.${i}`);
-          await nodes.put(t.random.pick(nodes.up), led.log, wanted.at(-1)!);
+        for (let i = 0; acked.length < 20 * (round + 1); i++) {
+          t.ok(i < 40, 'an ack for at least half of the appends while all nodes run', `${unknown.size} unknown outcomes`);
+          const value = `${round}.${i}`;
+          if (await nodes.put(t.random.pick(nodes.up), led.log, value)) acked.push(value);
+          else unknown.add(value);
         }
-        const { leader } = led;
+        const { leader } = await nodes.led(led.log);
         await nodes.end(leader, how);
         led = await nodes.led(led.log);
         // A plain read may be answered before the new leader knows what is committed.
         await fetch(await nodes.at(led.leader), { log: led.log, value: 0n, flags: LINEARIZABLE });
-        t.equal((await readAll(await nodes.at(led.leader), led.log)).length, wanted.length, 'the number of batches at the next leader');
+        await checkRecords(led.leader, 'at the next leader');
         await nodes.start(leader);
       }
-      t.equal(await values(await nodes.at((await nodes.led(led.log)).leader), led.log), wanted, 'the records after all');
+      await checkRecords((await nodes.led(led.log)).leader, 'after all');
     }),
 
   clusterCase('remove-node', 'A dead node that was removed is no voter of any log when REMOVE_NODE is answered; wiped, it may join again.', 'CLUS-14',

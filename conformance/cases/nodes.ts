@@ -104,15 +104,20 @@ export class Nodes {
     });
   }
 
-  /** Appends through this node, which may have to hear first what the others know. */
-  async put(node: NodeEndpoint, log: string, value: string): Promise<void> {
+  /**
+   * Appends through this node, which may have to hear first what the others know. Resolves with false if the outcome is
+   * unknown. That is always allowed, because a leader may change at any time, for example on a busy host.
+   */
+  async put(node: NodeEndpoint, log: string, value: string): Promise<boolean> {
     const client = await this.at(node);
     const { status } = await this.until(`an answer for ${value} of node ${node.node}`, async () => {
       const answer = await client.call('PRODUCE', { log, batch: batchOf(value) });
       const isAgain = answer.error !== null && (answer.error.class & (RETRIABLE | OUTCOME_UNKNOWN)) === RETRIABLE;
       return !isAgain && answer;
     });
+    if (IN_A_CHANGE.includes(status)) return false;
     this.t.equal(status, 'OK', `the answer for ${value} of node ${node.node}`);
+    return true;
   }
 
   async end(node: NodeEndpoint, how: 'stop' | 'kill' | 'powerloss'): Promise<void> {

@@ -14,6 +14,7 @@ import { makeMutation } from './mutations.ts';
 import { freePorts, OwnCluster } from './own-cluster.ts';
 import { OwnServer } from './own-server.ts';
 import { Proxy } from './proxy.ts';
+import type { Mutation } from './proxy.ts';
 import { SecondServer } from './second-server.ts';
 import { sweep } from './sweep.ts';
 import { serveTls, tlsFlaws } from './tls-proxy.ts';
@@ -123,17 +124,18 @@ export async function stopBases({ own, small, guarded, second }: Bases): Promise
 }
 
 /** Three nodes with this mutant, for these cases alone: servers with the fault, or sound ones with a proxy before each. */
-export async function runOnCluster(name: string | null, cases: readonly Case[], program: string, options: TryOptions): Promise<Report> {
-  const mutation = name !== null && kindOf(name) === 'proxy' ? name : null;
+export async function runOnCluster(name: string | Mutation | null, cases: readonly Case[], program: string, options: TryOptions): Promise<Report> {
+  const mutant = typeof name === 'string' && kindOf(name) !== 'proxy' ? name : undefined;
+  const mutation = mutant === undefined ? name : null;
   const folder = mkdtempSync(join(tmpdir(), 'sidelog-selftest-'));
-  const cluster = new OwnCluster({ folder, program, isTestBuild: true, isOwned: true, mutant: mutation === null && name !== null ? name : undefined, ports: await freePorts() });
+  const cluster = new OwnCluster({ folder, program, isTestBuild: true, isOwned: true, mutant, ports: await freePorts() });
   const proxies: Proxy[] = [];
   try {
     await cluster.start();
     const manifest = cluster.manifest();
     for (const endpoint of mutation === null ? [] : (manifest.endpoints as { port: number }[])) {
       const behind = { host: '127.0.0.1', port: endpoint.port };
-      const proxy = new Proxy(() => behind, makeMutation(mutation!)!);
+      const proxy = new Proxy(() => behind, typeof mutation === 'string' ? makeMutation(mutation)! : mutation!);
       proxies.push(proxy);
       endpoint.port = await proxy.listen();
     }
