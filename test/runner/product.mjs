@@ -18,10 +18,11 @@ function inputs() {
   return [...root, ...specification, ...suite, ...helpers, ...globSync('src', '')];
 }
 
-/** The executable of `npm run build:sea` is also in dist/, but is not an output of this build. */
+/** The executable of `npm run build:sea` and the bundles of tests are in the same folders, but are not outputs. */
 function outputs() {
   const packaged = globSync('dist', '').filter((path) => path !== 'dist/sidelog');
-  return [...packaged, ...globSync('build/conformance', '.mjs')];
+  const programs = globSync('build/conformance', '.mjs').filter((path) => !path.endsWith('.test.mjs'));
+  return [...packaged, ...programs];
 }
 
 function digestOf(paths) {

@@ -47,6 +47,13 @@ test('an edit of a test or a guide causes no build', () => {
   assert.is(read('builds'), '.');
 });
 
+test('the bundle of a conformance test causes no build', () => {
+  const { read, write, build } = builtProject();
+  write('build/conformance/test/a.test.mjs', 'new');
+  build();
+  assert.is(read('builds'), '.');
+});
+
 test('a changed, added or deleted input causes one build', () => {
   const { path, read, write, build } = builtProject();
   const changes = [
