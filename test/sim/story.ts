@@ -138,6 +138,17 @@ export function kill(...nodes: SimNode[]): void {
   for (const node of nodes) node.crash({ mode: 'process', keep: 'all' });
 }
 
+/** Runs long enough for each node to store its time, and restarts all of them with their clocks moved. */
+export async function restartWithClocksMoved(story: Story, jumpMs: number): Promise<void> {
+  await story.pass(30);
+  kill(...story.nodes);
+  for (const node of story.nodes) {
+    node.clock.jumpWall(jumpMs);
+    node.start();
+  }
+  await story.pass(10);
+}
+
 /** The part that a running node has in its cluster. */
 export function partOf({ node }: SimNode): NodeCluster {
   return node!.cluster!;

@@ -80,13 +80,14 @@ export interface Change {
 export interface Placement {
   readonly baseOffset: number;
   readonly dataCount: number;
-  readonly nowMs: number;
+  /** From `TrustedClock.stampMs`. A TTL counts from this time. */
+  readonly stampMs: number;
 }
 
 export function applyNote(
   old: StreamState,
   note: StreamNote,
-  { baseOffset, dataCount, nowMs }: Placement,
+  { baseOffset, dataCount, stampMs }: Placement,
 ): Change {
   const { producer } = note;
   let { producers } = old;
@@ -99,7 +100,7 @@ export function applyNote(
     closed: old.closed || note.closes,
     properties: old.properties,
     streamSeq: note.streamSeq || old.streamSeq,
-    usedAtMs: nowMs,
+    usedAtMs: stampMs,
     producers: displaced === null ? producers : producers.slice(1),
     hasDisplaced: old.hasDisplaced || displaced !== null,
   };

@@ -129,7 +129,7 @@ export class StreamWrite {
     const baseOffset = overlay.nextOffset;
     const stream = old ?? newStream(context.randomBytes(6).readUIntBE(0, 6), baseOffset, note.made!);
     const dataCount = batch.length === 0 ? 0 : batchCount(batch, 0);
-    const change = applyNote(stream, note, { baseOffset, dataCount, nowMs: context.clock.stampMs() });
+    const change = applyNote(stream, note, { baseOffset, dataCount, stampMs: context.clock.stampMs() });
     this.#append(encodeChange(key, change, batch, uid), change.stream);
     return change.stream;
   }

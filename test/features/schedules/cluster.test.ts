@@ -6,7 +6,7 @@ import { LOGS } from '../../../src/node/files.ts';
 import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN } from '../forwards/edge.ts';
-import { kill, Story } from '../../sim/story.ts';
+import { kill, restartWithClocksMoved, Story } from '../../sim/story.ts';
 import { filesBelow } from '../../support/folder-copy.ts';
 import { batchOf, JOBS, YEAR } from './support.ts';
 
@@ -102,6 +102,23 @@ test('it is given up with a target whose only node is lost', async () => {
   assert.ok(hiddenOf(story));
   await story.finish(directory.delete(directory.find('jobs'), true));
   await story.until(() => hiddenOf(story) === undefined, 10);
+});
+
+test('an id that finished after a startup with a past date is still known after the correction', async () => {
+  const story = await begin(3);
+  const [node] = story.nodes;
+  const day = 86_400_000;
+  const stateAfterJump = async (jumpMs, id) => {
+    await restartWithClocksMoved(story, jumpMs);
+    // The history drops expired ids when it records another one.
+    await add(story, node, 'another', 0);
+    await story.pass(2);
+    return (await story.finish(schedulesOf(logsAt(node)).status(JOBS, id))).state;
+  };
+  await restartWithClocksMoved(story, -2 * day);
+  const { firstId } = await add(story, node, 'a', 0);
+  assert.is(await stateAfterJump(2 * day, firstId), 'appended');
+  assert.is(await stateAfterJump(2 * day, firstId), 'unknown');
 });
 
 test.run();

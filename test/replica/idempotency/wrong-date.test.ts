@@ -7,7 +7,7 @@ import { appendOnceRequest, setKeyWindowRequest } from '../../../src/wire/idempo
 import { NONE } from '../../../src/wire/limits.ts';
 import { emptyResponse, produceResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { kill, Story } from '../../sim/story.ts';
+import { restartWithClocksMoved, Story } from '../../sim/story.ts';
 
 const test = suite('replica/idempotency/wrong-date');
 
@@ -36,21 +36,10 @@ async function startCluster() {
   return story;
 }
 
-/** Runs long enough for each node to store its time, and restarts all of them with their clocks moved. */
-async function restart(story, jumpMs) {
-  await story.pass(30);
-  kill(...story.nodes);
-  for (const node of story.nodes) {
-    node.clock.jumpWall(jumpMs);
-    node.start();
-  }
-  await story.pass(10);
-}
-
 async function appendAndRestartInFuture() {
   const story = await startCluster();
   await append(story);
-  await restart(story, 40 * DAY_MS);
+  await restartWithClocksMoved(story, 40 * DAY_MS);
   return story;
 }
 
@@ -74,22 +63,22 @@ test('a key survives if the date is corrected within ten minutes', async () => {
 for (const restarts of [1, 2]) {
   test(`a key that was stored after ${restarts} startups with a past date survives the correction`, async () => {
     const story = await startCluster();
-    await restart(story, -2 * DAY_MS);
-    if (restarts === 2) await restart(story, 0);
+    await restartWithClocksMoved(story, -2 * DAY_MS);
+    if (restarts === 2) await restartWithClocksMoved(story, 0);
     assert.is(await append(story), 0);
-    await restart(story, 2 * DAY_MS);
+    await restartWithClocksMoved(story, 2 * DAY_MS);
     assert.is(await append(story), 0);
-    await restart(story, DAY_MS);
+    await restartWithClocksMoved(story, DAY_MS);
     assert.is(await append(story), 1, 'its window has passed');
   });
 }
 
 test('an earlier date that has lasted ten minutes begins the windows of new keys', async () => {
   const story = await startCluster();
-  await restart(story, -2 * DAY_MS);
+  await restartWithClocksMoved(story, -2 * DAY_MS);
   await story.pass(SUSPECT_SECONDS);
   assert.is(await append(story), 0);
-  await restart(story, DAY_MS);
+  await restartWithClocksMoved(story, DAY_MS);
   assert.is(await append(story), 1);
 });
 
