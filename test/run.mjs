@@ -10,13 +10,14 @@ import { endedChildrenMs } from './runner/processor-time.mjs';
 import { buildIfChanged } from './runner/product.mjs';
 import { tierOf } from './runner/selection.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
+import { watchForHang } from './runner/watchdog.mjs';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A file that runs longer than this hangs: it is killed and counts as failed. */
-const FILE_TIMEOUT_MS = 240_000;
-/** The same for the long tier. Some of its files need minutes of processor time, and share two cores with five others. */
-const LONG_FILE_TIMEOUT_MS = 1_200_000;
+/** A test that runs longer than this hangs: its file is killed and counts as failed. */
+const TEST_TIMEOUT_MS = 240_000;
+/** The same for the long tier. Some of its tests need minutes of processor time, and share two cores with five others. */
+const LONG_TEST_TIMEOUT_MS = 1_200_000;
 /**
  * A file that has printed its totals and then does not end has left something open, often after a failure.
  * The limit includes the deletion of its data directories, which is slow on a busy disk.
@@ -93,22 +94,19 @@ function run(path) {
     });
     let output = '';
     let timedOut = '';
-    const killAfter = (ms, since) =>
-      setTimeout(() => {
-        timedOut = `no end ${ms / 1000} s after ${since}: killed`;
-        child.kill('SIGKILL');
-      }, ms);
     const isLong = tierOf(sources[outputs.indexOf(path)]) === 'long';
-    let timer = killAfter(isLong ? LONG_FILE_TIMEOUT_MS : FILE_TIMEOUT_MS, 'its start');
+    const limits = { testMs: isLong ? LONG_TEST_TIMEOUT_MS : TEST_TIMEOUT_MS, endMs: END_TIMEOUT_MS };
+    const watchdog = watchForHang(limits, (reason) => {
+      timedOut = reason;
+      child.kill('SIGKILL');
+    });
     child.stdout.on('data', (chunk) => {
       output += chunk;
-      if (!/^ +Duration: /m.test(String(chunk))) return;
-      clearTimeout(timer);
-      timer = killAfter(END_TIMEOUT_MS, 'its last test');
+      watchdog.sawOutput(String(chunk));
     });
     child.stderr.on('data', (chunk) => (output += chunk));
     child.on('close', (code) => {
-      clearTimeout(timer);
+      watchdog.stop();
       resolve({ code, output, timedOut });
     });
   });
