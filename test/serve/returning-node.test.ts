@@ -25,6 +25,12 @@ test(`the return of a node causes no election and fails no append (SEED=${SEED})
     // Gossip declares the node dead after about three seconds.
     await story.pass(prng.between(500, 4_500) / 1000);
     former.start();
+    // Without the leader's heartbeats, the returning node campaigns. Usually they arrive before its timeout.
+    if (round % 2 === 1) {
+      story.network.partition([leader.name], [former.name], 'both');
+      await story.pass(2);
+      story.network.heal();
+    }
     for (let i = 0; i < 20; i++) {
       const value = `${round}.${i}`;
       await story.produce(prng.pick(story.nodes), LOG, value);
