@@ -272,6 +272,15 @@ export const AREAS = {
     long: ['test/features/cron/cronsim'],
     simulations: ['cron'],
   },
+  compaction: {
+    sources: [
+      'src/features/compaction/',
+      'src/replica/modules/compaction.ts',
+      'src/wire/operations/compaction.ts',
+    ],
+    tests: ['test/features/compaction/'],
+    steps: ['conformance'],
+  },
   'key-index': {
     sources: [
       'src/features/key-index/',

@@ -7,7 +7,7 @@
 import * as zlib from 'node:zlib';
 import {
   appendTime, ATTRIBUTE_COMPRESSION_MASK, attributes, baseOffset, batchCompression, batchCount, BatchFault, batchSize, batchTerm,
-  checkBody, checkHeader, faultName,
+  checkBody, checkHeader, faultName, isCopy,
 } from '../wire/batch.ts';
 import { readU32 } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -136,6 +136,7 @@ function parseRecords(
   const count = batchCount(header, at);
   const reader = new RecordReader().reset(body, start, end);
   const records: LogRecord[] = [];
+  const areCopies = isCopy(header, at);
   let offset = baseOffset(header, at);
   const endOffset = offset + count;
   let headersCount = 0;
@@ -143,7 +144,7 @@ function parseRecords(
     if (offset < wanted) continue;
     headersCount += reader.headersCount;
     const isLazy = reader.headersCount > 0 && headersCount > EAGER_HEADERS_MAX;
-    const record: LogRecord = {
+    const record: { -readonly [Name in keyof LogRecord]: LogRecord[Name] } = {
       offset,
       value: reader.value(),
       key: reader.key(),
@@ -152,6 +153,7 @@ function parseRecords(
       clientTime: reader.clientTime,
       term,
     };
+    if (areCopies) record.copy = true;
     records.push(isLazy ? withLazyHeaders(record, body, recordAt) : record);
   }
   return reader.corrupt || offset !== endOffset ? null : records;

@@ -194,7 +194,9 @@ export type KeyPage = Omit<wire.FetchKeyResponse, 'records'> & { readonly record
 
 export function decodePage(page: wire.FetchKeyResponse): KeyPage {
   const { nextOffset, logStart, committedEnd, logUid } = page;
-  return { nextOffset, logStart, committedEnd, logUid, records: page.records.map(decodeRecord) };
+  const records = page.records.map(decodeRecord);
+  if (page.firstIsCopy && records.length > 0) records[0] = { ...records[0]!, copy: true };
+  return { nextOffset, logStart, committedEnd, logUid, records };
 }
 
 function decodeRecord({ offset, appendTime, term, record }: wire.KeyedRecord): LogRecord {

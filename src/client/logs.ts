@@ -14,6 +14,7 @@ import { compressionMask, compressionNames } from './batches.ts';
 import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';
 import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
+import { type CompactionStatus, describeCompaction, enableCompaction, requireCompaction, requirePlainLog } from './compaction/settings.ts';
 import { setKeyWindow } from './idempotency.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
@@ -43,6 +44,7 @@ export class LogAdmin {
   }
 
   #create(log: string, given: LogSettings): Promise<{ logUid: string }> {
+    if (given.compact === true) return this.#createCompacted(checkName('log', log), given);
     if (given.keyIndex === true) return this.#createWithKeyIndex(checkName('log', log), given);
     return this.#make({
       log: checkName('log', log),
@@ -67,9 +69,9 @@ export class LogAdmin {
     } catch (error) {
       if (!(error instanceof ProtocolError && error.status === ErrorCode.LOG_EXISTS)) throw error;
     }
-    const { retainBytes, retainMs, replication, keyIndex, idempotencyWindowMs, budgetBytes, dropRead } = settings;
-    const compressions = settings.compressions ?? (keyIndex === true ? ['none' as const] : undefined);
-    await this.alter(log, { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead });
+    const { retainBytes, retainMs, replication, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead } = settings;
+    const compressions = settings.compressions ?? (keyIndex === true || compact === true ? ['none' as const] : undefined);
+    await this.alter(log, { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead });
     await this.#warnOfFixedSettings(log, settings);
     return { created: false };
   }
@@ -86,7 +88,7 @@ export class LogAdmin {
   /** Returns every setting, including those that `describe` lacks. The log must have a leader. */
   async settings(log: string): Promise<CurrentLogSettings> {
     const { logUid, durability, intervalMs, replication, retainBytes, retainMs, segmentBytes, compressions } = await this.describe(log);
-    const { budgetBytes, dropRead, keyIndex, idempotencyWindowMs } = await describeBudget(this.#context, log, parseUid(logUid));
+    const { budgetBytes, dropRead, keyIndex, compact, idempotencyWindowMs } = await describeBudget(this.#context, log, parseUid(logUid));
     return {
       durability,
       intervalMs,
@@ -96,6 +98,7 @@ export class LogAdmin {
       segmentBytes,
       compressions: [...compressions],
       keyIndex: keyIndex !== 0,
+      compact: compact === true,
       budgetBytes,
       dropRead: dropRead !== 0,
       idempotencyWindowMs,
@@ -113,6 +116,19 @@ export class LogAdmin {
     const created = await this.#create(log, { ...settings, compressions: ['none'], keyIndex: undefined });
     await setKeyIndex(this.#context, log, true);
     return created;
+  }
+
+  /** The log gets its retention time last, so that a failure leaves no log that deletes current values. */
+  async #createCompacted(log: string, settings: LogSettings): Promise<{ logUid: string }> {
+    await requireCompaction(this.#context, log, { ...settings, retainMs: settings.retainMs ?? 0 });
+    const created = await this.#createWithKeyIndex(log, { ...settings, compact: undefined, retainMs: 0 });
+    await enableCompaction(this.#context, log, settings.retainMs);
+    return created;
+  }
+
+  /** Whether the log is compacted, its live keys and garbage, and any erasure that is overdue. */
+  async compaction(log: string): Promise<CompactionStatus> {
+    return describeCompaction(this.#context, checkName('log', log));
   }
 
   /** Whether the log has a key index, and how far the leader has built it. */
@@ -150,6 +166,13 @@ export class LogAdmin {
   /** Changes what is given and leaves the rest as it is. */
   async alter(log: string, changes: LogAlteration): Promise<void> {
     const given = checkOptions('changes', changes, LOG_ALTERATION);
+    if (given.compact === false) await requirePlainLog(this.#context, checkName('log', log));
+    if (given.compact === true) {
+      await requireCompaction(this.#context, checkName('log', log), given);
+      // The retention time would delete current values if it took effect before compaction.
+      await this.alter(log, { ...given, compact: undefined, retainMs: undefined, keyIndex: undefined });
+      return enableCompaction(this.#context, log, given.retainMs);
+    }
     const { retainBytes = NONE, retainMs = NONE, replication = 0, compressions = [] } = given;
     if (hasBudgetSettings(given)) await requireBudgets(this.#context, checkName('log', log));
     // First, because a cluster that is not upgraded refuses it.

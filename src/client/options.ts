@@ -227,6 +227,7 @@ export const LOG_SETTINGS: Checks<LogSettings> = {
   segmentBytes: whole(),
   compressions: listOf(compression),
   keyIndex: yesOrNo,
+  compact: yesOrNo,
   budgetBytes: (field, value) => {
     if (value !== 0) whole(BUDGET_BYTES_MIN)(field, value);
   },
@@ -234,8 +235,8 @@ export const LOG_SETTINGS: Checks<LogSettings> = {
   idempotencyWindowMs: whole(KEY_WINDOW_MS_MIN, KEY_WINDOW_MS_MAX),
 };
 
-const { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead } = LOG_SETTINGS;
-export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, keyIndex, idempotencyWindowMs, budgetBytes, dropRead };
+const { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead } = LOG_SETTINGS;
+export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead };
 
 export const LIST_LOGS: Checks<{ prefix?: string | undefined; trash?: boolean | undefined }> = { prefix: text(NAME_SIZE_MAX), trash: yesOrNo };
 

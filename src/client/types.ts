@@ -256,6 +256,8 @@ export interface LogRecord {
   readonly clientTime: number;
   /** Term of the leader that took it: `prevTerm` for a read from `offset + 1`. */
   readonly term: number;
+  /** Present if compaction has appended this unchanged record again. `clientTime` then has the original's time. */
+  readonly copy?: true;
 }
 
 export interface FetchResult {
@@ -289,6 +291,11 @@ export interface LogSettings {
   compressions?: CompressionName[] | undefined;
   /** Enables `fetchKey` and `unchangedSince`. The log needs the durability fsync, and the compressions `['none']`. */
   keyIndex?: boolean | undefined;
+  /**
+   * Keeps the latest record of each key beyond `retainMs`, which must be set. It implies `keyIndex`, and cannot be
+   * turned off.
+   */
+  compact?: boolean | undefined;
   /** Appends are refused while the log holds this many bytes. At least 1 MiB. Default 0: no budget. */
   budgetBytes?: number | undefined;
   /** Deletes records once every position, group and forward of the log has passed them. Default false. */

@@ -50,7 +50,7 @@ import type { LogSlot } from './opener.ts';
 import { Replicas } from './replicas.ts';
 import type { ReplicaOwner } from './replicas.ts';
 import { Scrub } from './scrub.ts';
-import { BALLAST_BYTES, Space } from './space.ts';
+import { BALLAST_BYTES, copyReserve, Space } from './space.ts';
 
 export interface NodePorts {
   readonly disk: Disk;
@@ -369,6 +369,7 @@ export class Node {
     if (isDue || space.stale) this.#beginTending(nowMs, isDue);
     if (!isDue) return;
     this.#spaceAtMs = nowMs;
+    space.copyReserveBytes = copyReserve(this.replicas.slots());
     if (!clock.suspect) ages.settle(clock.passedMsMax());
     else if (clock.vagueSinceMs >= 0) ages.renew(clock.vagueSinceMs, clock.passedMsMax());
     this.#timeFile.tick(nowMs);

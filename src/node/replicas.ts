@@ -355,6 +355,7 @@ export class Replicas {
         if (!again) await this.#checkTrash(trashUid);
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
         if (buried.descriptor.hasCrons) becomes = { ...becomes, hasCrons: true };
+        if (buried.descriptor.isCompacted) becomes = { ...becomes, isCompacted: true };
         await this.#finishRestore(await this.#files.beginRestore(trashUid, becomes, again), becomes);
         return becomes;
       } catch (error) {
@@ -419,12 +420,12 @@ export class Replicas {
     });
   }
 
-  /** Durably sets `hasCrons`. Rejects with DiskError, or with ProtocolError if the replica has ended. */
-  async markCrons(slot: LogSlot): Promise<void> {
-    if (slot.descriptor.hasCrons) return;
+  /** Durably sets a flag of the descriptor. Rejects with DiskError, or with ProtocolError if the replica has ended. */
+  async mark(slot: LogSlot, flag: 'hasCrons' | 'isCompacted'): Promise<void> {
+    if (slot.descriptor[flag]) return;
     await this.opener.change(slot, async () => {
-      if (slot.descriptor.hasCrons) return;
-      const descriptor = { ...slot.descriptor, hasCrons: true } as const;
+      if (slot.descriptor[flag]) return;
+      const descriptor: LogDescriptor = { ...slot.descriptor, [flag]: true };
       await this.#files.writeDescriptor(slot.directory, descriptor);
       slot.descriptor = descriptor;
       this.#context.offsite?.changed(slot.uid, descriptor);

@@ -9,6 +9,8 @@ import { DiskError, isShortage, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { RoomFor } from '../replica/context.ts';
 import type { Room } from '../replica/context.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX } from '../replica/modules/compaction.ts';
+import type { LogDescriptor } from '../replica/settings.ts';
 import { explainCode } from '../segment/damage.ts';
 
 /** Removed when the disk is nearly full, so that trims, fences and snapshots still have room. */
@@ -53,6 +55,8 @@ export class Space implements Room {
   #freeBytes = Number.MAX_SAFE_INTEGER;
   #acceptedBytes = 0;
   #reserveBytes = 0;
+  /** Added to the reserve on a node with a compacted log, for the copies that precede a trim. */
+  copyReserveBytes = 0;
   #totalBytes = 0;
   /** Free inodes, without those that the ballast gave back. */
   #freeFiles = Infinity;
@@ -82,7 +86,7 @@ export class Space implements Room {
   }
 
   get reserveBytes(): number {
-    return this.#reserveBytes;
+    return this.#reserveBytes + this.copyReserveBytes;
   }
 
   get ballastHeld(): boolean {
@@ -120,7 +124,7 @@ export class Space implements Room {
 
   /** Free bytes that records must not use. */
   get #keptBytes(): number {
-    return this.#reserveBytes + (this.#ballastLent ? this.#options.ballastBytes : 0);
+    return this.reserveBytes + (this.#ballastLent ? this.#options.ballastBytes : 0);
   }
 
   /**
@@ -129,7 +133,7 @@ export class Space implements Room {
    */
   get needsDeleting(): boolean {
     if (this.#shortage !== null && FREED_BY_DELETING.has(this.#shortage.code)) return true;
-    const beyondDefault = Math.max(0, this.#reserveBytes - this.#defaultReserve);
+    const beyondDefault = Math.max(0, this.#reserveBytes - this.#defaultReserve) + this.copyReserveBytes;
     return this.freeBytes < this.#keptBytes - beyondDefault + this.#options.maxBatchBytes;
   }
 
@@ -302,6 +306,15 @@ async function writeZeros(disk: Disk, path: string, size: number): Promise<void>
   } finally {
     await file.close();
   }
+}
+
+/** The room that the copies of a pass need: two segments of the compacted log whose segments are largest. */
+export function copyReserve(logs: readonly { readonly descriptor: LogDescriptor }[]): number {
+  let segmentBytes = 0;
+  for (const { descriptor } of logs) {
+    if (descriptor.isCompacted) segmentBytes = Math.max(segmentBytes, descriptor.settings.segmentBytes);
+  }
+  return 2 * Math.min(segmentBytes, COMPACTED_SEGMENT_BYTES_MAX);
 }
 
 /** The reserve on a file system of this size, unless `--reserve` is given. */

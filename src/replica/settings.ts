@@ -66,6 +66,8 @@ export interface LogDescriptor {
   readonly undeletedAs?: string | undefined;
   /** Set before the log's first cron is stored, so that the node opens the log at startup. Never cleared. */
   readonly hasCrons?: true | undefined;
+  /** Set within a second after this replica has seen that the log is compacted. Never cleared. */
+  readonly isCompacted?: true | undefined;
 }
 
 /** What is wrong with settings that were asked for: the field's name in the protocol, and its limit if it has one. */
@@ -203,7 +205,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const undeleted = isUid(json['undeletedAs']) ? { undeletedAs: json['undeletedAs'] } : {};
   const history = { deletedMs, trashKeepMs, figures, formerUid, ...undeleted };
   const crons = json['hasCrons'] === true ? ({ hasCrons: true } as const) : {};
-  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history, ...crons };
+  const compacted = json['isCompacted'] === true ? ({ isCompacted: true } as const) : {};
+  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history, ...crons, ...compacted };
 }
 
 function isUid(value: unknown): value is string {

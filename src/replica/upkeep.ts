@@ -15,6 +15,7 @@ import { isScheduleLog } from '../wire/schedule-log.ts';
 import { BUDGET_SEGMENTS, isAtBudget, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction.ts';
 import { ORIGINS } from './modules/origins.ts';
 import type { LogReplica } from './replica.ts';
 import { isSegmentBreak } from './segment-break.ts';
@@ -149,7 +150,8 @@ export class LogUpkeep {
 
   #fitSegments(): void {
     const { log, state } = this.replica;
-    log.limitSegments(Math.ceil(state.stream.rules.budgetBytes / BUDGET_SEGMENTS) || Infinity);
+    const byBudget = Math.ceil(state.stream.rules.budgetBytes / BUDGET_SEGMENTS) || Infinity;
+    log.limitSegments(state.modules.has(COMPACTION) ? Math.min(byBudget, COMPACTED_SEGMENT_BYTES_MAX) : byBudget);
   }
 
   #sayBudget(): void {
@@ -161,6 +163,8 @@ export class LogUpkeep {
 
   #trimTo(wanted: number, cause: 'retention' | 'drop-read'): void {
     const { logStart, committedEnd, overlay: { modules } } = this.replica;
+    // Only a pass trims a compacted log, after it has copied the current values.
+    if (modules.has(COMPACTION)) return;
     // Dead letters that are being retried must stay.
     const offset = modules.has(ORIGINS) ? Math.min(wanted, modules.of(ORIGINS).heldFrom(this.#context.clock.nowMs())) : wanted;
     if (offset <= logStart || offset > committedEnd) return;
@@ -171,7 +175,9 @@ export class LogUpkeep {
 
   /** Notes the end of the log for its age limit; on every replica, because each may become the leader. */
   #noteAge(): void {
-    const { descriptor, log, logStart, committedEnd } = this.replica;
+    const { descriptor, log, state, committedEnd } = this.replica;
+    // A compacted log keeps expired records. Notes about them would make the node open the log again and again.
+    const logStart = Math.max(state.logStart, compactionOf(state.modules)?.expiredEnd ?? 0);
     const { uid, settings: { retainMs } } = descriptor;
     const { ages, clock } = this.#context;
     if (retainMs === 0) return;
@@ -187,7 +193,8 @@ export class LogUpkeep {
     const { descriptor, logStart } = this.replica;
     const records = logStart - this.#startSaid;
     this.#startSaid = logStart;
-    const cause = logStart === this.#retainedTo ? this.#trimCause : 'request';
+    const otherCause = this.replica.state.modules.has(COMPACTION) ? 'compaction' : 'request';
+    const cause = logStart === this.#retainedTo ? this.#trimCause : otherCause;
     this.#context.logEvent('info', 'log trimmed', { log: descriptor.name, logStart, records, cause });
   }
 

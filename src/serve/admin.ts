@@ -3,9 +3,10 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
 import { RoomFor } from '../replica/context.ts';
+import { notWhileCompacted } from '../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { isFault, replicationOf, settingsFromWish } from '../replica/settings.ts';
-import type { LogFigures } from '../replica/settings.ts';
+import type { LogFigures, SettingsChange } from '../replica/settings.ts';
 import { explainCode } from '../segment/damage.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -15,7 +16,9 @@ import {
   transferLeaderResponse, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
+import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
 import { Compression, NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
+import { describeStreamRequest, describeStreamResponse } from '../wire/stream.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
 import { whyUndeletable } from './explain.ts';
@@ -23,6 +26,7 @@ import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
 import { allowUndelete } from './undelete.ts';
+import { lacksVersion } from './version.ts';
 
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
@@ -90,7 +94,11 @@ function alterLog(service: NodeService, client: Client, id: number, payload: Rea
   const request = alterLogRequest.read(payload);
   const place = service.findLog(client, Op.ALTER_LOG, id, request.log, request.logUid, 'manage');
   if (place === null) return;
-  const alter = (): Promise<void> => service.parts.directory.alter(place, request);
+  const change = (): Promise<void> => service.parts.directory.alter(place, request);
+  // Only a log with a key index can be compacted, so other logs are not opened for this check.
+  const mayBeCompacted = place.log.settings.compressions === 1 << Compression.NONE && !lacksVersion(service, COMPACTION_VERSION);
+  const isUnfit = mayBeCompacted && (request.retainBytes > 0 || request.retainMs === 0);
+  const alter = isUnfit ? (): Promise<void> => refuseIfCompacted(service, client, place, request).then(change) : change;
   const addsCompression = request.compressions > 1 << Compression.NONE;
   work(service, client, Op.ALTER_LOG, id, addsCompression ? () => refuseWithKeyIndex(service, place).then(alter) : alter);
 }
@@ -101,6 +109,17 @@ async function refuseWithKeyIndex({ parts: { opener } }: NodeService, { here }: 
   if (here?.replica == null || !hasKeyIndex(here.replica.state.modules)) return;
   const message = 'a log with a key index cannot accept compressed batches: disable the index first (--no-key-index)';
   throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'compressions', message });
+}
+
+/** The change is allowed if the log's leader does not respond. It cannot harm a compacted log, and status reports it. */
+async function refuseIfCompacted(service: NodeService, client: Client, { log, here }: Place, { retainBytes }: SettingsChange): Promise<void> {
+  const errand = new Errand(service, client.session.identity);
+  const asking = errand.ask(Op.DESCRIBE_STREAM, (w) => describeStreamRequest.write(w, { log: log.name, confirm: 1 }));
+  const isCompacted = await asking.then(({ payload }) => describeStreamResponse.read(payload).compact, () => here?.descriptor.isCompacted);
+  errand.end();
+  if (isCompacted !== true) return;
+  if (retainBytes > 0) throw notWhileCompacted(log.name, 'have a size limit, which deletes current values: use --budget', 'retain_bytes');
+  throw notWhileCompacted(log.name, 'keep its history forever: it must have a retention time', 'retain_ms');
 }
 
 function deleteLog(service: NodeService, client: Client, id: number, payload: Reader): void {

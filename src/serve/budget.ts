@@ -50,5 +50,6 @@ async function describeBudget(errand: Errand, { log, logUid }: LogFields): Promi
     idempotencyWindowMs: state.idempotencyWindowMs ?? KEY_WINDOW_MS_DEFAULT,
     keyIndex: state.keyIndex ?? 0,
     logUid: state.logUid,
+    compact: state.compact,
   };
 }

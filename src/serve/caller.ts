@@ -7,6 +7,7 @@
 // Invariant: the direct path is used only when the handlers would do nothing but call the replica.
 import { hasVersion } from '../node/active-version.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
+import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { KEYS } from '../replica/modules/keys.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
@@ -19,6 +20,7 @@ import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo, PositionInfo } from '../wire/messages.ts';
 import type { Operation } from '../wire/operation.ts';
+import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../wire/operations/compaction.ts';
 import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { APPEND_ORIGIN, SENDERS } from '../wire/operations/origins.ts';
@@ -107,7 +109,16 @@ export class Caller extends Exchange implements Logs {
     if (mustConfirm && unconfirmed === 1) throw new ProtocolError(ErrorCode.NO_LEADER);
     const { idempotencyWindowMs = keys.KEY_WINDOW_MS_DEFAULT } = rest;
     const keyIndex = rest.keyIndex === 1;
-    return { ...rest, idempotencyWindowMs, keyIndex, log, nextOffset: committedEnd, closed: closed !== 0 };
+    const compact = rest.compact === true;
+    return {
+      ...rest,
+      idempotencyWindowMs,
+      keyIndex,
+      compact,
+      log,
+      nextOffset: committedEnd,
+      closed: closed !== 0,
+    };
   }
 
   async describe(ref: LogRef): Promise<LogInfo> {
@@ -143,7 +154,29 @@ export class Caller extends Exchange implements Logs {
     return messages.createLogResponse.read(payload).logUid;
   }
 
-  async alter({ log, logUid }: LogRef, change: SettingsChange): Promise<void> {
+  async alter(ref: LogRef, change: SettingsChange): Promise<void> {
+    const { log, logUid } = ref;
+    if (change.compact === false && (await this.confirmedState(ref)).compact)
+      throw notWhileCompacted(log, 'become a plain log, whose retention would delete current values');
+    if (change.compact !== true) return this.#alter(ref, change);
+    if (
+      change.keyIndex === false ||
+      change.dropRead === true ||
+      change.retainBytes ||
+      change.retainMs === 0
+    ) {
+      const message =
+        'a compacted log must have a key index and a retention time, and no dropRead or retainBytes';
+      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+    }
+    // DESCRIBE_COMPACTION fails below the required active version, before anything has changed.
+    await this.invoke(DESCRIBE_COMPACTION, { log, logUid });
+    // The retention time would delete current values if it took effect before compaction.
+    await this.#alter(ref, { ...change, retainMs: undefined, keyIndex: undefined });
+    await this.invoke(ENABLE_COMPACTION, { log, logUid, retainMs: change.retainMs ?? 0 });
+  }
+
+  async #alter({ log, logUid }: LogRef, change: SettingsChange): Promise<void> {
     const { retainBytes = NONE, retainMs = NONE, compressions = 0, budgetBytes = NONE } = change;
     const dropRead = change.dropRead === undefined ? NONE : Number(change.dropRead);
     // The window is set first, because a cluster that has not been upgraded refuses this change.
@@ -367,6 +400,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
     expiresAtMs,
     idempotencyWindowMs: keyWindowOf(replica),
     keyIndex: hasKeyIndex(replica.state.modules),
+    compact: replica.state.modules.has(COMPACTION),
   };
 }
 

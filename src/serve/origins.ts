@@ -6,6 +6,7 @@
 import { requireFsync, requireWritable, stateError, writeError } from '../replica/admission.ts';
 import { admitsRecords } from '../replica/budget.ts';
 import { RoomFor } from '../replica/context.ts';
+import { isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { checkClientBatch } from '../wire/batch.ts';
@@ -108,6 +109,8 @@ function checkBatch(replica: LogReplica, batch: Buffer, isLetter: boolean): void
 
 function refusalByState(replica: LogReplica, request: AppendOriginRequest): ProtocolError | null {
   const { origin, expected, next, check, batch, fence = 0 } = request;
+  if (isServerOrigin(origin) && isCompacted(replica))
+    return notWhileCompacted(replica.name, 'hold dead letters or job results: name another log');
   const origins = replica.modules.view(ORIGINS);
   const [source] = origins.sources;
   const isOfOther = isServerOrigin(origin) && source !== undefined && !origins.sources.has(sourceOf(origin));

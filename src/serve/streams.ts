@@ -2,6 +2,7 @@
 // stream, and read one that may be closed. Unlike a connection, the HTTP side leaves the payload as it is, so batches
 // are not copied while a log is being opened.
 import { keyWindowOf } from '../replica/idempotency.ts';
+import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
@@ -25,6 +26,9 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
   const request = appendStreamRequest.read(payload);
   const action = request.note.made === null ? 'produce' : 'manage';
   service.withLog(client, Op.APPEND_STREAM, id, request.log, request.logUid, action, (log, { deadlineMs }) => {
+    if ((request.note.made !== null || request.note.closes) && isCompacted(log)) {
+      return client.refuse(id, Op.APPEND_STREAM, notWhileCompacted(log.name, 'be a stream or be closed'));
+    }
     if (request.note.closes && !log.state.stream.closed) {
       service.parts.judged(client.session.identity, Op.APPEND_STREAM, request.log, true, 'close');
     }
@@ -35,6 +39,9 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
 function alterBuffer(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = alterBufferRequest.read(payload);
   service.withLog(client, Op.ALTER_BUFFER, id, request.log, request.logUid, 'manage', (log, { deadlineMs }) => {
+    if (request.dropRead !== NONE && request.dropRead !== 0 && isCompacted(log)) {
+      return client.refuse(id, Op.ALTER_BUFFER, notWhileCompacted(log.name, 'delete the records that were read', 'drop_read'));
+    }
     log.writes.alterBuffer(client.session, id, request, deadlineMs);
   });
 }
@@ -67,6 +74,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
     ...(propertiesOf(log) ?? { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE }),
     bytes: log.figures.bytes, rules: stream.rules, unconfirmed: log.isUnconfirmed ? 1 : undefined,
     idempotencyWindowMs: keyWindowOf(log), keyIndex: hasKeyIndex(log.state.modules) ? 1 : undefined,
+    compact: log.state.modules.has(COMPACTION) || undefined,
   };
   client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }

@@ -1,5 +1,6 @@
 // The requests that write, except PRODUCE: INIT_PRODUCER, FENCE, TRIM and PUT_POSITION. Each is parsed here and handed
 // to its log (replica/writes.ts).
+import { isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ColdError } from '../segment/lookup.ts';
 import { fenceRequest, initProducerRequest, putPositionRequest, trimRequest } from '../wire/messages.ts';
@@ -35,6 +36,7 @@ export const WRITES: Handlers = {
 function trim(client: Client, log: LogReplica, id: number, offset: number, deadlineMs: number): void {
   // The log may have been deleted while its files were opened.
   if (log.condition.reads !== 0) return client.fail(id, Op.TRIM, log.condition.reads);
+  if (isCompacted(log)) return client.refuse(id, Op.TRIM, notWhileCompacted(log.name, 'be trimmed by hand: lower its retention time'));
   try {
     log.writes.trim(client.session, id, offset, deadlineMs);
   } catch (error) {

@@ -319,6 +319,12 @@ export const LINKED_PRODUCER = U64_MAX - 1;
 /** The producer_id of a batch that a conditional append has stored. Its seq is the append's id. */
 export const CONDITIONAL_PRODUCER = U64_MAX - 2;
 
+/** The producer fields of a batch of records that compaction has appended again. No client can store them. */
+export const COPY_BATCH = { producerId: CONDITIONAL_PRODUCER, epoch: 2 } as const;
+
+export const isCopy = (b: Buffer, at: number): boolean =>
+  producerEpoch(b, at) === COPY_BATCH.epoch && producerId(b, at) === COPY_BATCH.producerId;
+
 /** Marks a whole batch, in place, as that of the conditional append `appendId`. */
 export function markConditional(batch: Buffer, appendId: number): void {
   writeU16(batch, AT_PRODUCER_EPOCH, 0);

@@ -1,5 +1,17 @@
 // A log's budget and drop-read setting (docs/protocol-budget.md).
-import { answer, checked, id16, layout, name, oneOf, u8, u64, u64OrNone, type Values } from './layout.ts';
+import {
+  answer,
+  checked,
+  id16,
+  layout,
+  marker,
+  name,
+  oneOf,
+  u8,
+  u64,
+  u64OrNone,
+  type Values,
+} from './layout.ts';
 import { NONE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
 import { BUDGET_BYTES_MIN } from './stream.ts';
@@ -23,12 +35,15 @@ export type SetBudgetRequest = Values<typeof setBudgetRequest>;
 export const describeBudgetRequest = layout({ log: name }, { logUid: logUidTlv });
 
 /** The response also has the other settings that DESCRIBE_LOG lacks. */
-export const describeBudgetResponse = answer({
-  budgetBytes: u64,
-  dropRead: u8,
-  bytes: u64,
-  idempotencyWindowMs: u64,
-  keyIndex: u8,
-  logUid: id16,
-});
+export const describeBudgetResponse = answer(
+  {
+    budgetBytes: u64,
+    dropRead: u8,
+    bytes: u64,
+    idempotencyWindowMs: u64,
+    keyIndex: u8,
+    logUid: id16,
+  },
+  { compact: marker(1, false) },
+);
 export type BudgetDescription = Values<typeof describeBudgetResponse>;

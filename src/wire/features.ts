@@ -99,6 +99,12 @@ export const FEATURE_TABLE = {
     description: 'Jobs can be filtered, and retried, canceled or discarded in bulk.',
     noun: 'job filters and bulk actions',
   },
+  compaction: {
+    bit: 15,
+    specName: 'compaction',
+    description: 'Logs that keep the latest record of each key: the setting `compact`.',
+    noun: 'compacted logs',
+  },
 } as const satisfies Record<string, FeatureRow>;
 
 export type FeatureName = keyof typeof FEATURE_TABLE;

@@ -9,6 +9,7 @@ import {
   layout,
   layoutWithTail,
   list,
+  marker,
   name,
   oneOf,
   struct,
@@ -85,12 +86,17 @@ export type FetchKeyRequest = Values<typeof fetchKeyRequest>;
 
 /** `record` is one record as it is encoded in a batch, including its length. */
 const keyedRecord = struct({ offset: u64, appendTime: u64, term: u64, record: bytes });
-export type KeyedRecord = Values<typeof keyedRecord>;
+/** `isCopy` is not encoded with the record: a response says it with `firstIsCopy`. */
+export type KeyedRecord = Values<typeof keyedRecord> & { readonly isCopy?: boolean };
 
 /** The read has returned everything once `nextOffset` equals `committedEnd`. */
 export const fetchKeyResponse = answer(
   { nextOffset: u64, logStart: u64, committedEnd: u64, records: list(keyedRecord) },
-  { logUid: logUidAnswerTlv },
+  {
+    logUid: logUidAnswerTlv,
+    /** Set if compaction has appended the first record again. No other record of a response is a copy. */
+    firstIsCopy: marker(3, false),
+  },
 );
 export type FetchKeyResponse = Values<typeof fetchKeyResponse>;
 

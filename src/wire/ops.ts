@@ -64,6 +64,8 @@ const OPS = {
   DELETE_CRON: { code: 0x1a, kind: REQUEST, feature: FEATURE.cron, route: 'leader-state', effect: 'change' },
   RUN_CRON: { code: 0x1b, kind: REQUEST, feature: FEATURE.cron, route: 'leader', effect: 'change' },
   LIST_CRONS: { code: 0x1c, kind: REQUEST, feature: FEATURE.cron, route: 'leader-state', effect: 'none' },
+  ENABLE_COMPACTION: { code: 0x1d, kind: REQUEST, feature: FEATURE.compaction, route: 'leader', effect: 'change' },
+  DESCRIBE_COMPACTION: { code: 0x1e, kind: REQUEST, feature: FEATURE.compaction, route: 'leader-state', effect: 'none' },
   PRODUCE: { code: 0x20, kind: REQUEST, feature: 0, route: 'leader', effect: 'append' },
   INIT_PRODUCER: { code: 0x21, kind: REQUEST, feature: 0, route: 'leader', effect: 'lease' },
   FENCE: { code: 0x22, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },

@@ -12,7 +12,7 @@ import { batchEnd, BatchBuilder, producerId } from './batch.ts';
 import { Reader, Writer } from './bytes.ts';
 import type { Codec } from './bytes.ts';
 import { FieldError } from './errors.ts';
-import { answer, answerWithTail, id16, layout, layoutWithTail, name, str, tlv, u64, u64OrNone, u8 } from './layout.ts';
+import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, tlv, u64, u64OrNone, u8 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from './limits.ts';
 import { logUidAnswerTlv, logUidTlv } from './messages.ts';
@@ -196,7 +196,7 @@ export const describeStreamRequest = layout({ log: name }, { logUid: logUidTlv, 
 export const describeStreamResponse = answer({
   logUid: id16, logStart: u64, committedEnd: u64, closed: u8, contentType: str, ttlSeconds: u64OrNone, expiresAtMs: u64OrNone,
   bytes: u64, rules: bufferRules,
-}, { unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8) });
+}, { unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8), compact: marker(8, false) });
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */
 export const fetchStreamResponse = answerWithTail(

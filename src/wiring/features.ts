@@ -1,6 +1,7 @@
 // Attaches the features that every node has and that are layered above `serve/`. Each feature adds its ops to
 // the service and its leader tasks to the node. The sidecar, the simulator and the tests all use this entry
 // point.
+import { CompactionService } from '../features/compaction/service.ts';
 import { CronService } from '../features/cron/service.ts';
 import type { Alarm } from '../features/cron/stats.ts';
 import { GroupService } from '../features/groups/service.ts';
@@ -14,6 +15,7 @@ import { SENDER_HANDLERS } from '../serve/senders.ts';
 import type { NodeService } from '../serve/service.ts';
 
 export interface Features {
+  readonly compaction: CompactionService;
   readonly cron: CronService;
   readonly groups: GroupService;
   readonly keyIndex: KeyIndexService;
@@ -30,9 +32,10 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);
   const keyStreams = new KeyStreamService(service, keyIndex);
+  const compaction = new CompactionService(service, node, keyIndex);
   const schedules = new ScheduleService(service, node);
   const cron = new CronService(service, node);
   schedules.alarm = alarm;
   cron.alarm = alarm;
-  return { senders, groups, keyIndex, keyStreams, schedules, cron };
+  return { senders, groups, keyIndex, keyStreams, compaction, schedules, cron };
 }

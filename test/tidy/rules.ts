@@ -6,7 +6,7 @@ export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
   'http/', 'monitor/', 'page/', 'start/', 'features/bucket/stores/',
   'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
-  'features/cron/', 'features/groups/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
+  'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'files/', 'text/', 'wire/',
 ];
@@ -28,6 +28,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],
   'features/groups/': ['features/groups/', 'features/dead-letters/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/schedules/': ['features/schedules/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
+  'features/compaction/': ['features/compaction/', 'features/key-streams/format.ts', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
   'features/key-streams/': ['features/key-streams/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/'],
   'features/key-index/': ['features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
   'features/schedules/core/': ['features/schedules/core/', 'replica/modules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],

@@ -148,7 +148,7 @@ export class CronService implements LeaderService<CronLeader> {
   /** Rejects with ProtocolError. */
   async #mark(slot: LogSlot): Promise<void> {
     try {
-      await this.#node.replicas.markCrons(slot);
+      await this.#node.replicas.mark(slot, 'hasCrons');
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       const code = isShortage(error) ? ErrorCode.STORAGE_FULL : ErrorCode.INTERNAL;

@@ -5,6 +5,7 @@
 // carries the row that it was based on, and is dropped if another change came first.
 import { type ActiveVersion, JOBS_VERSION } from '../../node/active-version.ts';
 import type { RedriveState } from '../../replica/modules/forward-redrive.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
 import { FORWARDS, ForwardChangeKind, originOf } from '../../replica/modules/forwards.ts';
 import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -108,6 +109,8 @@ export class ForwardPosition {
   /** Creates the position at the start of the log, unless it exists. */
   create(): void {
     if (this.#find() !== undefined) return;
+    if (isCompacted(this.#replica))
+      throw notWhileCompacted(this.#replica.name, 'be the source of a forward, which would send copies');
     const { logStart, descriptor, context } = this.#replica;
     const row: ForwardRow = {
       name: this.#name,

@@ -1,5 +1,6 @@
 // Handles CREATE_GROUP and DEFINE_GROUP on the log's leader.
 import { RoomFor } from '../../replica/context.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
 import { type Fairness, GroupChangeType } from '../../replica/modules/group-changes.ts';
 import { type GroupRows, usesFairness } from '../../replica/modules/group-rows.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
@@ -114,6 +115,8 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
       isAskedFor(creation, existing.config, existing.resultsMs, existing.fairness);
     return isSame ? 'same' : otherSettings(creation, existing);
   }
+  if (isCompacted(replica))
+    return notWhileCompacted(log, 'have groups, which would process copies as jobs: use a plain log');
   if (table.size >= GROUPS_MAX) {
     const message = `the log ${log} has ${GROUPS_MAX} groups, which is the limit: delete one first`;
     return new FieldError('group', ErrorCode.INVALID_ARGUMENT, { message, limit: GROUPS_MAX });

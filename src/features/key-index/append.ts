@@ -4,6 +4,7 @@
 // no unverified candidate for any condition. The conditions are checked before the fence and the free space, so a
 // retry learns that its first attempt was stored. A refusal is sent only after its cause is committed (I13).
 import { requireRoom, requireValidBatch, requireWritable, stateError } from '../../replica/admission.ts';
+import { COMPACTION } from '../../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import { recordEnd, unpack } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -94,8 +95,11 @@ export class ConditionalAppend {
   }
 
   #rangeError(): ProtocolError | null {
-    const { logStart, nextOffset } = this.#replica.overlay;
-    const outside = this.#request.conditions.find(({ since }) => since < logStart || since > nextOffset);
+    const { logStart, nextOffset, modules } = this.#replica.overlay;
+    // A compacted log retains a record of every key that has a value, so the offset 0 still means "new".
+    const isTrimmed = (since: number): boolean =>
+      since < logStart && !(since === 0 && modules.has(COMPACTION));
+    const outside = this.#request.conditions.find(({ since }) => isTrimmed(since) || since > nextOffset);
     if (outside === undefined) return null;
     const problem =
       outside.since < logStart
@@ -111,11 +115,11 @@ export class ConditionalAppend {
    * a conflicting record.
    */
   #skipAbsent(index: KeyIndex): Map<number, KeySearch> {
-    const end = this.#replica.overlay.nextOffset;
+    const { logStart, nextOffset: end } = this.#replica.overlay;
     const searches = new Map<number, KeySearch>();
     for (const [condition, { key }] of this.#request.conditions.entries()) {
       const search = new KeySearch(index, key);
-      this.#searchedTo[condition] = search.absentUntil(this.#searchedTo[condition]!, end);
+      this.#searchedTo[condition] = search.absentUntil(Math.max(logStart, this.#searchedTo[condition]!), end);
       if (this.#searchedTo[condition]! < end) searches.set(condition, search);
     }
     return searches;
@@ -124,13 +128,14 @@ export class ConditionalAppend {
   /** Returns null if there is no conflict up to the present end of the log, or if the search must be repeated. */
   async #findConflict(index: KeyIndex, searches: Map<number, KeySearch>): Promise<Conflict | null> {
     const replica = this.#replica;
+    const { logStart } = replica.overlay;
     let end = replica.overlay.nextOffset;
     let earliest: Conflict | null = null;
     try {
       for (const [condition, search] of searches) {
         // Each search keeps its last batch, so it is released as soon as it is done.
         searches.delete(condition);
-        const match = await search.first(this.#searchedTo[condition]!, end);
+        const match = await this.#firstChange(search, condition, end);
         if (match === null) {
           this.#searchedTo[condition] = Math.max(this.#searchedTo[condition]!, end);
         } else {
@@ -142,8 +147,17 @@ export class ConditionalAppend {
     } catch (error) {
       this.#requireSameLeader();
       if (error instanceof IndexNotReadyError || index.isClosed || this.#rangeError() !== null) return null;
+      if (replica.overlay.logStart !== logStart) return null;
       throw error instanceof TrimmedError ? indexNotReady(replica, index) : searchFailure(replica, error);
     }
+  }
+
+  /** A copy is no change, but it shows that the key is not new. */
+  async #firstChange(search: KeySearch, condition: number, end: number): Promise<Match | null> {
+    const ignoresCopies = this.#request.conditions[condition]!.since > 0;
+    let match = await search.first(this.#searchedTo[condition]!, end);
+    while (ignoresCopies && match?.record.isCopy) match = await search.first(match.record.offset + 1, end);
+    return match;
   }
 
   /** A waiting request keeps its log open and counts against the node's memory limit. */

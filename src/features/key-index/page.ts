@@ -23,6 +23,8 @@ export class PageSearch implements Page {
   /** A record that was read across a truncation of the log is not cached. */
   readonly #generation: number;
   readonly #isLast: boolean;
+  /** A copy changes nothing, so it is returned only where it stands in for the key's trimmed records. */
+  readonly #mayBeginWithCopy: boolean;
   readonly #recordsMax: number;
   #bytesLeft: number;
   /** The range whose candidates are not known yet. */
@@ -41,6 +43,7 @@ export class PageSearch implements Page {
     this.#search = new KeySearch(index, request.key);
     this.#generation = index.replica.log.generation;
     this.#isLast = isLast(request);
+    this.#mayBeginWithCopy = this.#isLast || request.from === 0;
     this.#recordsMax = this.#isLast ? 1 : request.maxRecords || wire.KEY_PAGE_RECORDS_DEFAULT;
     this.#bytesLeft = Math.min(request.maxBytes || Infinity, wire.KEY_PAGE_BYTES_MAX);
     this.#from = from;
@@ -97,6 +100,7 @@ export class PageSearch implements Page {
   #add(record: KeyedRecord | null): void {
     this.#nextRow++;
     if (record === null) return;
+    if (record.isCopy && (!this.#mayBeginWithCopy || this.records.length > 0)) return;
     this.#bytesLeft -= wire.KEYED_RECORD_OVERHEAD_SIZE + record.record.length;
     if (this.#bytesLeft < 0 && this.records.length > 0) this.#endBefore(record.offset);
     else this.records.push(record);

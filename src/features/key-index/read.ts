@@ -2,7 +2,8 @@
 // searches the index up to the committed end.
 //
 // Invariant: the response has every record of the key from the start of the read up to its `nextOffset`. With the
-// flag LAST it has only the newest of them.
+// flag LAST it has only the newest of them. Copies in a compacted log are the exception: see page.ts.
+import { COMPACTION } from '../../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
@@ -35,6 +36,8 @@ export class KeyRead extends StartingRead implements Fetching {
   #deadlineMs: number;
   /** The committed end when the read was first served, so that it does not chase a growing log. */
   #end = NONE;
+  /** The log's start when `#end` was chosen. */
+  #startAtEnd = NONE;
 
   constructor(
     client: Client,
@@ -54,6 +57,22 @@ export class KeyRead extends StartingRead implements Fetching {
 
   get deadlineMs(): number {
     return this.#deadlineMs;
+  }
+
+  /** In a compacted log, the offset 0 stands for the first retained record. */
+  protected get isFromCompactedStart(): boolean {
+    return this.#request.from === 0 && this.replica.state.modules.has(COMPACTION);
+  }
+
+  /** After a pass has trimmed the log, the key's only record may be a copy beyond `#end`. */
+  get #mayMissCopy(): boolean {
+    return this.#startAtEnd !== this.replica.logStart && this.replica.state.modules.has(COMPACTION);
+  }
+
+  override advance(): void {
+    if (!this.reading && this.isFromCompactedStart)
+      this.offset = Math.max(this.offset, this.replica.logStart);
+    super.advance();
   }
 
   hurry(): void {
@@ -89,7 +108,10 @@ export class KeyRead extends StartingRead implements Fetching {
     // Confirm with the leader first if this replica may be stale: it may not know yet that the index was
     // enabled, or may lack many records because it has lost contact with the leader.
     const isDoubtful = !isEnabled || !replica.group.isInTouch;
-    if (this.#end < this.offset) this.#end = replica.committedEnd;
+    if (this.#end < this.offset || this.#mayMissCopy) {
+      this.#end = replica.committedEnd;
+      this.#startAtEnd = replica.logStart;
+    }
     if (isDoubtful && this.ticket === 0 && replica.condition.stateReads === 0) {
       this.#deadlineMs = replica.context.clock.monotonicMs() + CONFIRM_MS;
       this.#end = NONE;
@@ -141,7 +163,9 @@ export class KeyRead extends StartingRead implements Fetching {
   }
 
   #searchOnDisk(index: KeyIndex, page: PageSearch, first: Promise<void>): void {
-    let finish = (): void => this.finish(page, index);
+    // A merge drops the rows of deleted segments, so a search that a trim has overtaken proves no absence.
+    let finish = (): void =>
+      page.records.length === 0 && this.#mayMissCopy ? this.advance() : this.finish(page, index);
     const complete = async (): Promise<void> => {
       try {
         for (let step: Promise<void> | null = first; step !== null; step = this.done ? null : page.advance())
@@ -174,8 +198,12 @@ export class KeyRead extends StartingRead implements Fetching {
 
   /** Receives the result of a search. */
   protected finish(page: Page, _index: KeyIndex): void {
-    // The key may have had records in the trimmed part of the log.
-    const isUnknown = page.records.length === 0 && this.#request.from === NONE && this.offset > 0;
+    // The key may have had records in the trimmed part of the log. A compacted log would have a copy of the last one.
+    const isUnknown =
+      page.records.length === 0 &&
+      this.#request.from === NONE &&
+      this.offset > 0 &&
+      !this.replica.state.modules.has(COMPACTION);
     if (isUnknown) {
       if (this.checkSources()) this.fail(ErrorCode.OFFSET_OUT_OF_RANGE);
       return;
@@ -195,6 +223,7 @@ export class KeyRead extends StartingRead implements Fetching {
       committedEnd: this.#end,
       records,
       logUid: this.uid ?? undefined,
+      firstIsCopy: records[0]?.isCopy || undefined,
     };
     client.session.reply(this.id, this.op, (w) => wire.fetchKeyResponse.write(w, response));
   }

@@ -5,8 +5,8 @@ import { readU64, writeU64 } from '../../wire/bytes.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
 import type { CacheEntries, ChunkCache } from './cache.ts';
 
-/** u64 append_time, u64 term. */
-const HEAD_SIZE = 16;
+/** u64 append_time, u64 term, u8 is_copy. */
+const HEAD_SIZE = 17;
 const RECORD_SIZE_MAX = 16 * 1024;
 
 export class RecordCache {
@@ -27,15 +27,22 @@ export class RecordCache {
     if (value === null) return null;
     const record = Buffer.allocUnsafe(value.length - HEAD_SIZE);
     value.copy(record, 0, HEAD_SIZE);
-    return { offset, appendTime: readU64(value, 0), term: readU64(value, 8), record };
+    return {
+      offset,
+      appendTime: readU64(value, 0),
+      term: readU64(value, 8),
+      record,
+      isCopy: value[16] === 1,
+    };
   }
 
-  add({ offset, appendTime, term, record }: KeyedRecord): void {
+  add({ offset, appendTime, term, record, isCopy }: KeyedRecord): void {
     if (record.length > RECORD_SIZE_MAX) return;
     const value = this.#cache.add(this.#entries(), offset, HEAD_SIZE + record.length);
     if (value === null) return;
     writeU64(value, 0, appendTime);
     writeU64(value, 8, term);
+    value[16] = isCopy === true ? 1 : 0;
     value.set(record, HEAD_SIZE);
   }
 

@@ -1,7 +1,7 @@
 // Finds the keys in a batch. A malformed record has no key, and neither has any record of a batch that cannot be
 // decompressed.
 import { recordEnd, UnreadableError, unpackInBackground } from '../../replica/records/unpack.ts';
-import { appendTime, baseOffset, batchCount, batchTerm } from '../../wire/batch.ts';
+import { appendTime, baseOffset, batchCount, batchTerm, isCopy } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
 import { RecordReader } from '../../wire/record.ts';
 
@@ -60,6 +60,13 @@ export class OpenBatch {
     }
     if (this.#at >= records.length || !hasKey(records, this.#at, key)) return null;
     const record = Buffer.from(records.subarray(this.#at, recordEnd(records, this.#at)));
-    return { offset, appendTime: appendTime(this.batch, 0), term: batchTerm(this.batch, 0), record };
+    const { batch } = this;
+    return {
+      offset,
+      appendTime: appendTime(batch, 0),
+      term: batchTerm(batch, 0),
+      record,
+      isCopy: isCopy(batch, 0),
+    };
   }
 }

@@ -3,6 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import { requireFsync, requireWritable } from '../../replica/admission.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
@@ -142,6 +143,10 @@ export class KeyIndexService implements LeaderService {
       await replica.modules.confirmed(deadlineMs);
       return {};
     }
+    if (isCompacted(replica)) {
+      await replica.modules.confirmed(deadlineMs);
+      throw notWhileCompacted(replica.name, 'lose its key index');
+    }
     if (isEnabled) requireIndexable(replica);
     replica.modules.stage(KEY_INDEX, isEnabled);
     await replica.modules.committed(deadlineMs);
@@ -158,7 +163,7 @@ export class KeyIndexService implements LeaderService {
   }
 }
 
-function requireIndexable(replica: LogReplica): void {
+export function requireIndexable(replica: LogReplica): void {
   requireFsync(replica, 'reuse an offset that a condition on a key refers to');
   if (replica.descriptor.settings.compressions === 1 << Compression.NONE) return;
   const advice =

@@ -4,6 +4,7 @@
 // Invariants: a batch is appended in the same turn in which the state that it builds on was found to be current.
 // A response is sent only after the state that it describes is committed (I13).
 import { requireRoom, requireValidBatch, requireWritable, stateError } from '../../replica/admission.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
 import { FORWARDS } from '../../replica/modules/forwards.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
@@ -61,6 +62,7 @@ export class StreamWrite {
     const { key, note } = this.#request;
     requireWritable(replica);
     if (!hasKeyIndex(replica.overlay.modules)) return this.#refuse(noKeyIndex(replica));
+    if (isCompacted(replica)) return this.#refuse(notWhileCompacted(replica.name, 'hold streams'));
     this.#head ??= this.#log.cached(this.name);
     if (!this.#log.isCurrent(key, this.#head, replica.overlay.nextOffset)) return null;
     // Readers will see the stream as absent once a pending trim commits, so a write must not continue it.

@@ -25,5 +25,7 @@ export const POOL_REFUSALS: Handlers = {
   [Op.SET_CRON]: refuse('crons'),
   [Op.CHANGE_KEY_STREAM]: refuse('streams under a key'),
   [Op.READ_KEY_STREAM]: refuse('streams under a key'),
+  [Op.ENABLE_COMPACTION]: refuse('compacted logs'),
+  [Op.DESCRIBE_COMPACTION]: refuse('compacted logs'),
   [Op.UPGRADE_CLUSTER]: refuseUpgrade,
 };

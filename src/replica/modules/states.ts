@@ -11,6 +11,7 @@ import { FieldError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
+import { COMPACTION } from './compaction.ts';
 import { CRONS } from './crons.ts';
 import { FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
@@ -36,6 +37,7 @@ export const MODULES: readonly AnyModule[] = [
   SCHEDULE_HISTORY,
   CANCELED_KEYS,
   HANDOFFS,
+  COMPACTION,
 ];
 
 export class ModuleStates {

@@ -15,6 +15,27 @@ export const STORAGE_EVENTS: EventTable = {
   'budget has room again': { message: 'The log is below its disk budget.' },
   'key index enabled': { message: 'The log now indexes keys.' },
   'key index disabled': { message: 'The log no longer indexes keys.' },
+  'compaction enabled': { message: 'The log now keeps the latest record of each key.' },
+  'log compacted': {
+    message: "A pass copied the current values of a log's expired records, and trimmed them.",
+  },
+  'compaction resumed': { message: 'Compaction works again.' },
+  'positions will receive copies': {
+    message: 'Compaction was enabled on a log that has named positions.',
+    effect: 'their readers get unchanged values again, marked as copies; writes continue',
+    remedy: 'make those readers skip copies, or process records idempotently',
+  },
+  'compaction stopped': {
+    message: 'Compaction cannot read or copy a record.',
+    effect: 'expired and erased records stay on disk, and the log grows; writes continue',
+    remedy: 'free disk space, or repair the damaged records; the leader retries at least once a minute',
+  },
+  'erasure is overdue': {
+    message: 'A node may still have values that a tombstone has erased.',
+    effect: 'the values stay on the disks of these nodes; writes continue',
+    remedy:
+      'start these nodes, or remove them and wipe their disks; if they run, check "sidelog status" there',
+  },
   'disk works again': { message: 'The disk completes its operations again.' },
   'disk stalled': {
     message: 'A disk operation has not finished for 5 seconds.',

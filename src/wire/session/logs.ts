@@ -38,6 +38,7 @@ export interface LogState extends StreamProperties {
   readonly rules: BufferRules;
   readonly idempotencyWindowMs: number;
   readonly keyIndex: boolean;
+  readonly compact: boolean;
   /** True if the log accepts no more records. */
   readonly closed: boolean;
 }
@@ -65,6 +66,8 @@ export interface SettingsChange {
   readonly dropRead?: boolean | undefined;
   readonly idempotencyWindowMs?: number | undefined;
   readonly keyIndex?: boolean | undefined;
+  /** False is refused for a compacted log, and changes nothing for any other. */
+  readonly compact?: boolean | undefined;
 }
 
 export interface ListedLog {

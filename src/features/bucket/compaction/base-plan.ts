@@ -2,7 +2,7 @@
 //
 // Entries are rewritten only when their run is merged: either into a run at least 1.5 times its size, or
 // because less than half of it is still in use. So each byte is uploaded only a few times, and runs hold at
-// most twice the live data.
+// most twice the live data. A run with trimmed entries of a compacted log is always rewritten, to erase them.
 import type { Disk } from '../../../index/disk.ts';
 import {
   type Base,
@@ -38,7 +38,7 @@ interface PlanInput {
   readonly logs: readonly LocalLog[];
   /** The approximate number of bytes uploaded since `before`. */
   readonly newBytes: number;
-  /** A run of at least half this size is never merged for being small. Null disables all merging. */
+  /** A run of at least half this size is never merged for being small. Null merges only to erase. */
   readonly objectSize: number | null;
 }
 
@@ -50,7 +50,10 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
     [uid, ...(ledger.logs.get(uid)?.formerUids ?? [])].map((one) => earlier.get(one)).find(Boolean);
   const plans: LogPlan[] = [];
   for (const log of input.logs) plans.push(await planLog(disk, log, earlierOf(log.descriptor.uid)));
-  const merged = runsToMerge(before?.runs ?? [], plans, input);
+  const erased = input.logs.flatMap((log, at) =>
+    runsToErase(log, plans[at]!, earlierOf(log.descriptor.uid), before),
+  );
+  const merged = runsToMerge(before?.runs ?? [], plans, input, erased);
   for (const plan of plans) {
     plan.entries = plan.entries.filter(({ run }) => !merged.has(run));
     if (plan.snapshot === null || !merged.has(plan.snapshot.run)) continue;
@@ -83,15 +86,34 @@ async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined):
   };
 }
 
-function runsToMerge(runs: Base['runs'], plans: readonly LogPlan[], input: PlanInput): Set<string> {
-  const merged = new Set<string>();
+/** Returns the runs that may have trimmed entries of a compacted log. A tombstone may have erased their values. */
+function runsToErase(
+  log: LocalLog,
+  { start }: LogPlan,
+  earlier: BaseLog | undefined,
+  before: Base | null,
+): string[] {
+  if (log.descriptor.isCompacted !== true || earlier === undefined) return [];
+  // No base names the runs that still have the entries that were trimmed before the log was compacted.
+  const isUnknown = earlier.start.index > 0 && descriptorOf(earlier.descriptor).isCompacted !== true;
+  if (isUnknown) return before!.runs.map(({ key }) => key);
+  return earlier.entries.filter(({ from }) => from.index < start.index).map(({ run }) => run);
+}
+
+function runsToMerge(
+  runs: Base['runs'],
+  plans: readonly LogPlan[],
+  input: PlanInput,
+  erased: readonly string[],
+): Set<string> {
+  const merged = new Set(erased);
   if (input.objectSize === null) return merged;
   const used = usedBytes(plans);
   let newSize = input.newBytes;
   for (const { key, size } of runs.toReversed()) {
     const usedSize = used.get(key) ?? 0;
     const isSmall = size * 2 < input.objectSize && size <= 2 * newSize;
-    if (!isSmall && usedSize * 2 >= size) continue;
+    if (!isSmall && usedSize * 2 >= size && !merged.has(key)) continue;
     merged.add(key);
     newSize += usedSize;
   }

@@ -4,6 +4,7 @@ import { type Disk, readWholeFile, replaceFile } from '../../../index/disk.ts';
 import { relabel } from '../../../node/restore.ts';
 import { CURRENT, FIRST_GENERATION } from '../../../replica/catch-up/staging.ts';
 import { StateError } from '../../../replica/control.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX } from '../../../replica/modules/compaction.ts';
 import { encodeDescriptor, type LogDescriptor } from '../../../replica/settings.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../replica/snapshot.ts';
 import { snapshotName } from '../../../replica/snapshot-store.ts';
@@ -206,7 +207,9 @@ export class Fill {
     }
   }
 
-  #sinkFor({ uid, settings }: LogDescriptor): SegmentSink {
+  #sinkFor({ uid, settings: own, isCompacted }: LogDescriptor): SegmentSink {
+    const segmentBytes = Math.min(own.segmentBytes, isCompacted ? COMPACTED_SEGMENT_BYTES_MAX : Infinity);
+    const settings = { ...own, segmentBytes };
     return new SegmentSink({ disk: this.#disk, directory: generationOf(uid), uid, settings });
   }
 }

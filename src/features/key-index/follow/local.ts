@@ -49,6 +49,7 @@ export class LocalFollow extends KeyRead {
       this.#cursor = Math.max(this.#cursor, absentEnd);
       this.restart();
     }
+    if (this.isFromCompactedStart) this.#cursor = Math.max(this.#cursor, logStart);
     const isWholeHistory = this.#wait.request.from === NONE && this.#cursor === 0;
     if (!isWholeHistory && this.#cursor < logStart) this.#skipTrimmed();
     // Trimmed records can be searched until their segment is deleted. `finish` fails if the key is among them.
@@ -83,7 +84,9 @@ export class LocalFollow extends KeyRead {
     const { request, leftMs } = this.#wait;
     const maxWaitMs = this.final ? 1 : Math.max(1, leftMs);
     // The cursor is valid only in this log, so a request that does not name the log's uid starts over.
-    const from = request.logUid === undefined || this.#cursor === 0 ? request.from : this.#cursor;
+    // So does a read from the start of a compacted log, because a read from any other offset skips copies.
+    const startsOver = request.logUid === undefined || this.#cursor === 0 || this.isFromCompactedStart;
+    const from = startsOver ? request.from : this.#cursor;
     fetchKeyRequest.write(w, { ...request, from, maxWaitMs });
   }
 

@@ -1,0 +1,79 @@
+// The compacted logs of one node. This file and all that it imports are loaded when the node first needs one.
+import { DiskError } from '../../index/disk.ts';
+import type { Node } from '../../node/node.ts';
+import type { LogSlot } from '../../node/opener.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { SyncGate } from '../../segment/gates.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import type { KeyIndexes } from '../key-index/indexes.ts';
+import { Compactor, type SharedResources } from './compactor.ts';
+import { enableCompaction } from './enable.ts';
+import { type CompactionLimits, compactionLimits } from './limits.ts';
+import { ReplicaWatch } from './replica-watch.ts';
+import type { CompactionStats } from './stats.ts';
+import type { Survey } from './survey.ts';
+
+export class Compactions implements SharedResources {
+  readonly indexes: KeyIndexes;
+  readonly limits: CompactionLimits;
+  readonly surveyGate = new SyncGate(1);
+  readonly enable = enableCompaction;
+  survey: Survey | null = null;
+  readonly #node: Node;
+  readonly #watches = new WeakMap<LogSlot, ReplicaWatch>();
+  readonly #compactors = new WeakMap<LogReplica, Compactor>();
+  readonly #marking = new WeakSet<LogSlot>();
+
+  constructor(node: Node, indexes: KeyIndexes, limits: Partial<CompactionLimits>) {
+    const { memoryBudget } = node.context;
+    this.#node = node;
+    this.indexes = indexes;
+    this.limits = { ...compactionLimits(memoryBudget.plan.bufferBytes), ...limits };
+    memoryBudget.addHolder('keys', this);
+  }
+
+  /** The memory that compaction uses now. */
+  get bytes(): number {
+    return this.survey?.memoryBytes ?? 0;
+  }
+
+  readonly nodeNameOf = (nodeId: string): string => {
+    const nodes = this.#node.directory.cluster?.describe().nodes ?? [];
+    return nodes.find((node) => node.nodeId.toString('hex') === nodeId)?.node ?? nodeId;
+  };
+
+  start(replica: LogReplica): Compactor {
+    const compactor = new Compactor(replica, this);
+    this.#compactors.set(replica, compactor);
+    return compactor;
+  }
+
+  /** Returns the log's current statistics. */
+  watch(replica: LogReplica, slot: LogSlot): CompactionStats {
+    if (!slot.descriptor.isCompacted) this.#mark(slot);
+    const watch = this.#watches.get(slot) ?? new ReplicaWatch();
+    this.#watches.set(slot, watch);
+    return watch.update(replica, this.#compactors.get(replica)?.failure ?? '');
+  }
+
+  /** A compacted log is opened once after startup, because a restart may have interrupted a pass. */
+  needsOpen(slot: LogSlot): boolean {
+    return this.#watches.get(slot)?.hasWork ?? true;
+  }
+
+  stats(): CompactionStats[] {
+    return this.#node.replicas.slots().flatMap((slot) => this.#watches.get(slot)?.stats ?? []);
+  }
+
+  /** The flag tells the disk's reserve and the bucket about a closed log. After a failure, `watch` tries again. */
+  #mark(slot: LogSlot): void {
+    if (this.#marking.has(slot)) return;
+    this.#marking.add(slot);
+    void this.#node.replicas
+      .mark(slot, 'isCompacted')
+      .catch((error: unknown) => {
+        if (!(error instanceof DiskError || error instanceof ProtocolError)) throw error;
+      })
+      .finally(() => this.#marking.delete(slot));
+  }
+}

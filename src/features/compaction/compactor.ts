@@ -1,0 +1,213 @@
+// The leader task of a compacted log. It takes the place of retention: when records expire, it decides whether to
+// count the log's keys and whether to run a pass. docs/internals/compaction.md describes the design.
+//
+// Invariant: an error leaves the expired records in the log, and is reported until a later run succeeds.
+import { DiskError } from '../../index/disk.ts';
+import type { LeaderTask } from '../../node/leader-work.ts';
+import { isAtBudget } from '../../replica/budget.ts';
+import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction.ts';
+import { indexToRead } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { DamageError, messageOf } from '../../segment/damage.ts';
+import type { SyncGate } from '../../segment/gates.ts';
+import { TrimmedError } from '../../segment/reader.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import { KeyHasher, SALT_SIZE } from '../key-index/hash.ts';
+import type { KeyIndexes } from '../key-index/indexes.ts';
+import { ErasureWatch } from './erasure-watch.ts';
+import { NewlyExpired } from './expired.ts';
+import type { CompactionLimits } from './limits.ts';
+import { Pass } from './pass.ts';
+import * as policy from './policy.ts';
+import { Survey } from './survey.ts';
+import { InterruptedError, Work } from './work.ts';
+
+const CHECK_EVERY_MS = 500;
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 60_000;
+const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedError];
+
+/** What the compactors of one node share. */
+export interface SharedResources {
+  readonly indexes: KeyIndexes;
+  readonly limits: CompactionLimits;
+  /** Only one log at a time has a survey, because its table may take all of compaction's memory. */
+  readonly surveyGate: SyncGate;
+  survey: Survey | null;
+  nodeNameOf(nodeId: string): string;
+}
+
+export class Compactor implements LeaderTask {
+  /** Why the last run failed, or '' if it did not. */
+  failure = '';
+  readonly #replica: LogReplica;
+  readonly #shared: SharedResources;
+  readonly #erasure: ErasureWatch;
+  #work: Work | null = null;
+  #newlyExpired = new NewlyExpired(0);
+  #checkAtMs = 0;
+  #retryAtMs = 0;
+  #failures = 0;
+
+  constructor(replica: LogReplica, shared: SharedResources) {
+    this.#replica = replica;
+    this.#shared = shared;
+    this.#erasure = new ErasureWatch(replica, shared.nodeNameOf);
+  }
+
+  get isIdle(): boolean {
+    return this.#work === null;
+  }
+
+  stop(): void {
+    this.#work?.stop();
+    this.#setFailure('');
+  }
+
+  tick(nowMs: number): void {
+    const replica = this.#replica;
+    this.#work?.tick();
+    if (replica.condition.writes !== 0) return;
+    const { retainMs } = replica.descriptor.settings;
+    if (retainMs !== this.#state.retainMs) {
+      this.#work?.stop();
+      this.#newlyExpired = new NewlyExpired(0);
+      replica.modules.stage(COMPACTION, policy.withRetention(this.#state, retainMs, replica.nextAppendTime));
+    }
+    if (nowMs < this.#checkAtMs) return;
+    this.#checkAtMs = nowMs + CHECK_EVERY_MS;
+    // A crash or a backup can separate a trim from the state that announced it.
+    if (this.#state.trimEnd > replica.overlay.logStart) this.#repeatTrim();
+    this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
+    if (this.#work === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
+  }
+
+  get #state(): Compaction {
+    return compactionOf(this.#replica.overlay.modules)!;
+  }
+
+  get #lacksRoom(): boolean {
+    return this.#replica.context.space.full || isAtBudget(this.#replica);
+  }
+
+  /** The records below this offset are older than the retention time. */
+  get #expiredEnd(): number {
+    const { context, descriptor, committedEnd } = this.#replica;
+    const { retainMs, expiredEnd } = this.#state;
+    const byAge =
+      retainMs === 0 ? 0 : context.ages.expired(descriptor.uid, context.clock.passedMs(), retainMs);
+    return Math.max(expiredEnd, Math.min(byAge, committedEnd));
+  }
+
+  #repeatTrim(): void {
+    this.#replica.writes.trimByRetention(this.#state.trimEnd);
+    this.#erasure.trimmed();
+  }
+
+  #hasWork(): boolean {
+    const { expiredEnd } = this.#state;
+    if (this.#newlyExpired.start !== expiredEnd) this.#newlyExpired = new NewlyExpired(expiredEnd);
+    return this.#expiredEnd > this.#newlyExpired.end || this.#isSurveyDue();
+  }
+
+  #isSurveyDue(): boolean {
+    const { committedEnd, nextAppendTime, log } = this.#replica;
+    const state = this.#state;
+    const { tombstoneMs, originalBytes } = this.#newlyExpired;
+    if (tombstoneMs > 0 || originalBytes >= policy.recountBytes(state, this.#lacksRoom)) return true;
+    const hasChanged = committedEnd > state.countedEnd || originalBytes > 0;
+    if (hasChanged && policy.isCountOld(state, nextAppendTime, log.sizeBytes)) return true;
+    return policy.isPassDue(state, this.#lacksRoom);
+  }
+
+  #start(): void {
+    const replica = this.#replica;
+    const index = this.#shared.indexes.indexOf(replica);
+    if (index === null) return;
+    const work = new Work(index, this.#shared.limits);
+    this.#work = work;
+    replica.pin();
+    void this.#run(work)
+      .then(
+        () => this.#succeeded(work),
+        (error: unknown) => this.#failed(work, error),
+      )
+      .finally(() => {
+        replica.unpin();
+        this.#work = null;
+      });
+  }
+
+  async #run(work: Work): Promise<void> {
+    await work.committed();
+    const expiredEnd = await this.#batchStartAt(this.#expiredEnd);
+    const expired = this.#newlyExpired;
+    await expired.read(work, expiredEnd, policy.recountBytes(work.state, this.#lacksRoom));
+    work.store(policy.withExpiredTombstone(work.state, expired.tombstoneMs));
+    if (expired.originalBytes === 0 && expired.end > expired.start) {
+      // Copies were live when they were appended. If a later record has superseded one, that record expires too.
+      const expiredLiveBytes = work.state.expiredLiveBytes + expired.copyBytes;
+      work.store({ ...work.state, expiredEnd: expired.end, expiredLiveBytes });
+    }
+    if (!this.#isSurveyDue()) return;
+    await this.#shared.surveyGate.run(() =>
+      this.#countAndCompact(work, expiredEnd).finally(() => {
+        this.#shared.survey = null;
+      }),
+    );
+  }
+
+  async #countAndCompact(work: Work, expiredEnd: number): Promise<void> {
+    const { context, log, name } = this.#replica;
+    work.requireLeading();
+    const hasher = new KeyHasher(context.randomBytes(SALT_SIZE), this.#shared.indexes.limits.hashBits);
+    const survey = new Survey(work, hasher, expiredEnd);
+    this.#shared.survey = survey;
+    await survey.run();
+    const segmentBytes = log
+      .segmentSummaries()
+      .filter(({ nextOffset }) => nextOffset > survey.start && nextOffset <= expiredEnd)
+      .reduce((sum, { bytes }) => sum + bytes, 0);
+    work.store(policy.withCount(work.state, survey.count, segmentBytes, this.#replica.nextAppendTime));
+    this.#newlyExpired = new NewlyExpired(expiredEnd);
+    if (!policy.isPassDue(work.state, this.#lacksRoom)) return;
+    const cause = work.state.expiredTombstones > 0 || work.state.sharedEnd > 0 ? 'erasure' : 'space';
+    const copies = await new Pass(work, survey, () => this.#erasure.trimmed()).run();
+    const records = this.#replica.logStart - survey.start;
+    context.logEvent('info', 'log compacted', { log: name, cause, records, copies, bytes: work.copiedBytes });
+  }
+
+  /** After a forced recovery, an offset whose age was noted may lie inside a batch. */
+  async #batchStartAt(offset: number): Promise<number> {
+    const { log, committedEnd } = this.#replica;
+    const { expiredEnd } = this.#state;
+    if (offset === expiredEnd || offset === committedEnd) return offset;
+    return Math.max(expiredEnd, await log.ask(() => log.offsetAtIndex(indexToRead(log, offset))));
+  }
+
+  #succeeded(work: Work): void {
+    this.#failures = 0;
+    if (this.failure !== '' && work.isLeading)
+      this.#replica.context.logEvent('info', 'compaction resumed', { log: this.#replica.name });
+    this.#setFailure('');
+  }
+
+  #failed(work: Work, error: unknown): void {
+    if (error instanceof InterruptedError) return;
+    if (!EXPECTED_ERRORS.some((kind) => error instanceof kind)) throw error;
+    if (!work.isLeading) return;
+    const { context, name } = this.#replica;
+    const reason = messageOf(error);
+    if (reason !== this.failure) context.logEvent('error', 'compaction stopped', { log: name, reason });
+    this.#setFailure(reason);
+    const pauseMs = Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** this.#failures++);
+    this.#retryAtMs = context.clock.monotonicMs() + pauseMs;
+  }
+
+  /** The log stays open while it has a failure, so that the failure is reported. */
+  #setFailure(reason: string): void {
+    if (this.failure !== '') this.#replica.unpin();
+    this.failure = reason;
+    if (reason !== '') this.#replica.pin();
+  }
+}

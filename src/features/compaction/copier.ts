@@ -1,0 +1,195 @@
+// Appends copies of the records that a survey found to be live, unless their key has changed since.
+//
+// Invariant: a copy is appended in the same turn in which its key was found to have no later record up to the end of
+// the log, including uncommitted records. Otherwise a copy could revive an older value.
+import { RoomFor } from '../../replica/context.ts';
+import { recordEnd } from '../../replica/records/unpack.ts';
+import { BatchBuilder, COPY_BATCH, isCopy } from '../../wire/batch.ts';
+import { readU64, Writer, writeU64 } from '../../wire/bytes.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
+import { keyedRecordAt } from '../key-index/records.ts';
+import { IndexNotReadyError, KeySearch } from '../key-index/search.ts';
+import type { LogScan, ScannedBatch } from './scan.ts';
+import type { Survey } from './survey.ts';
+import type { Work } from './work.ts';
+
+/** A read by key verifies a whole batch, so copies go into small batches. */
+const COPY_BATCH_SIZE = 32 * 1024;
+/** The position of `client_time` in a record. */
+const AT_CLIENT_TIME = 5;
+/** Trimmed segments are deleted in the background, so a pass on a full disk waits this long for their space. */
+const ROOM_WAIT_MS = 10_000;
+
+/** A record that waits to be copied. */
+interface Candidate {
+  /** Its position in the copier's buffer. */
+  readonly start: number;
+  /** Its key has no later record below this offset. */
+  searchedTo: number;
+}
+
+export class Copier {
+  /** The number of records that were copied. */
+  count = 0;
+  readonly #work: Work;
+  readonly #survey: Survey;
+  readonly #records = new Writer();
+  readonly #builder = new BatchBuilder();
+  /** Reads the records that were appended after the survey, and puts their keys into the survey's table. */
+  readonly #changes: LogScan;
+  /** The table has every key that has changed below this offset. The key index covers the rest of the log. */
+  #knownEnd: number;
+  #isTableFull = false;
+
+  constructor(work: Work, survey: Survey) {
+    this.#work = work;
+    this.#survey = survey;
+    this.#knownEnd = survey.count.end;
+    this.#changes = work.scanFrom(survey.count.end);
+  }
+
+  get pendingBytes(): number {
+    return this.#records.length;
+  }
+
+  /** Queues the record at records[start, end). A copy keeps the original's time in its `client_time`. */
+  add(records: Buffer, start: number, end: number, appendTime: number): void {
+    const at = this.#records.reserve(end - start);
+    const { buffer } = this.#records;
+    records.copy(buffer, at, start, end);
+    if (readU64(buffer, at + AT_CLIENT_TIME) === 0) writeU64(buffer, at + AT_CLIENT_TIME, appendTime);
+  }
+
+  /** Resolves once each queued record has a committed copy, or a later record with its key is in the log. */
+  async flush(): Promise<void> {
+    if (this.pendingBytes === 0) return;
+    await this.#readChanges();
+    let candidates = this.#unchangedRecords();
+    while (candidates.length > 0) {
+      await this.#awaitRoom();
+      if (!this.#isIndexCurrent()) {
+        await this.#awaitIndex();
+        continue;
+      }
+      const end = this.#work.replica.overlay.nextOffset;
+      const doubtful = this.#copyAbsent(candidates, end);
+      await this.#work.committed();
+      candidates = await this.#withoutSuccessor(doubtful, end);
+    }
+    this.#records.length = 0;
+  }
+
+  async #readChanges(): Promise<void> {
+    const end = this.#work.replica.committedEnd;
+    while (!this.#isTableFull && this.#changes.offset < end) {
+      await this.#work.step(this.#changes, end, (batch) => this.#noteChanges(batch));
+    }
+  }
+
+  #noteChanges({ bytes, at, records, nextOffset }: ScannedBatch): void {
+    const survey = this.#survey;
+    const end = isCopy(bytes, at) ? 0 : records.length;
+    for (let start = 0; start < end && !this.#isTableFull; start = recordEnd(records, start)) {
+      const key = keyedRecordAt(records, start);
+      if (key !== null) this.#isTableFull = !survey.table.set(survey.hashOf(key), key, 0, 0);
+    }
+    if (!this.#isTableFull) this.#knownEnd = nextOffset;
+  }
+
+  #unchangedRecords(): Candidate[] {
+    const survey = this.#survey;
+    const records = this.#records.view();
+    const candidates: Candidate[] = [];
+    for (let start = 0; start < records.length; start = recordEnd(records, start)) {
+      const key = keyedRecordAt(records, start)!;
+      if (!survey.table.has(survey.hashOf(key), key)) candidates.push({ start, searchedTo: this.#knownEnd });
+    }
+    return candidates;
+  }
+
+  /** Copies the candidates for which memory alone rules out a later record below `end`, and returns the others. */
+  #copyAbsent(candidates: readonly Candidate[], end: number): Candidate[] {
+    const records = this.#records.view();
+    const builder = this.#builder;
+    const doubtful: Candidate[] = [];
+    // The candidates have different keys, so the copies of this turn cannot supersede one of them.
+    for (const candidate of candidates) {
+      const { start, searchedTo } = candidate;
+      if (searchedTo < end) candidate.searchedTo = this.#searchFor(candidate).absentUntil(searchedTo, end);
+      if (candidate.searchedTo < end) {
+        doubtful.push(candidate);
+        continue;
+      }
+      const size = recordEnd(records, start) - start;
+      if (BATCH_HEADER_SIZE + size > BATCH_SIZE_MAX) throw tooLarge(size);
+      if (builder.size + size > COPY_BATCH_SIZE) this.#appendBatch();
+      builder.addEncoded(records, start, start + size);
+    }
+    this.#appendBatch();
+    return doubtful;
+  }
+
+  #appendBatch(): void {
+    const work = this.#work;
+    if (this.#builder.count === 0) return;
+    work.requireLeading();
+    this.count += this.#builder.count;
+    const batch = this.#builder.finish(COPY_BATCH);
+    work.replica.append(batch, 0, batch.length, work.replica.nextAppendTime, batch.length);
+    work.copiedBytes += batch.length;
+  }
+
+  /** Returns the candidates whose key has no later record below `end`, and those that must be searched again. */
+  async #withoutSuccessor(candidates: readonly Candidate[], end: number): Promise<Candidate[]> {
+    const remaining: Candidate[] = [];
+    for (const candidate of candidates) {
+      try {
+        if ((await this.#searchFor(candidate).first(candidate.searchedTo, end)) !== null) continue;
+        candidate.searchedTo = end;
+      } catch (error) {
+        if (!(error instanceof IndexNotReadyError)) throw error;
+      }
+      remaining.push(candidate);
+    }
+    this.#work.requireLeading();
+    return remaining;
+  }
+
+  #searchFor({ start }: Candidate): KeySearch {
+    const { index } = this.#work;
+    if (index.parts === null) throw new IndexNotReadyError();
+    return new KeySearch(index, keyedRecordAt(this.#records.view(), start)!.key()!);
+  }
+
+  #isIndexCurrent(): boolean {
+    const { index, replica } = this.#work;
+    this.#work.requireLeading();
+    index.catchUp();
+    return index.parts !== null && index.endOffset >= replica.overlay.nextOffset;
+  }
+
+  #awaitIndex(): Promise<void> {
+    const { failure, changed } = this.#work.index;
+    if (failure !== null) throw failure;
+    return changed.wait();
+  }
+
+  /** Copies ignore the log's budget, and may use the part of the disk's reserve that the node keeps for them. */
+  async #awaitRoom(): Promise<void> {
+    const { space, clock } = this.#work.replica.context;
+    const deadlineMs = clock.monotonicMs() + ROOM_WAIT_MS;
+    while (!space.admits(RoomFor.SMALL_STATE, this.pendingBytes)) {
+      if (clock.monotonicMs() >= deadlineMs) {
+        throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: 'the disk has no room for copies' });
+      }
+      await this.#work.nextTick();
+    }
+  }
+}
+
+/** Only a record from a compressed batch can be this large. */
+function tooLarge(size: number): ProtocolError {
+  const message = `a record of ${size} bytes does not fit into a batch: write a smaller value for its key`;
+  return new ProtocolError(ErrorCode.BATCH_TOO_LARGE, { message });
+}

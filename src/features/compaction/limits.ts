@@ -1,0 +1,18 @@
+// The sizes that shape compaction. They are not settings: only tests and the simulator use other values.
+
+export interface CompactionLimits {
+  /** The memory for the table of keys. A log whose keys need more is read several times. */
+  readonly tableBytes: number;
+  /** The most records that one pass covers. Each needs one bit of memory. */
+  readonly passRecordsMax: number;
+  /** The size of one read from the log, and of the copies that wait for one commit. */
+  readonly windowBytes: number;
+}
+
+const TABLE_BYTES_MAX = 64 * 1024 * 1024;
+
+/** `bufferBytes` is the node's memory for buffers, or Infinity. */
+export function compactionLimits(bufferBytes: number): CompactionLimits {
+  const tableBytes = Math.floor(Math.min(TABLE_BYTES_MAX, bufferBytes / 3));
+  return { tableBytes, passRecordsMax: tableBytes, windowBytes: 256 * 1024 };
+}

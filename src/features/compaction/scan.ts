@@ -1,0 +1,116 @@
+// Reads the committed batches of a log in order, one window at a time, into a buffer that it reuses.
+//
+// Invariant: no record is skipped. A record that cannot be read causes an error.
+import { indexToRead, lostBelow } from '../../replica/read.ts';
+import { UnreadableError, unpack } from '../../replica/records/unpack.ts';
+import { DamageError } from '../../segment/damage.ts';
+import type { Stretch } from '../../segment/direct-reader.ts';
+import * as batches from '../../wire/batch.ts';
+import { NONE } from '../../wire/limits.ts';
+import { Compression } from '../../wire/ops.ts';
+import type { KeyIndex } from '../key-index/key-index.ts';
+import { recordsOf } from '../key-index/records.ts';
+import { missingRecords } from '../key-index/search.ts';
+
+const NO_BYTES: Buffer = Buffer.alloc(0);
+
+/** The scan reuses this object, and its buffers are valid only during the visit. */
+export interface ScannedBatch {
+  /** The batch is at `bytes[at]`. */
+  bytes: Buffer;
+  at: number;
+  baseOffset: number;
+  nextOffset: number;
+  /** The unpacked records. Empty if the producer's batch cannot be unpacked, so that none of them has a key. */
+  records: Buffer;
+}
+
+export class LogScan {
+  /** The offset after the last visited batch. */
+  offset: number;
+  readonly #index: KeyIndex;
+  readonly #scratch: Buffer;
+  readonly #batch: ScannedBatch = { bytes: NO_BYTES, at: 0, baseOffset: 0, nextOffset: 0, records: NO_BYTES };
+  /** The next entry, and where it begins in its segment file. Both are NONE until they are known. */
+  #entry = NONE;
+  #position = NONE;
+
+  /** `start` must be the first offset of a batch. */
+  constructor(index: KeyIndex, start: number, windowBytes: number) {
+    this.offset = start;
+    this.#index = index;
+    this.#scratch = Buffer.allocUnsafeSlow(windowBytes);
+  }
+
+  /**
+   * Visits some of the next batches that begin below `end`, which must be committed. Rejects with DamageError,
+   * TrimmedError, DiskError or ProtocolError.
+   */
+  async step(end: number, visit: (batch: ScannedBatch) => void): Promise<void> {
+    const { bytes, position } = await this.#read(end);
+    const batch = this.#batch;
+    for (let at = 0; at < bytes.length && this.offset < end; ) {
+      const next = at + batches.batchSize(bytes, at);
+      const baseOffset = batches.baseOffset(bytes, at);
+      if (baseOffset !== this.offset) throw missingRecords(this.offset, baseOffset, 'a batch is missing');
+      this.#entry = batches.batchIndex(bytes, at) + 1;
+      this.#position = position === NONE ? NONE : position + next;
+      if (!batches.isControl(bytes, at)) {
+        const isPacked = batches.batchCompression(bytes, at) !== Compression.NONE;
+        batch.records = isPacked ? await recordsOf(bytes.subarray(at, next)) : plainRecordsOf(bytes, at);
+        batch.bytes = bytes;
+        batch.at = at;
+        batch.baseOffset = baseOffset;
+        batch.nextOffset = baseOffset + batches.batchCount(bytes, at);
+        this.offset = batch.nextOffset;
+        visit(batch);
+        // A window of compressed batches could unpack to far more than its size.
+        if (isPacked) return;
+      }
+      at = next;
+    }
+  }
+
+  async #read(end: number): Promise<Stretch> {
+    const { reader, replica } = this.#index;
+    const { log } = replica;
+    if (this.offset < lostBelow(replica))
+      throw missingRecords(this.offset, lostBelow(replica), 'the segment files are missing');
+    if (this.#entry === NONE) this.#entry = await log.ask(() => indexToRead(log, this.offset));
+    if (this.#entry > log.lastIndex) throw missingRecords(this.offset, end, 'the end of the log is missing');
+    const cached = reader.borrow(this.#entry);
+    if (cached !== null) return { bytes: this.#copyOf(cached.bytes), position: cached.position };
+    try {
+      return await reader.readFrom(this.#entry, this.#position, this.#scratch);
+    } catch (error) {
+      if (!(error instanceof DamageError) || !this.#affectsOnlyControls(error)) throw error;
+      this.#entry = error.lastIndex + 1;
+      this.#position = NONE;
+      return { bytes: NO_BYTES, position: NONE };
+    }
+  }
+
+  #affectsOnlyControls({ lastIndex, firstOffset, lastOffset }: DamageError): boolean {
+    return lastIndex >= this.#entry && lastOffset === firstOffset - 1;
+  }
+
+  /** Copies as many leading batches as fit into the window, and at least one. */
+  #copyOf(borrowed: Buffer): Buffer {
+    const scratch = this.#scratch;
+    let size = batches.batchSize(borrowed, 0);
+    if (size > scratch.length) return Buffer.from(borrowed.subarray(0, size));
+    while (size < borrowed.length && size + batches.batchSize(borrowed, size) <= scratch.length) {
+      size += batches.batchSize(borrowed, size);
+    }
+    return scratch.subarray(0, borrowed.copy(scratch, 0, 0, size));
+  }
+}
+
+function plainRecordsOf(bytes: Buffer, at: number): Buffer {
+  try {
+    return unpack(bytes, at);
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error;
+    return NO_BYTES;
+  }
+}

@@ -1,0 +1,133 @@
+// Finds the latest record of each key by reading the committed log from start to end. If the keys do not fit into the
+// table, each round of reading covers one range of their hashes.
+//
+// Invariant: an expired record is reported as live unless it has no key, is a tombstone, or is followed by a committed
+// record with the same key.
+import { recordEnd } from '../../replica/records/unpack.ts';
+import { assert } from '../../wire/assert.ts';
+import { appendTime, isCopy } from '../../wire/batch.ts';
+import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
+import type { KeyHasher } from '../key-index/hash.ts';
+import { keyedRecordAt } from '../key-index/records.ts';
+import { type KeyRange, KeyTable } from './key-table.ts';
+import type { Count } from './policy.ts';
+import type { ScannedBatch } from './scan.ts';
+import type { Work } from './work.ts';
+
+const HASH_END = 2 ** 32;
+/** The smallest table holds the longest key, even if the log is small because its batches are compressed. */
+const TABLE_BYTES_MIN = 256 * 1024;
+
+export class Survey {
+  readonly start: number;
+  /** A pass covers the batches that begin below this offset. */
+  readonly passEnd: number;
+  readonly count: Count;
+  /** The table is empty after `run`, and a pass uses it again. */
+  readonly table: KeyTable;
+  readonly #work: Work;
+  readonly #hasher: KeyHasher;
+  /** One bit for each record from `start` on. */
+  readonly #live: Uint8Array;
+  /** The range of hashes that the current round covers. */
+  #hashStart = 0;
+  #hashEnd = HASH_END;
+
+  /** Every entry of the log must be committed up to its last trim. `expiredEnd` must be the end of a batch. */
+  constructor(work: Work, hasher: KeyHasher, expiredEnd: number) {
+    const { replica, limits } = work;
+    const { logStart, committedEnd: end, log } = replica;
+    this.#work = work;
+    this.#hasher = hasher;
+    this.start = logStart;
+    this.passEnd = Math.min(expiredEnd, logStart + limits.passRecordsMax);
+    const bits = Math.min(expiredEnd, this.passEnd + BATCH_RECORDS_MAX) - logStart;
+    this.#live = new Uint8Array(Math.ceil(bits / 8));
+    const tableBytes = Math.max(TABLE_BYTES_MIN, KeyTable.sizeFor(end - logStart, log.sizeBytes));
+    this.table = new KeyTable(Math.min(limits.tableBytes, tableBytes));
+    this.count = {
+      end,
+      expiredEnd,
+      bytes: 0,
+      liveKeys: 0,
+      liveBytes: 0,
+      expiredBytes: 0,
+      expiredLiveBytes: 0,
+      expiredTombstones: 0,
+      firstTombstoneMs: 0,
+      hasExpiredOriginals: false,
+    };
+  }
+
+  get memoryBytes(): number {
+    return this.table.memoryBytes + this.#live.length;
+  }
+
+  hashOf({ buffer, keyStart, keyEnd }: KeyRange): number {
+    this.#hasher.compute(buffer, keyStart, keyEnd);
+    return this.#hasher.high;
+  }
+
+  /** Whether a record of a batch that begins below `passEnd` was its key's latest value. */
+  isLive(offset: number): boolean {
+    const bit = offset - this.start;
+    return (this.#live[bit >>> 3]! & (1 << (bit & 7))) !== 0;
+  }
+
+  async run(): Promise<void> {
+    const { table, count } = this;
+    while (this.#hashStart < HASH_END) {
+      const scan = this.#work.scanFrom(this.start);
+      while (scan.offset < count.end) await this.#work.step(scan, count.end, (batch) => this.#add(batch));
+      table.forEach((offset, size) => this.#countLatest(offset, size));
+      const width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
+      this.#hashStart = this.#hashEnd;
+      this.#hashEnd = Math.min(HASH_END, this.#hashEnd + width);
+      table.clear();
+    }
+  }
+
+  #add({ bytes, at, records, baseOffset }: ScannedBatch): void {
+    let tombstones = 0;
+    for (let start = 0, offset = baseOffset; start < records.length; offset++) {
+      const end = recordEnd(records, start);
+      const record = keyedRecordAt(records, start);
+      if (record !== null) {
+        const isTombstone = record.valueStart < 0;
+        if (isTombstone) tombstones++;
+        this.#setLatest(record, offset, isTombstone ? 0 : end - start);
+      }
+      start = end;
+    }
+    if (this.#hashStart > 0) return;
+    const { count } = this;
+    count.bytes += records.length;
+    if (baseOffset >= count.expiredEnd) return;
+    count.expiredBytes += records.length;
+    count.expiredTombstones += tombstones;
+    if (tombstones > 0) count.firstTombstoneMs ||= appendTime(bytes, at);
+    count.hasExpiredOriginals ||= !isCopy(bytes, at);
+  }
+
+  /** When the table is full, the round leaves the last quarter of its hashes to later rounds. */
+  #setLatest(key: KeyRange, offset: number, size: number): void {
+    const hash = this.hashOf(key);
+    if (hash < this.#hashStart) return;
+    while (hash < this.#hashEnd && !this.table.set(hash, key, offset - this.start, size)) {
+      this.#hashEnd -= Math.ceil((this.#hashEnd - this.#hashStart) / 4);
+      assert(this.#hashEnd > this.#hashStart, 'the keys of one hash fit into the table');
+      this.table.keepBelow(this.#hashEnd);
+    }
+  }
+
+  /** `bit` is the record's distance from `start`. A tombstone has the size 0. */
+  #countLatest(bit: number, size: number): void {
+    const { count } = this;
+    if (size === 0) return;
+    count.liveKeys++;
+    count.liveBytes += size;
+    if (this.start + bit >= count.expiredEnd) return;
+    count.expiredLiveBytes += size;
+    if (bit < 8 * this.#live.length) this.#live[bit >>> 3]! |= 1 << (bit & 7);
+  }
+}

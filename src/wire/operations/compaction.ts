@@ -1,0 +1,51 @@
+// The ops of compacted logs (docs/protocol-compaction.md).
+import { answer, layout, listOf, name, str, u8, u32, u64, type Values } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
+import { logOperation, needs } from '../operation.ts';
+import { Op } from '../ops.ts';
+
+/** The active version that a compacted log needs. */
+export const COMPACTION_VERSION = 6;
+
+const NEEDS_COMPACTION = needs(COMPACTION_VERSION, 'a compacted log');
+
+/**
+ * The server applies `retainMs` after it has enabled compaction, so that no failure can leave a log whose retention
+ * deletes current values. 0 keeps the log's retention time. `positions` counts the named positions that will now
+ * receive copies, and is 0 if the log was already compacted.
+ */
+export const ENABLE_COMPACTION = logOperation({
+  op: Op.ENABLE_COMPACTION,
+  request: layout({ log: name, retainMs: u64 }, { logUid: logUidTlv }),
+  response: answer({ positions: u32 }),
+  permission: 'manage',
+  version: NEEDS_COMPACTION,
+  retry: 'always',
+  audit: ({ retainMs }) => ({ retainMs: retainMs || undefined }),
+});
+
+const describeCompactionResponse = answer({
+  enabled: u8,
+  /** When the leader counted the next three fields, in Unix milliseconds. 0 before the first count. */
+  countedMs: u64,
+  liveKeys: u64,
+  liveBytes: u64,
+  garbageBytes: u64,
+  /** The records without a key that compaction has deleted. */
+  keylessExpired: u64,
+  /** The nodes that may still have erased values after the deadline. */
+  overdueNodes: listOf(str),
+  /** Why compaction cannot continue. Empty if it can. */
+  failure: str,
+});
+export type CompactionDescription = Values<typeof describeCompactionResponse>;
+
+export const DESCRIBE_COMPACTION = logOperation({
+  op: Op.DESCRIBE_COMPACTION,
+  request: layout({ log: name }, { logUid: logUidTlv }),
+  response: describeCompactionResponse,
+  permission: 'describe',
+  version: NEEDS_COMPACTION,
+  retry: 'always',
+  audit: null,
+});
