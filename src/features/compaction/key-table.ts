@@ -64,7 +64,7 @@ export class KeyTable {
     return true;
   }
 
-  forEach(visit: (offset: number, size: number) => void): void {
+  visitAll(visit: (offset: number, size: number) => void): void {
     const words = this.#words;
     for (let entry = 0; entry < this.#usedWords; entry += this.#wordsOf(entry)) {
       visit((words[entry + 3]! >>> 16) * WORD_END + words[entry + 2]!, words[entry + 1]!);

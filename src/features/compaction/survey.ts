@@ -79,7 +79,7 @@ export class Survey {
     while (this.#hashStart < HASH_END) {
       const scan = this.#work.scanFrom(this.start);
       while (scan.offset < count.end) await this.#work.step(scan, count.end, (batch) => this.#add(batch));
-      table.forEach((offset, size) => this.#countLatest(offset, size));
+      table.visitAll((offset, size) => this.#countLatest(offset, size));
       const width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
       this.#hashStart = this.#hashEnd;
       this.#hashEnd = Math.min(HASH_END, this.#hashEnd + width);
