@@ -18,7 +18,7 @@ export function publication(subject, reply, body) {
 export class NatsConnection {
   /** The connection receives every subject that is one token below this one. */
   inbox = `i${process.pid}-${++connections}`;
-  /** Receives the reply subject of each message that is not a response, such as a consumer's delivery. */
+  /** Receives each message that is not a response, such as a delivery: its reply subject, subject and body's range. */
   onDelivery = null;
   #socket;
   #send;
@@ -70,7 +70,7 @@ export class NatsConnection {
     if (subject.startsWith(this.inbox)) {
       this.#respond(subject, buffer.latin1Slice(start, bodyStart), buffer.latin1Slice(bodyStart, end));
     } else {
-      this.onDelivery(reply);
+      this.onDelivery(reply, subject, buffer, bodyStart, end);
     }
     return end + 2;
   }
