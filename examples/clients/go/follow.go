@@ -35,7 +35,7 @@ func (c *Client) FollowKey(ctx context.Context, log, key string, from uint64, ea
 type keyFollower struct {
 	client   *Client
 	log, key string
-	next     uint64  // Earliest or Latest only before the first response
+	next     uint64  // Earliest or Latest only before the first record is delivered
 	pin      message // the log_uid field, once it is known
 }
 
@@ -50,7 +50,9 @@ func (f *keyFollower) run(ctx context.Context, each func(Record) error) error {
 			return err
 		}
 		for _, record := range page.Records {
-			f.next = record.Offset
+			if !record.IsCopy() { // Only a read from Earliest returns a copy again.
+				f.next = record.Offset
+			}
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -88,11 +90,11 @@ func (f *keyFollower) nextPage(ctx context.Context) (page KeyHistory, canWait bo
 		wait = time.Millisecond
 	}
 	ext := message{}.raw(f.pin).u16(tlvMaxWait).sized(message{}.ms(wait))
-	for from := f.next; ; {
+	for from := keyReadStart(f.next); ; {
 		var seen message
 		r := &request{op: opFetchKey, needs: featureKeys, wait: wait, patience: math.MaxInt64}
 		r.payload = message{}.text(f.log).bytes([]byte(f.key)).u8(0).u64(from).u16(0).u32(0).sized(ext)
-		r.parse = func(answer *reader) { page, seen = readKeyPage(answer), sameLog(answer.end(), f.pin) }
+		r.parse = func(answer *reader) { page, seen = readKeyPage(answer, f.pin) }
 		if err = f.client.callPinned(ctx, f.log, r); err == nil {
 			f.learn(seen)
 			return page, r.connection.features&featureFollowKey != 0, nil

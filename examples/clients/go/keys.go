@@ -57,7 +57,7 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 		flags |= flagLast
 	}
 	var history KeyHistory
-	for from := cmp.Or(options.From, none); !history.IsComplete && len(history.Records) < limit; {
+	for from := keyReadStart(options.From); !history.IsComplete && len(history.Records) < limit; {
 		pin := c.keyedPin(log)
 		if pin == nil && options.From != 0 && options.From != Earliest {
 			pin = c.identityOf(log)
@@ -67,7 +67,7 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 		r := &request{op: opFetchKey, needs: featureKeys, acceptsNewCluster: c.isForgotten(log)}
 		r.payload = message{}.text(log).bytes([]byte(key)).u8(flags).u64(from).
 			u16(uint16(min(limit-len(history.Records), math.MaxUint16))).u32(0).sized(pin)
-		r.parse = func(answer *reader) { page, seen = readKeyPage(answer), sameLog(answer.end(), pin) }
+		r.parse = func(answer *reader) { page, seen = readKeyPage(answer, pin) }
 		if err := c.call(ctx, r); err != nil {
 			start, isTrimmed := startAfter(err, from)
 			if !isTrimmed || options.From != Earliest || len(history.Records) > 0 {
@@ -86,6 +86,18 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 	return history, nil
 }
 
+// keyReadStart converts a caller's start to the field "from" of FETCH_KEY. In a compacted log, the offset 0 stands
+// for the earliest record, and a read from any other offset skips the copy that replaces a key's trimmed records.
+func keyReadStart(from uint64) uint64 {
+	switch from {
+	case Earliest:
+		return 0
+	case 0:
+		return none // the whole history
+	}
+	return from
+}
+
 // startAfter returns the log's start if err reports that retention has moved it past from.
 func startAfter(err error, from uint64) (start uint64, isTrimmed bool) {
 	var refusal *ServerError
@@ -95,7 +107,9 @@ func startAfter(err error, from uint64) (start uint64, isTrimmed bool) {
 	return refusal.RangeStart, from == none || refusal.RangeStart > from
 }
 
-func readKeyPage(r *reader) (page KeyHistory) {
+// readKeyPage also returns the log_uid field of the response, or pin if the response has none.
+func readKeyPage(r *reader, pin message) (page KeyHistory, seen message) {
+	const tlvFirstIsCopy = 3
 	next, _, committedEnd := r.u64(), r.u64(), r.u64()
 	page.NextOffset, page.IsComplete = next, next >= committedEnd
 	for range r.u16() {
@@ -109,7 +123,11 @@ func readKeyPage(r *reader) (page KeyHistory) {
 		record.AppendTime = appendTime
 		page.Records = append(page.Records, record)
 	}
-	return page
+	ext := r.end()
+	if _, isCopy := ext[tlvFirstIsCopy]; isCopy && len(page.Records) > 0 {
+		page.Records[0].markAsCopy()
+	}
+	return page, sameLog(ext, pin)
 }
 
 // Conditions are the preconditions of AppendIf.

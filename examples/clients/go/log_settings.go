@@ -10,6 +10,7 @@ import (
 const uncompressedOnly, defaultCompressions = 1, 3
 
 // LogSettings configures a log. A zero field means the default in a new log, and no change in an existing one.
+// For a compacted log, pass the settings to EnsureCompactedLog.
 type LogSettings struct {
 	Retention         time.Duration // older records are deleted; the default is no limit
 	RetainBytes       uint64        // the oldest records are deleted above this size; the default is no limit

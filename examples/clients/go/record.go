@@ -92,7 +92,7 @@ func readBatch(r *reader) (records []Record, next uint64, err error) {
 	magic, headCRC := string(r.take(4)), r.u32()
 	r.take(16) // index, term
 	first, appendTime, bodyCRC, size, count, packing := r.u64(), r.time(), r.u32(), r.u32(), r.u32(), r.u16()
-	r.take(18) // epoch, producer_id, seq
+	origin := sequence{epoch: r.u16(), producer: r.u64(), seq: r.u64()}
 	packed := r.take(size)
 	if r.err != nil || magic != "SLB1" || headCRC != crc32.ChecksumIEEE(batch[8:batchHead]) {
 		return nil, 0, permanent(CorruptBatch, "its header is wrong")
@@ -111,6 +111,9 @@ func readBatch(r *reader) (records []Record, next uint64, err error) {
 			return nil, next, err
 		}
 		record.AppendTime = appendTime
+		if origin.isCopy() {
+			record.markAsCopy()
+		}
 		records = append(records, record)
 	}
 	if count == 0 || len(records) != int(count) {

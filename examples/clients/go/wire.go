@@ -23,6 +23,8 @@ const (
 	opDeleteCron         uint8 = 0x1a
 	opRunCron            uint8 = 0x1b
 	opListCrons          uint8 = 0x1c
+	opEnableCompaction   uint8 = 0x1d
+	opDescribeCompaction uint8 = 0x1e
 	opProduce            uint8 = 0x20
 	opInitProducer       uint8 = 0x21
 	opSchedule           uint8 = 0x24
@@ -65,6 +67,7 @@ const (
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
 	featureBudget, featureAppendIDCheck, featureAttempts             = 512, 1024, 2048
 	featureFollowKey, featureFair, featureJobSearch                  = 4096, 8192, 16384
+	featureCompaction                                                = 32768
 
 	flagResponse, flagMore    = 1, 2
 	tlvLogUID, tlvCritical    = 2, 0x8000
