@@ -73,6 +73,7 @@ SET_CRON, DELETE_CRON, RUN_CRON, LIST_CRONS = 0x19, 0x1A, 0x1B, 0x1C
 APPEND_IF, SET_KEY_INDEX, DESCRIBE_KEY_INDEX, FETCH_KEY = 0x2A, 0x2B, 0x2C, 0x39
 DELETE_LOG, LIST_LOGS, TRIM, ALTER_LOG = 0x12, 0x14, 0x15, 0x16
 SET_KEY_WINDOW, SET_BUDGET, DESCRIBE_BUDGET = 0x29, 0x2D, 0x2E
+ENABLE_COMPACTION, DESCRIBE_COMPACTION = 0x1D, 0x1E
 RUN_SCHEDULED, LIST_SCHEDULED = 0x26, 0x38
 DELETE_GROUP, INSPECT_GROUPS, PURGE_GROUP = 0x41, 0x52, 0x53
 RETRY_DEAD, LIST_JOBS, DISCARD_DEAD, FIND_JOBS = 0x46, 0x54, 0x57, 0x5B
@@ -106,6 +107,7 @@ class Feature(enum.IntFlag):
     FOLLOW_KEY = 4096
     FAIR = 8192
     JOB_SEARCH = 16384
+    COMPACTION = 32768
 
 
 @functools.lru_cache(maxsize=None)
@@ -1662,6 +1664,7 @@ def current_pin(log: str) -> Operation[bytes]:
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
+_COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a batch of copies
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
 
@@ -1677,10 +1680,11 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers and append time are attributes only."""
+    """A tuple of value, key, time and offset. Its headers, append time and `copy` are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
+    copy: bool = False  # compaction has appended this unchanged record again; `time` has the original's time
 
     def __new__(
         cls,
@@ -1698,7 +1702,7 @@ class Record(_RecordFields):
 
     def _replace(self, **changes: Any) -> Record:
         record = Record(**{**self._asdict(), "headers": self.headers, **changes})
-        record.append_time = self.append_time
+        record.append_time, record.copy = self.append_time, self.copy
         return record
 
     def json(self) -> Any:
@@ -1767,6 +1771,9 @@ def decode_batch(batch: bytes) -> list[Record]:
         raise _corrupt("it is truncated or malformed") from error
     if not records or len(records) != count:
         raise _corrupt("its record count does not match its header")
+    if batch[54:64] == _COPY_PRODUCER:
+        for record in records:
+            record.copy = True
     return records
 
 
@@ -3583,6 +3590,68 @@ def _encode_tlv_settings(settings: GroupChanges) -> bytes:
     return merge_ext(*(critical(kind, value) for kind, value in values.items()))
 
 
+# ---- _core/compaction.py
+
+TLV_COMPACTED = 1  # in the response to DESCRIBE_BUDGET
+
+
+@dataclass(frozen=True)
+class CompactionStatus:
+    """The state of compaction, as the log's leader reports it."""
+
+    enabled: bool  # the log is compacted; otherwise all other fields are 0 or empty
+    counted_at: datetime | None  # when the leader counted the next three fields; None before the first count
+    live_keys: int  # the number of keys that have a value
+    live_bytes: int  # the size of the latest records of those keys
+    garbage_bytes: int  # the size of all other retained records
+    keyless_expired: int  # the number of records that compaction has deleted because they had no key
+    overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
+    failure: str  # why compaction cannot continue; empty if it can
+
+
+def describe_compaction(log: str) -> Operation[CompactionStatus]:
+    return send(Request(DESCRIBE_COMPACTION, text(log) + NO_EXT, _parse_compaction, Feature.COMPACTION))
+
+
+def require_compaction(log: str) -> Operation[None]:
+    """Raises if the server cannot have compacted logs yet. The log need not exist."""
+    try:
+        yield from describe_compaction(log)
+    except Refused as error:
+        if error.code != Code.LOG_NOT_FOUND:
+            raise
+
+
+def enable_compaction(log: str, retain_ms: int) -> Operation[None]:
+    """The server applies `retain_ms` once the log is compacted. With 0, the log keeps its retention time."""
+    payload = text(log) + pack(">Q", retain_ms) + NO_EXT
+    positions, _ = yield Request(ENABLE_COMPACTION, payload, numbers("I"), Feature.COMPACTION)
+    if positions:
+        readers = "its named position" if positions == 1 else f"its {positions} named positions"
+        logging.getLogger("sidelog").warning(
+            "log %s is now compacted: readers of %s will get unchanged values again, as copies", log, readers
+        )
+
+
+def compacted_request(log: str, pin: bytes) -> Request[bool]:
+    """Asks whether a log is compacted. Unlike DESCRIBE_COMPACTION, this works at every active version."""
+
+    def parse(fields: Fields) -> bool:
+        return TLV_COMPACTED in numbers("Q?QQ?16s")(fields)[-1]
+
+    return Request(DESCRIBE_BUDGET, text(log) + pin, parse, Feature.BUDGET | Feature.COMPACTION)
+
+
+def _parse_compaction(fields: Fields) -> CompactionStatus:
+    enabled, counted_ms, live_keys, live_bytes, garbage_bytes, keyless_expired = fields.numbers("?5Q")
+    overdue_nodes = [fields.text() for _ in range(fields.number("H"))]
+    failure, _ = fields.text(), fields.end()
+    counted_at = datetime_of(counted_ms) if counted_ms else None
+    return CompactionStatus(
+        enabled, counted_at, live_keys, live_bytes, garbage_bytes, keyless_expired, overdue_nodes, failure
+    )
+
+
 # ---- _core/cron.py
 
 _HAS_MORE_cron = 1
@@ -3810,6 +3879,7 @@ _DURABILITIES = {1: "fsync", 2: "interval", 3: "memory"}
 _COMPRESSIONS = {"none": 1, "gzip": 2, "zstd": 4}
 _DROP_READ_UNCHANGED = 2
 _BUDGET_MIN = 1 << 20
+_RETAIN_DAYS_MAX = 365_000
 
 
 class LogSettings(TypedDict, total=False):
@@ -3823,6 +3893,7 @@ class LogSettings(TypedDict, total=False):
     idempotency_window: Duration  # how long idempotency keys are remembered; 1 second to 30 days
     replication: int  # 1, 3 or 5
     compressions: Sequence[str]  # of none, gzip and zstd; a key index needs ["none"], which `ensure_log` sets
+    compact: bool  # keeps each key's latest record beyond `retain`; implies `key_index`, and is permanent
 
 
 @dataclass(frozen=True)
@@ -3848,6 +3919,7 @@ class LogInfo:
     idempotency_window: timedelta | None = None
 
     segment_bytes: int = 0  # the size of a segment file
+    compact: bool | None = None  # None in the same cases as `key_index`
 
 
 def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
@@ -3858,9 +3930,11 @@ def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
 
 
 def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
-    if settings.get("key_index"):
+    if settings.get("key_index") or settings.get("compact"):
         settings = {"compressions": ["none"], **settings}
-    return _create_or_alter(known, log, settings)
+    if settings.get("compact") and settings.get("retain") is None:
+        settings = {**settings, "retain": 0}  # this is refused, because the log may be new
+    return _with_compaction(log, settings, lambda others: _create_or_alter(known, log, others))
 
 
 def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
@@ -3890,8 +3964,58 @@ def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Opera
 
 
 def alter_log(log: str, settings: LogSettings) -> Operation[None]:
+    return _with_compaction(log, settings, lambda others: _alter(log, others))
+
+
+def _alter(log: str, settings: LogSettings) -> Operation[None]:
     for request in _change_requests(log, settings):
         yield from send(request)
+
+
+def _with_compaction(
+    log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
+) -> Operation[T]:
+    """Applies the setting `compact`, and leaves the others to `apply`."""
+    compact = settings.get("compact")
+    if compact is None:
+        return (yield from apply(settings))
+    if not ranged("compact", compact, 0, 1):
+        yield from _require_plain_log(log)
+        return (yield from apply(settings))
+    _check_compacted_settings(settings)
+    # The log gets its retention time last, so that a failure leaves no log that deletes current values.
+    others = settings.copy()
+    retain_ms = milliseconds("retain", others.pop("retain", 0) or 0, _RETAIN_DAYS_MAX)
+    others.pop("key_index", None)
+    yield from require_compaction(log)
+    result = yield from apply(others)
+    yield from enable_compaction(log, retain_ms)
+    return result
+
+
+def _check_compacted_settings(settings: LogSettings) -> None:
+    if settings.get("retain") in (0, timedelta(0)):
+        raise ValueError("a compacted log must have a retention time, such as retain=timedelta(days=7)")
+    if settings.get("retain_bytes"):
+        raise ValueError("a compacted log cannot have retain_bytes, which deletes values: use budget_bytes")
+    if settings.get("drop_read"):
+        raise ValueError("a compacted log cannot have drop_read, which deletes current values")
+    if settings.get("key_index") not in (None, True):
+        raise ValueError(f"key_index must be True for a compacted log, not {settings['key_index']!r}")
+    if _compression_mask(settings.get("compressions")) > _COMPRESSIONS["none"]:
+        raise ValueError(f'compressions must be ["none"] for a compacted log, not {settings["compressions"]}')
+
+
+def _require_plain_log(log: str) -> Operation[None]:
+    try:
+        is_compacted = yield compacted_request(log, NO_EXT)
+    except Refused as error:
+        if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
+            raise
+        return
+    if is_compacted:
+        message = f"{log} is compacted, and cannot become a plain log, whose retention would delete values"
+        raise refusal(Code.INVALID_ARGUMENT, message)
 
 
 def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
@@ -3900,14 +4024,18 @@ def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
     known.note(log, pin)
     request = Request(DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)
     try:
-        budget, drop_read, _, window_ms, key_index, _, _ = yield from send(request)
+        budget, drop_read, _, window_ms, key_index, _, ext = yield from send(request)
     except Refused as error:
         if error.code != Code.UNSUPPORTED_FEATURE:
             raise
         return info
-    window = timedelta(milliseconds=window_ms)
     return replace(
-        info, budget_bytes=budget, drop_read=drop_read, key_index=key_index, idempotency_window=window
+        info,
+        budget_bytes=budget,
+        drop_read=drop_read,
+        key_index=key_index,
+        idempotency_window=timedelta(milliseconds=window_ms),
+        compact=TLV_COMPACTED in ext,
     )
 
 
@@ -3969,7 +4097,7 @@ def _encode_retention(settings: LogSettings) -> bytes:
     return pack(
         ">QQBB",
         NONE if size is None else ranged("retain_bytes", size, 0, U64_MAX),
-        NONE if age is None else milliseconds("retain", age, 365_000),
+        NONE if age is None else milliseconds("retain", age, _RETAIN_DAYS_MAX),
         0 if copies is None else ranged("replication", copies, 1, 5),
         _compression_mask(settings.get("compressions")),
     )
@@ -4585,6 +4713,7 @@ KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
 LAST_OF_KEY = 2
 _DUPLICATE_keys = 1
+_TLV_FIRST_IS_COPY = 3
 
 
 @dataclass(frozen=True)
@@ -4625,6 +4754,7 @@ class KeyedLogs:
         head = (
             text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
         )
+        # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = count_limit(limit)
@@ -4697,7 +4827,10 @@ def parse_key_page(fields: Fields) -> KeyPage:
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return KeyPage(records, next_offset, committed_end, log_pin(fields.end()), log_start)
+    ext = fields.end()
+    if records and _TLV_FIRST_IS_COPY in ext:
+        records[0].copy = True
+    return KeyPage(records, next_offset, committed_end, log_pin(ext), log_start)
 
 
 # ---- _core/follow.py
@@ -4871,6 +5004,10 @@ class AsyncClient:
     async def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
         """Returns the offsets, size and settings of a log."""
         return await self._run(describe_log(self._known, log), timeout)
+
+    async def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
+        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
+        return await self._run(describe_compaction(log), timeout)
 
     async def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
         """Returns the logs whose names start with `prefix`, sorted by name."""
@@ -5644,6 +5781,10 @@ class Client:
         """Returns the offsets, size and settings of a log."""
         return self._run(describe_log(self._known, log), timeout)
 
+    def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
+        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
+        return self._run(describe_compaction(log), timeout)
+
     def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
         """Returns the logs whose names start with `prefix`, sorted by name."""
         return self._run(list_logs(prefix), timeout)
@@ -5725,7 +5866,8 @@ class Client:
 
         With `at` or `after`, the record is appended when it is due. With an `idempotency_key`, the call
         can be repeated, even by another process. With `replace`, it replaces the pending record that has
-        this idempotency key.
+        this idempotency key. The value None with a `key` is a tombstone, which deletes that key from a
+        compacted log.
         """
         state, deadline = self._state, deadline_after(timeout)
         permits = state.permits.get(log)
@@ -9171,6 +9313,7 @@ __all__ = [
     "BatchReceipt",
     "Client",
     "Code",
+    "CompactionStatus",
     "Cron",
     "DamagedBatch",
     "Dead",

@@ -14,6 +14,7 @@ from ._async_worker import AsyncWorker
 from ._client import Client, connect
 from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import Receipt
+from ._core.compaction import CompactionStatus
 from ._core.cron import Cron
 from ._core.errors import Code, DamagedBatch, Error, KeyChanged, Refused, Unavailable
 from ._core.group_info import GroupInfo, Lane
@@ -49,6 +50,7 @@ __all__ = [
     "BatchReceipt",
     "Client",
     "Code",
+    "CompactionStatus",
     "Cron",
     "DamagedBatch",
     "Dead",

@@ -10,9 +10,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterable, Sequence
 
 from ._async_worker import AsyncWorker
-from ._core import admin, cron, group_info, logs, scheduled, status
+from ._core import admin, compaction, cron, group_info, logs, scheduled, status
 from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
+from ._core.compaction import CompactionStatus
 from ._core.cron import Cron
 from ._core.follow import FollowStart, KeyFollowerState
 from ._core.group_info import GroupInfo
@@ -114,6 +115,10 @@ class AsyncClient:
     async def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
         """Returns the offsets, size and settings of a log."""
         return await self._run(logs.describe_log(self._known, log), timeout)
+
+    async def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
+        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
+        return await self._run(compaction.describe_compaction(log), timeout)
 
     async def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
         """Returns the logs whose names start with `prefix`, sorted by name."""

@@ -13,9 +13,10 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, Iterable, Iterator, Sequence, cast
 
-from ._core import admin, cron, group_info, logs, scheduled, status
+from ._core import admin, compaction, cron, group_info, logs, scheduled, status
 from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
+from ._core.compaction import CompactionStatus
 from ._core.cron import Cron
 from ._core.errors import Error
 from ._core.follow import FollowStart
@@ -190,6 +191,10 @@ class Client:
         """Returns the offsets, size and settings of a log."""
         return self._run(logs.describe_log(self._known, log), timeout)
 
+    def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
+        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
+        return self._run(compaction.describe_compaction(log), timeout)
+
     def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
         """Returns the logs whose names start with `prefix`, sorted by name."""
         return self._run(logs.list_logs(prefix), timeout)
@@ -271,7 +276,8 @@ class Client:
 
         With `at` or `after`, the record is appended when it is due. With an `idempotency_key`, the call
         can be repeated, even by another process. With `replace`, it replaces the pending record that has
-        this idempotency key.
+        this idempotency key. The value None with a `key` is a tombstone, which deletes that key from a
+        compacted log.
         """
         state, deadline = self._state, deadline_after(timeout)
         permits = state.permits.get(log)

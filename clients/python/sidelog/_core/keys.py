@@ -32,6 +32,7 @@ KeyStart = Union[int, Literal["earliest"], None]
 _CONDITIONS_MAX = 100
 LAST_OF_KEY = 2
 _DUPLICATE = 1
+_TLV_FIRST_IS_COPY = 3
 
 
 @dataclass(frozen=True)
@@ -72,6 +73,7 @@ class KeyedLogs:
         head = (
             text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
         )
+        # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
         first = 0 if start == "earliest" else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = wire.count_limit(limit)
@@ -144,4 +146,7 @@ def parse_key_page(fields: Fields) -> KeyPage:
     for _ in range(count):
         offset, append_time, _term = fields.numbers("3Q")
         records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    return KeyPage(records, next_offset, committed_end, wire.log_pin(fields.end()), log_start)
+    ext = fields.end()
+    if records and _TLV_FIRST_IS_COPY in ext:
+        records[0].copy = True
+    return KeyPage(records, next_offset, committed_end, wire.log_pin(ext), log_start)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from struct import pack
-from typing import Any, Sequence, TypedDict
+from typing import Any, Callable, Sequence, TypedDict
 
-from . import wire
-from .errors import Code, Refused
+from . import compaction, wire
+from .errors import Code, Refused, refusal
 from .identity import KnownLogs, pin_of_uid, send_pinned
-from .request import Operation, Request, numbers, send
+from .request import Operation, Request, T, numbers, send
 from .wire import NO_EXT, NONE, U64_MAX, Duration, Feature, Fields, milliseconds, ranged, text
 
 _FSYNC = 1
@@ -18,6 +18,7 @@ _DURABILITIES = {1: "fsync", 2: "interval", 3: "memory"}
 _COMPRESSIONS = {"none": 1, "gzip": 2, "zstd": 4}
 _DROP_READ_UNCHANGED = 2
 _BUDGET_MIN = 1 << 20
+_RETAIN_DAYS_MAX = 365_000
 
 
 class LogSettings(TypedDict, total=False):
@@ -31,6 +32,7 @@ class LogSettings(TypedDict, total=False):
     idempotency_window: Duration  # how long idempotency keys are remembered; 1 second to 30 days
     replication: int  # 1, 3 or 5
     compressions: Sequence[str]  # of none, gzip and zstd; a key index needs ["none"], which `ensure_log` sets
+    compact: bool  # keeps each key's latest record beyond `retain`; implies `key_index`, and is permanent
 
 
 @dataclass(frozen=True)
@@ -56,6 +58,7 @@ class LogInfo:
     idempotency_window: timedelta | None = None
 
     segment_bytes: int = 0  # the size of a segment file
+    compact: bool | None = None  # None in the same cases as `key_index`
 
 
 def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
@@ -66,9 +69,11 @@ def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
 
 
 def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
-    if settings.get("key_index"):
+    if settings.get("key_index") or settings.get("compact"):
         settings = {"compressions": ["none"], **settings}
-    return _create_or_alter(known, log, settings)
+    if settings.get("compact") and settings.get("retain") is None:
+        settings = {**settings, "retain": 0}  # this is refused, because the log may be new
+    return _with_compaction(log, settings, lambda others: _create_or_alter(known, log, others))
 
 
 def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
@@ -98,8 +103,58 @@ def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Opera
 
 
 def alter_log(log: str, settings: LogSettings) -> Operation[None]:
+    return _with_compaction(log, settings, lambda others: _alter(log, others))
+
+
+def _alter(log: str, settings: LogSettings) -> Operation[None]:
     for request in _change_requests(log, settings):
         yield from send(request)
+
+
+def _with_compaction(
+    log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
+) -> Operation[T]:
+    """Applies the setting `compact`, and leaves the others to `apply`."""
+    compact = settings.get("compact")
+    if compact is None:
+        return (yield from apply(settings))
+    if not ranged("compact", compact, 0, 1):
+        yield from _require_plain_log(log)
+        return (yield from apply(settings))
+    _check_compacted_settings(settings)
+    # The log gets its retention time last, so that a failure leaves no log that deletes current values.
+    others = settings.copy()
+    retain_ms = milliseconds("retain", others.pop("retain", 0) or 0, _RETAIN_DAYS_MAX)
+    others.pop("key_index", None)
+    yield from compaction.require_compaction(log)
+    result = yield from apply(others)
+    yield from compaction.enable_compaction(log, retain_ms)
+    return result
+
+
+def _check_compacted_settings(settings: LogSettings) -> None:
+    if settings.get("retain") in (0, timedelta(0)):
+        raise ValueError("a compacted log must have a retention time, such as retain=timedelta(days=7)")
+    if settings.get("retain_bytes"):
+        raise ValueError("a compacted log cannot have retain_bytes, which deletes values: use budget_bytes")
+    if settings.get("drop_read"):
+        raise ValueError("a compacted log cannot have drop_read, which deletes current values")
+    if settings.get("key_index") not in (None, True):
+        raise ValueError(f"key_index must be True for a compacted log, not {settings['key_index']!r}")
+    if _compression_mask(settings.get("compressions")) > _COMPRESSIONS["none"]:
+        raise ValueError(f'compressions must be ["none"] for a compacted log, not {settings["compressions"]}')
+
+
+def _require_plain_log(log: str) -> Operation[None]:
+    try:
+        is_compacted = yield compaction.compacted_request(log, NO_EXT)
+    except Refused as error:
+        if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
+            raise
+        return
+    if is_compacted:
+        message = f"{log} is compacted, and cannot become a plain log, whose retention would delete values"
+        raise refusal(Code.INVALID_ARGUMENT, message)
 
 
 def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
@@ -108,14 +163,18 @@ def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
     known.note(log, pin)
     request = Request(wire.DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)
     try:
-        budget, drop_read, _, window_ms, key_index, _, _ = yield from send(request)
+        budget, drop_read, _, window_ms, key_index, _, ext = yield from send(request)
     except Refused as error:
         if error.code != Code.UNSUPPORTED_FEATURE:
             raise
         return info
-    window = timedelta(milliseconds=window_ms)
     return replace(
-        info, budget_bytes=budget, drop_read=drop_read, key_index=key_index, idempotency_window=window
+        info,
+        budget_bytes=budget,
+        drop_read=drop_read,
+        key_index=key_index,
+        idempotency_window=timedelta(milliseconds=window_ms),
+        compact=compaction.TLV_COMPACTED in ext,
     )
 
 
@@ -177,7 +236,7 @@ def _encode_retention(settings: LogSettings) -> bytes:
     return pack(
         ">QQBB",
         NONE if size is None else ranged("retain_bytes", size, 0, U64_MAX),
-        NONE if age is None else milliseconds("retain", age, 365_000),
+        NONE if age is None else milliseconds("retain", age, _RETAIN_DAYS_MAX),
         0 if copies is None else ranged("replication", copies, 1, 5),
         _compression_mask(settings.get("compressions")),
     )

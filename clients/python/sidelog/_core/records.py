@@ -14,6 +14,7 @@ from .wire import MAX_FRAME, Fields, Text, ranged, sized, text, to_bytes
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
+_COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a batch of copies
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
 
@@ -29,10 +30,11 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers and append time are attributes only."""
+    """A tuple of value, key, time and offset. Its headers, append time and `copy` are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
+    copy: bool = False  # compaction has appended this unchanged record again; `time` has the original's time
 
     def __new__(
         cls,
@@ -50,7 +52,7 @@ class Record(_RecordFields):
 
     def _replace(self, **changes: Any) -> Record:
         record = Record(**{**self._asdict(), "headers": self.headers, **changes})
-        record.append_time = self.append_time
+        record.append_time, record.copy = self.append_time, self.copy
         return record
 
     def json(self) -> Any:
@@ -119,6 +121,9 @@ def decode_batch(batch: bytes) -> list[Record]:
         raise _corrupt("it is truncated or malformed") from error
     if not records or len(records) != count:
         raise _corrupt("its record count does not match its header")
+    if batch[54:64] == _COPY_PRODUCER:
+        for record in records:
+            record.copy = True
     return records
 
 
