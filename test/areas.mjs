@@ -353,6 +353,7 @@ export const AREAS = {
     tests: ['test/cli/'],
     slow: [
       'test/cli/cluster-status',
+      'test/cli/compaction',
       'test/cli/completion',
       'test/cli/destroy',
       'test/cli/habits',
@@ -381,7 +382,7 @@ export const AREAS = {
   http: {
     sources: ['src/http/'],
     tests: ['test/http/', 'test/external/openapi/', 'test/external/codegen/'],
-    slow: ['test/http/cluster', 'test/http/deadlines', 'test/http/small-heap'],
+    slow: ['test/http/cluster', 'test/http/compaction', 'test/http/deadlines', 'test/http/small-heap'],
     steps: ['openapi', 'codegen'],
   },
   links: {
@@ -410,7 +411,12 @@ export const AREAS = {
   client: {
     sources: ['src/client/'],
     tests: ['test/client/'],
-    slow: ['test/client/direct', 'test/client/failover', 'test/client/job-waits'],
+    slow: [
+      'test/client/compaction/passes',
+      'test/client/direct',
+      'test/client/failover',
+      'test/client/job-waits',
+    ],
     long: ['test/client/fake-timers'],
     steps: ['clients', 'capabilities', 'released-libraries'],
   },

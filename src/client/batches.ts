@@ -7,7 +7,7 @@
 import * as zlib from 'node:zlib';
 import {
   appendTime, ATTRIBUTE_COMPRESSION_MASK, attributes, baseOffset, batchCompression, batchCount, BatchFault, batchSize, batchTerm,
-  checkBody, checkHeader, faultName, isCopy,
+  checkBody, checkHeader, checkRecords, faultName, isCopy,
 } from '../wire/batch.ts';
 import { readU32 } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -52,9 +52,10 @@ export class BatchSpan {
   /**
    * Its records from the wanted offset on; a promise of them if it is compressed. Fails with CORRUPT_BATCH or
    * UNSUPPORTED_COMPRESSION, whose `detail.nextOffset` is where the log goes on.
+   * With `isTolerant`, a batch with valid checksums yields the records that the server can read, which may be none.
    */
-  records(): LogRecord[] | Promise<LogRecord[]> {
-    const buffer = this.#buffer, at = this.#at, wanted = this.#wanted;
+  records(isTolerant = false): LogRecord[] | Promise<LogRecord[]> {
+    const buffer = this.#buffer, at = this.#at;
     const end = at + batchSize(buffer, at);
     const body = at + BATCH_HEADER_SIZE;
     const fault = checkBody(buffer, at, end);
@@ -63,12 +64,21 @@ export class BatchSpan {
     const hasUnknownBits = (attributes(buffer, at) & ~ATTRIBUTE_COMPRESSION_MASK) !== 0;
     if (hasUnknownBits || count > BATCH_RECORDS_MAX) throw this.#bad('attributes or count');
     const compression = batchCompression(buffer, at);
-    if (compression !== Compression.NONE) return this.#unpack(compression, body, end);
-    return parseRecords(buffer, at, buffer, body, end, wanted) ?? this.#fail('records');
+    if (compression === Compression.NONE) return this.#parse(buffer, body, end, isTolerant);
+    const unpacking = this.#unpack(compression, body, end, isTolerant);
+    return isTolerant ? unpacking.catch(emptyIfCorrupt) : unpacking;
   }
 
-  async #unpack(compression: number, body: number, end: number): Promise<LogRecord[]> {
+  #parse(body: Buffer, start: number, end: number, isTolerant: boolean): LogRecord[] {
     const buffer = this.#buffer, at = this.#at, wanted = this.#wanted;
+    const records = parseRecords(buffer, at, body, start, end, wanted);
+    if (records !== null || !isTolerant) return records ?? this.#fail('records');
+    if (checkRecords(body, start, end, batchCount(buffer, at)) !== 0) return [];
+    return parseRecords(buffer, at, body, start, end, wanted, true) ?? [];
+  }
+
+  async #unpack(compression: number, body: number, end: number, isTolerant: boolean): Promise<LogRecord[]> {
+    const buffer = this.#buffer;
     if (end - body < 4) throw this.#bad('no raw length');
     const rawLen = readU32(buffer, body);
     // No server accepts a larger batch, so this is damage.
@@ -80,7 +90,7 @@ export class BatchSpan {
       if (!(error instanceof ProtocolError)) throw error;
       throw this.#bad(error.message, error.status, error);
     }
-    return parseRecords(buffer, at, raw, 0, raw.length, wanted) ?? this.#fail('records');
+    return this.#parse(raw, 0, raw.length, isTolerant);
   }
 
   #fail(what: string): never {
@@ -127,9 +137,17 @@ export function walkBatches(buffer: Buffer, start: number, end: number, wanted: 
   return walk;
 }
 
-/** Null unless the bytes are exactly as many valid records as the header says. */
+function emptyIfCorrupt(error: unknown): LogRecord[] {
+  if (error instanceof ProtocolError && error.status === ErrorCode.CORRUPT_BATCH) return [];
+  throw error;
+}
+
+/**
+ * Null unless the bytes are exactly as many valid records as the header says. `skipsMalformed` omits invalid records
+ * instead, and requires that the lengths of all records were checked.
+ */
 function parseRecords(
-  header: Buffer, at: number, body: Buffer, start: number, end: number, wanted: number,
+  header: Buffer, at: number, body: Buffer, start: number, end: number, wanted: number, skipsMalformed = false,
 ): LogRecord[] | null {
   const time = appendTime(header, at);
   const term = batchTerm(header, at);
@@ -140,7 +158,12 @@ function parseRecords(
   let offset = baseOffset(header, at);
   const endOffset = offset + count;
   let headersCount = 0;
-  for (let recordAt = start; reader.next(); recordAt += 4 + readU32(body, recordAt), offset++) {
+  for (let recordAt = start; recordAt < end; recordAt += 4 + readU32(body, recordAt), offset++) {
+    if (!reader.next()) {
+      if (!skipsMalformed) return null;
+      reader.reset(body, recordAt + 4 + readU32(body, recordAt), end);
+      continue;
+    }
     if (offset < wanted) continue;
     headersCount += reader.headersCount;
     const isLazy = reader.headersCount > 0 && headersCount > EAGER_HEADERS_MAX;
@@ -156,7 +179,7 @@ function parseRecords(
     if (areCopies) record.copy = true;
     records.push(isLazy ? withLazyHeaders(record, body, recordAt) : record);
   }
-  return reader.corrupt || offset !== endOffset ? null : records;
+  return offset === endOffset ? records : null;
 }
 
 /** The record at `at`, whose headers are decoded whenever they are read. */

@@ -24,6 +24,8 @@ import { addressOf, isLocal } from './address.ts';
 import { call, exchange, logFollower, LogPins, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { closeInOrder } from './closing.ts';
+import type { ReadTableOptions } from './compaction/table-events.ts';
+import { TableReader } from './compaction/table-reader.ts';
 import { endpointOf } from './endpoint.ts';
 import { forCaller } from './errors.ts';
 import { fetchRecords } from './fetch.ts';
@@ -88,6 +90,9 @@ export type * from './tasks/types.ts';
 export type { Forwards, ForwardSkipOptions, ForwardWaitOptions } from './forwards/forwards.ts';
 export type { ForwardDeadLetterOptions, ForwardRetryOptions } from './forwards/forwards.ts';
 export type { ForwardDeadLetter, ForwardDeadLetterPage, ForwardLetterResult, ForwardStatus } from '../wire/described-forwards.ts';
+export type { CompactionStatus } from './compaction/settings.ts';
+export type * from './compaction/table-events.ts';
+export type { TableReader } from './compaction/table-reader.ts';
 export type { FollowKeyOptions, KeyFollower } from './key-follower.ts';
 export type { FetchKeyOptions, FetchKeyResult, KeyConditions, KeyIndexStatus } from './keys.ts';
 export type { LogAdmin } from './logs.ts';
@@ -352,6 +357,14 @@ export class Client {
    */
   followKey(log: string, key: string | Uint8Array, options?: FollowKeyOptions): KeyFollower {
     return new KeyFollower(this.#context, log, key, options);
+  }
+
+  /**
+   * Reads every key of a compacted log, and then follows its changes. The events tell the app when to clear its state
+   * (`reset`) and when the state is current (`caughtUp`). Each has a `checkpoint` from which a later call can resume.
+   */
+  readTable(log: string, options?: ReadTableOptions): TableReader {
+    return new TableReader(this.#context, log, () => this.#routes?.add(log, 'follower'), options);
   }
 
   /** Records as they come, without end. After a lost connection it continues exactly where it was. */

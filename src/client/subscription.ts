@@ -24,6 +24,9 @@ const CREDIT_DEFAULT = 4 * 1024 * 1024;
 /** How long a node may lack records that this subscription got from another one, before they count as lost. */
 const LAG_MS_MAX = 10_000;
 
+/** `isTolerant` omits the records that a producer has malformed, and then also yields empty chunks. */
+type InternalOptions = SubscribeOptions & { readonly isTolerant?: boolean };
+
 /**
  * Records of a log as they come. Iterate it once, by records or by `chunks()`; leaving the loop closes
  * it. The iteration ends when `close()` was called, and throws a SidelogError when it cannot go on:
@@ -43,7 +46,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
   readonly #link: Link;
   readonly #way: Way;
   readonly #pins: LogPins;
-  readonly #options: SubscribeOptions;
+  readonly #options: InternalOptions;
   readonly #state: SubscriptionState;
   readonly #retry: Retry;
   #uid: Buffer | undefined;
@@ -66,7 +69,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
   #waitingNexts = 0;
   #lastNext: Promise<unknown> = Promise.resolve();
 
-  constructor(link: Link, pins: LogPins, log: string, options: SubscribeOptions, way: Way = link) {
+  constructor(link: Link, pins: LogPins, log: string, options: InternalOptions, way: Way = link) {
     this.#link = link;
     this.#way = way;
     this.#pins = pins;
@@ -161,13 +164,13 @@ export class Subscription implements AsyncIterable<LogRecord> {
       const records = await this.#open(span);
       this.nextOffset = span.nextOffset;
       this.lastTerm = span.term;
-      if (records.length > 0) return records;
+      if (records.length > 0 || this.#options.isTolerant) return records;
     }
   }
 
   async #open(span: BatchSpan): Promise<LogRecord[]> {
     try {
-      const records = span.records();
+      const records = span.records(this.#options.isTolerant);
       return records instanceof Promise ? await records : records;
     } catch (error) {
       const { onBadBatch } = this.#options;

@@ -199,7 +199,7 @@ export interface RecordInput {
 }
 
 /** The fields of a record to write and of one that was read, so that a record read can be written again as it is. */
-const FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime', 'term']);
+const FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime', 'term', 'copy']);
 
 /** @throws TypeError, or RangeError for a part that is too long; both name the field. */
 export function recordBytes(record: RecordInput): RecordBytes {

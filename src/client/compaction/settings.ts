@@ -48,7 +48,10 @@ export async function requireCompaction(
   });
 }
 
-function conflictOf({ retainMs, retainBytes = 0, dropRead, keyIndex }: LogSettings): string | null {
+function conflictOf(settings: LogSettings): string | null {
+  const { retainMs, retainBytes = 0, dropRead, keyIndex, durability = 'fsync', compressions = [] } = settings;
+  if (durability !== 'fsync') return `must have the durability fsync, not ${durability}`;
+  if (compressions.some((name) => name !== 'none')) return 'cannot accept compressed batches';
   if (retainMs === 0) return 'must have a retention time (retainMs, --retain-time), for example 7 days';
   if (retainBytes > 0) return 'cannot have a size limit, which deletes current values: use a budget';
   if (dropRead === true) return 'cannot delete the records that were read';
