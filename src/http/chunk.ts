@@ -19,6 +19,7 @@ import {
   batchSize,
   checkBatch,
   faultName,
+  isCopy,
 } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Compression } from '../wire/ops.ts';
@@ -32,6 +33,8 @@ export const CHUNK_SIZE = 1024 * 1024;
 export class ScannedRecord extends RecordReader {
   offset = 0;
   appendTime = 0;
+  /** True if compaction has appended the record again. */
+  isCopy = false;
 }
 
 /** The range of offsets that a scan covered, and the state of the log. */
@@ -84,6 +87,7 @@ export async function scan(
           start = recordEnd(records, start);
         record.reset(records, start, records.length);
         record.appendTime = appendTime(run, at);
+        record.isCopy = isCopy(run, at);
         for (; nextOffset < end && !isFull(); nextOffset++) {
           if (!record.next()) throw new UnreadableError(nextOffset + 1, MALFORMED);
           record.offset = nextOffset;

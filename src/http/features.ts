@@ -1,5 +1,6 @@
 // The features that have their own routes. An entry here both serves the routes and adds them to the OpenAPI
 // document.
+import { COMPACTION_ROUTES } from './compaction/table.ts';
 import { CRON_ROUTES } from './cron/table.ts';
 import { FORWARD_ROUTES } from './forwards/table.ts';
 import { JOB_ID_ROUTES } from './groups/job-id-table.ts';
@@ -15,4 +16,5 @@ export const ROUTE_TABLES: readonly RouteTable[] = [
   FORWARD_ROUTES,
   SENDER_ROUTES,
   JOB_ID_ROUTES,
+  COMPACTION_ROUTES,
 ];

@@ -37,8 +37,8 @@ export class KeyReader {
     this.#target = target;
     this.#maxRecords = Math.min(limit, U16_MAX);
     this.#isAtEarliest = from?.from === From.EARLIEST;
-    this.#from =
-      from === undefined ? NONE : (from.value ?? (this.#isAtEarliest ? state.logStart : state.nextOffset));
+    // A compacted log returns a key's copy only to a read from 0, and `state` may not show yet that it is compacted.
+    this.#from = from === undefined ? NONE : (from.value ?? (this.#isAtEarliest ? 0 : state.nextOffset));
     this.#flags = FETCH_KEY_LINEARIZABLE | (last === 'true' ? FETCH_KEY_LAST : 0);
   }
 
@@ -46,7 +46,8 @@ export class KeyReader {
   async read(waitMs: number): Promise<FetchKeyResponse> {
     const page = await this.#fetch(waitMs);
     if (!this.#target.hidesStreams) return page;
-    return { ...page, records: page.records.filter(({ record }) => !isStreamRecord(record)) };
+    const records = page.records.filter(({ record }) => !isStreamRecord(record));
+    return { ...page, records, firstIsCopy: records[0] === page.records[0] ? page.firstIsCopy : undefined };
   }
 
   advance(nextOffset: number): void {
@@ -68,8 +69,8 @@ export class KeyReader {
       return await this.#call.logs.invoke(FETCH_KEY, request);
     } catch (error) {
       const logStart = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) ? error.detail.range!.logStart : 0;
-      if (!this.#isAtEarliest || logStart <= this.#from) throw rangeError(error, this.#from, 'from=earliest');
-      // The log was trimmed after its start was looked up.
+      const restart = `from=earliest${this.state.compact ? ', or read the current value with last=true' : ''}`;
+      if (!this.#isAtEarliest || logStart <= this.#from) throw rangeError(error, this.#from, restart);
       this.#from = logStart;
       return this.#fetch(waitMs);
     }
@@ -106,7 +107,7 @@ export function sizeOfPage({ records }: FetchKeyResponse): number {
 }
 
 export function visitPage(
-  { records }: FetchKeyResponse,
+  { records, firstIsCopy }: FetchKeyResponse,
   visit: (record: ScannedRecord, index: number) => void,
 ): void {
   const scanned = new ScannedRecord();
@@ -114,6 +115,7 @@ export function visitPage(
     scanned.reset(record, 0, record.length).next();
     scanned.offset = offset;
     scanned.appendTime = appendTime;
+    scanned.isCopy = index === 0 && firstIsCopy === true;
     visit(scanned, index);
   }
 }

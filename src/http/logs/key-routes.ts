@@ -120,7 +120,7 @@ function keysIn(batch: Buffer): Buffer[] {
 function appendError(error: unknown, conditions: readonly wire.KeyCondition[]): unknown {
   if (hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) {
     const { range } = error.detail;
-    const status = conditions.some(({ since }) => since < range!.logStart) ? 410 : 400;
+    const status = conditions.some(({ since }) => since > range!.committedEnd) ? 400 : 410;
     return new HttpError(status, error.message, {}, { code: error.code, details: { ...range } });
   }
   if (!hasCode(error, ErrorCode.KEY_CHANGED)) return error;

@@ -6,6 +6,7 @@ import { NO_NOTE } from '../../wire/stream.ts';
 import { answer, answerJson } from '../answer.ts';
 import { NO_BODY } from '../body.ts';
 import type { Call, Methods } from '../call.ts';
+import { positionsWarning, requireCompaction } from '../compaction/settings.ts';
 import { checkConditions, isConditional, isUnchanged } from '../conditions.ts';
 import type { IsCurrent } from '../conditions.ts';
 import { ensureLog, isBlank } from '../ensure-log.ts';
@@ -43,8 +44,9 @@ export const LOG: Methods = {
   async PATCH(call) {
     const change = await bodyOf(call, CHANGE_FIELDS);
     const target = await targetOf(call);
+    const warning = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
     await call.logs.alter(target, change);
-    answerJson(call.response, 200, await describe(call, target));
+    answerJson(call.response, 200, { ...(await describe(call, target)), warning });
   },
   async DELETE(call) {
     await refuseBody(call);
@@ -92,6 +94,7 @@ async function create(call: Call): Promise<void> {
   const settings = newSettingsOf(wanted);
   newPropertiesOf(wanted);
   if (wanted.keyIndex === true) await requireKeyIndexes(logs, log);
+  if (wanted.compact === true) await requireCompaction(logs, log);
   const { logUid, found } = await ensureLog(logs, log, settings, (state) => {
     checkConditions(request.headers, state && NO_TAG);
   });
@@ -114,11 +117,15 @@ const LATER: readonly string[] = ['contentType', 'ttlSeconds', 'expiresAtMs', 'b
  */
 async function isUnfinished({ logs }: Call, found: LogState, wanted: Wanted): Promise<boolean> {
   if (!isBlank(found)) return false;
-  const other = differences(wanted, descriptionOf(await logs.describe(found), found));
+  const described = descriptionOf(await logs.describe(found), found);
+  const other = differences(wanted, described);
+  const awaitsCompaction =
+    wanted.compact === true && described.retainMs === 0 && described.compressions.join() === 'none';
   const hasRules = found.rules.budgetBytes > 0 || found.rules.dropRead;
   const isMissing = (name: string): boolean => {
     if (name === 'idempotencyWindowMs') return found.idempotencyWindowMs === KEY_WINDOW_MS_DEFAULT;
     if (name === 'keyIndex') return !found.keyIndex;
+    if (name === 'compact' || name === 'retainMs') return awaitsCompaction;
     return LATER.includes(name) && !(hasRules && name in found.rules);
   };
   return other.length > 0 && other.every(isMissing);
@@ -134,6 +141,7 @@ async function finish({ logs }: Call, ref: LogRef, wanted: Wanted): Promise<void
     dropRead,
     idempotencyWindowMs,
     keyIndex: wanted.keyIndex || undefined,
+    ...(wanted.compact === true && { compact: true, retainMs: wanted.retainMs }),
   });
   const made = newPropertiesOf(wanted);
   if (made !== null)

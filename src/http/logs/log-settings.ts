@@ -63,6 +63,9 @@ export const CHANGE_FIELDS = {
   keyIndex: flag(
     'Enables reads by key and conditional appends. Needs durability fsync and compressions none.',
   ),
+  compact: flag(
+    "Keeps each key's latest record beyond retainMs. Implies keyIndex, and cannot be turned off.",
+  ),
 };
 
 export const CREATE_FIELDS = {
@@ -86,6 +89,7 @@ export interface StreamDescription extends BufferRules {
   readonly closed: boolean;
   readonly idempotencyWindowMs: number;
   readonly keyIndex: boolean;
+  readonly compact: boolean;
 }
 
 export type FullDescription = LogDescription & StreamDescription;
@@ -98,7 +102,13 @@ export function newSettingsOf(wanted: Wanted): NewSettings {
   if ((wanted.intervalMs !== undefined) !== (wanted.durability === 'interval')) {
     throw new HttpError(400, 'durability interval and intervalMs go together: give both or neither');
   }
-  const { keyIndex = false, durability = 'fsync', compressions = keyIndex ? UNCOMPRESSED_ONLY : 0 } = wanted;
+  const { compact = false } = wanted;
+  if (compact) checkCompacted(wanted);
+  const {
+    keyIndex = compact,
+    durability = 'fsync',
+    compressions = keyIndex ? UNCOMPRESSED_ONLY : 0,
+  } = wanted;
   if (keyIndex && (durability !== 'fsync' || compressions !== UNCOMPRESSED_ONLY)) {
     throw new HttpError(
       400,
@@ -111,9 +121,20 @@ export function newSettingsOf(wanted: Wanted): NewSettings {
     replication: wanted.replication ?? 0,
     segmentBytes: wanted.segmentBytes ?? 0,
     retainBytes: wanted.retainBytes ?? 0,
-    retainMs: wanted.retainMs ?? 0,
+    // The retention time would delete current values if it took effect before compaction.
+    retainMs: compact ? 0 : (wanted.retainMs ?? 0),
     compressions,
   };
+}
+
+/** Throws HttpError 400. */
+function checkCompacted({ retainMs, retainBytes, dropRead, keyIndex, contentType }: Wanted): void {
+  const rule = (text: string): HttpError => new HttpError(400, `a compacted log ${text}`);
+  if (!retainMs) throw rule('must have a retention time: set retainMs, for example to 604800000 for 7 days');
+  if (retainBytes) throw rule('cannot have retainBytes, which deletes current values: use budgetBytes');
+  if (dropRead) throw rule('cannot have dropRead, which deletes current values');
+  if (keyIndex === false) throw rule('must have a key index');
+  if (contentType !== undefined) throw rule('cannot be a stream: omit contentType');
 }
 
 /** Returns null if the new log is not a stream. Throws HttpError 400. */
@@ -160,6 +181,7 @@ export function descriptionOf(info: LogInfo, state: LogState): FullDescription {
     ...state.rules,
     idempotencyWindowMs: state.idempotencyWindowMs,
     keyIndex: state.keyIndex,
+    compact: state.compact,
   };
 }
 

@@ -113,7 +113,7 @@ async function read(call: Call): Promise<void> {
       return call.encode(found, jsonEncoder(state.logUid, limit));
     },
     (error: unknown) => {
-      throw readError(error, from);
+      throw readError(error, from, state.compact);
     },
   );
   const { nextOffset, logStart, committedEnd, closed } = chunk;
@@ -149,9 +149,9 @@ async function endsAt({ logs }: Call, ref: LogRef, offset: number): Promise<bool
   }
 }
 
-function readError(error: unknown, start: ReadStart): unknown {
-  if (!hasCode(error, ErrorCode.POSITION_NOT_FOUND))
-    return rangeError(error, start.value ?? 0, 'from=earliest');
+function readError(error: unknown, start: ReadStart, isCompacted: boolean): unknown {
+  const restart = `from=earliest${isCompacted ? ' and an empty state, because you may have missed tombstones' : ''}`;
+  if (!hasCode(error, ErrorCode.POSITION_NOT_FOUND)) return rangeError(error, start.value ?? 0, restart);
   const message = `the log has no position ${start.positionName}: read from=earliest, then PUT the position`;
   return new HttpError(404, message, {}, { code: error.code });
 }

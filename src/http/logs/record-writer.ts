@@ -24,6 +24,7 @@ export function writeJsonRecord(w: Writer, record: ScannedRecord): void {
   writeAscii(w, String(record.offset));
   writeAscii(w, ',"appendTime":');
   writeAscii(w, String(record.appendTime));
+  if (record.isCopy) writeAscii(w, ',"copy":true');
   if (record.clientTime !== 0) {
     writeAscii(w, ',"clientTime":');
     writeAscii(w, String(record.clientTime));

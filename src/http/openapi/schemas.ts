@@ -76,7 +76,7 @@ const RECORD_SCHEMAS: Properties = {
   },
   NewRecord: requestOf(
     {
-      value: { description: `${ANY_BYTES} null is a value of its own.` },
+      value: { description: `${ANY_BYTES} null is a tombstone, which differs from an empty value.` },
       key: { description: `${ANY_BYTES} At most ${U16_MAX} bytes.` },
       headers: {
         description: 'An object, or a list of pairs where a name comes twice.',
@@ -89,6 +89,7 @@ const RECORD_SCHEMAS: Properties = {
       clientTime: orNull(count("The producer's time, in Unix milliseconds.")),
       offset: { description: 'Ignored, so that a record that was read can be appended again.' },
       appendTime: { description: 'Ignored too.' },
+      copy: { description: 'Ignored too.' },
     },
     ['value'],
   ),
@@ -98,7 +99,7 @@ const RECORD_SCHEMAS: Properties = {
       appendTime: count('Unix milliseconds.'),
       value: { oneOf: [ref('Bytes'), { type: 'null' }] },
     },
-    RECORD_PARTS,
+    { ...RECORD_PARTS, copy: flag('True if compaction has appended this unchanged record again.') },
   ),
   Records: answerOf({
     records: listOf(ref('Record')),
@@ -136,24 +137,32 @@ const NEW_LOG_RULES: readonly Schema[] = [
 const LOG_SCHEMAS: Properties = {
   NewLog: { ...requestOf(schemasOf(CREATE_FIELDS)), allOf: NEW_LOG_RULES },
   LogChange: requestOf(schemasOf(CHANGE_FIELDS)),
-  Log: answerOf({
-    log: NAME,
-    ...RANGE,
-    ...schemasOf(CREATE_FIELDS),
-    intervalMs: COUNT,
-    segmentBytes: COUNT,
-    replication: COUNT,
-    contentType: orNull(STRING),
-    ttlSeconds: orNull(COUNT),
-    expiresAtMs: orNull(COUNT),
-    closed: flag('It takes no more records.'),
-    bytes: count('Of its segments.'),
-    created: count('Unix milliseconds.'),
-    fence: COUNT,
-    term: COUNT,
-    leader: STRING,
-    replicas: listOf(answerOf({ node: STRING, role: { enum: ['voter', 'learner'] } })),
-  }),
+  Log: answerOf(
+    {
+      log: NAME,
+      ...RANGE,
+      ...schemasOf(CREATE_FIELDS),
+      intervalMs: COUNT,
+      segmentBytes: COUNT,
+      replication: COUNT,
+      contentType: orNull(STRING),
+      ttlSeconds: orNull(COUNT),
+      expiresAtMs: orNull(COUNT),
+      closed: flag('It takes no more records.'),
+      bytes: count('Of its segments.'),
+      created: count('Unix milliseconds.'),
+      fence: COUNT,
+      term: COUNT,
+      leader: STRING,
+      replicas: listOf(answerOf({ node: STRING, role: { enum: ['voter', 'learner'] } })),
+    },
+    {
+      warning: {
+        ...STRING,
+        description: 'After a PATCH that enables compaction: which readers will get copies.',
+      },
+    },
+  ),
   Logs: answerOf({
     logs: listOf(answerOf({ log: NAME, logUid: LOG_UID, created: COUNT })),
     next: { ...orNull(STRING), description: '`after` of the next page; null on the last one.' },

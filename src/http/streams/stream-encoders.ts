@@ -1,5 +1,6 @@
 // The two forms in which a stream's records are sent: as a response body, and as a server-sent event.
 import { NO_BODY } from '../body.ts';
+import { notReadableAsStream } from '../compaction/streams.ts';
 import type { Encoder } from '../encodings.ts';
 import { dataEvent, formatOf } from './stream-format.ts';
 import { formatOffset, formatUid, type StreamInfo } from './stream-offset.ts';
@@ -9,7 +10,11 @@ export function bodyEncoder({ logUid, contentType }: StreamInfo): Encoder {
   return {
     id: `stream ${formatUid(logUid)} ${contentType}`,
     countMax: Infinity,
-    add: (body, record) => add(body, record.value() ?? NO_BODY),
+    add(body, record) {
+      // The log may have become compacted after the read began.
+      if (record.isCopy) throw notReadableAsStream();
+      add(body, record.value() ?? NO_BODY);
+    },
     finish,
   };
 }

@@ -4,6 +4,7 @@ import { From } from '../../wire/ops.ts';
 import type { LogState, ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
+import { notReadableAsStream } from '../compaction/streams.ts';
 import { HttpError } from '../http-error.ts';
 import { parseOffset, type StreamInfo } from './stream-offset.ts';
 
@@ -38,6 +39,7 @@ export function logOpener(call: Call): StreamOpener {
 
 async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: LogState; start: ReadStart }> {
   const state = await logs.state({ log });
+  if (state.compact) throw notReadableAsStream();
   if (wanted === '-1') return { state, start: { from: From.EARLIEST } };
   if (wanted === 'now') return { state, start: { from: From.NEXT } };
   try {
