@@ -5,6 +5,7 @@ import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../
 import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
+import { explainOvertaken, warningOfCopies } from './compaction/reading.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
 } from './connection.ts';
@@ -147,13 +148,14 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
   const template = isTemplate ? values['format'] : values['template'];
   if (typeof template === 'string') {
     const line = compileTemplate(template);
-    return isForPerson ? (record) => forTerminal(line(record)) : line;
+    const format: ConsumePlan['format'] = isForPerson ? (record) => forTerminal(line(record)) : line;
+    return /\{copy[:}]/.test(template) ? format : warningOfCopies(format);
   }
   if (values['json'] === true || choiceOption(values, 'format', FORMATS, 'value') === 'json') {
     if (!isForPerson) return jsonLine;
     return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
   }
-  return isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE;
+  return warningOfCopies(isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE);
 }
 
 function parseUntil(text: string): Until {
@@ -202,7 +204,8 @@ async function consume(client: Client, plan: ConsumePlan): Promise<ExitCode> {
     if (plan.exec !== undefined) return await consumeInto(plan.exec, client, plan, position!);
     return await read(client, plan, position);
   } catch (error) {
-    throw position === null ? error : position.explain(error);
+    const overtaken = await explainOvertaken(client, { ...plan, from: position?.start ?? plan.from }, error);
+    throw overtaken ?? position?.explain(error) ?? error;
   }
 }
 

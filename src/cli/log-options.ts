@@ -41,6 +41,10 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
     type: 'boolean',
     help: 'index the keys, for reads by key and conditional appends; excludes compression',
   },
+  compact: {
+    type: 'boolean',
+    help: "keep each key's latest record beyond --retain-time; implies --key-index, and is permanent",
+  },
 };
 
 export const ALTER_OPTIONS: OptionSpecs = {
@@ -82,6 +86,7 @@ export function createSettings(values: OptionValues): LogSettings {
 export function alteration(values: OptionValues): LogAlteration {
   return {
     keyIndex: readPair(values, 'key-index', 'no-key-index'),
+    compact: values['compact'] === true || undefined,
     retainBytes: readLimit(values, 'retain-bytes', parseSize),
     retainMs: readLimit(values, 'retain-time', parseDuration),
     compressions: parsedOption(values, 'compressions', parseCompressions),

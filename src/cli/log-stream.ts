@@ -22,6 +22,9 @@ export function streamSettings(values: OptionValues): StreamSettings | null {
   if (ttlSeconds !== undefined && expiresAtMs !== undefined) {
     throw new CliError('give --ttl or --expires-at, not both', Exit.usage);
   }
+  if (contentType !== undefined && values['compact'] === true) {
+    throw new CliError('--compact cannot be combined with --content-type: a stream has no keys', Exit.usage);
+  }
   if (contentType !== undefined) return { contentType, ttlSeconds, expiresAtMs };
   if (ttlSeconds === undefined && expiresAtMs === undefined) return null;
   throw new CliError('--ttl and --expires-at need --content-type, because only a stream expires', Exit.usage);
@@ -71,12 +74,13 @@ export async function withStreamFacts(
     const { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead } = whole;
     const facts = { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
     // Older servers have no idempotency window.
-    const { idempotencyWindowMs, keyIndex } = whole;
+    const { idempotencyWindowMs, keyIndex, compact } = whole;
     return {
       ...description,
       ...facts,
       ...(idempotencyWindowMs > 0 && { idempotencyWindowMs }),
       ...(keyIndex && { keyIndex }),
+      ...(compact !== undefined && { compact }),
     };
   } catch (error) {
     // Older servers lack this endpoint, and a node without a leader cannot confirm these properties.

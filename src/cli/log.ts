@@ -1,11 +1,12 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
-import type { Client, LogAlteration, LogDescription } from '../client/client.ts';
+import type { Client, CompactionStatus, LogAlteration, LogDescription } from '../client/client.ts';
 import { ErrorCode, SidelogError } from '../client/client.ts';
 import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
+import { compactionRows, compactionStatus, isCompacted } from './compaction/describe.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { backlogOf } from './log-backlog.ts';
 import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
@@ -63,8 +64,9 @@ const COMMANDS: readonly LogCommand[] = [
     options: {},
     prepare: ({ values, operands }) => async (client) => {
       const description = await withIndexProgress(client, await withStreamFacts(values, await client.logs.describe(operands[0]!)));
-      if (wantsJson(values)) printJson(description);
-      else void writeStdout(fieldTable(description));
+      const compaction = 'compact' in description && description.compact === true ? await compactionStatus(client, description.log) : null;
+      if (wantsJson(values)) printJson({ ...description, ...(compaction && { compaction }) });
+      else void writeStdout(fieldTable(description, compaction));
     },
   },
   {
@@ -85,6 +87,7 @@ const COMMANDS: readonly LogCommand[] = [
         }
         const dropped = values['yes'] === true ? null : await effectOfDropRead(client, log, changes);
         if (dropped !== null && !(await client.logs.settings(log)).dropRead) await confirm(values, dropped);
+        printLibraryWarnings();
         await client.logs.alter(log, changes);
         const now = await client.logs.describe(log);
         const changed = Object.entries(changes).filter(([, value]) => value !== undefined);
@@ -198,6 +201,12 @@ function describeBuffer(log: string, { bytes, budgetBytes, dropRead }: BufferPag
   return [`Log "${log}" takes ${formatSize(bytes)} ${budget}.`, reading];
 }
 
+/** Replaces Node's format, which adds a process id and advice about stack traces. */
+function printLibraryWarnings(): void {
+  process.removeAllListeners('warning');
+  process.on('warning', ({ message }) => process.stderr.write(`sidelog: warning: ${message}\n`));
+}
+
 /** A log gets no more replicas than there are nodes. */
 async function tellMissingNodes(client: Client, log: string, { replication }: LogAlteration): Promise<void> {
   if (replication === undefined || replication === 1) return;
@@ -209,8 +218,9 @@ async function tellMissingNodes(client: Client, log: string, { replication }: Lo
 }
 
 /** Says how many records drop-read would delete; null when none. */
-async function effectOfDropRead(client: Client, log: string, { dropRead }: LogAlteration): Promise<string | null> {
-  if (dropRead !== true) return null;
+async function effectOfDropRead(client: Client, log: string, { dropRead, compact }: LogAlteration): Promise<string | null> {
+  // A compacted log refuses drop-read.
+  if (dropRead !== true || compact === true || (await isCompacted(client, log))) return null;
   // First, because a node answers this only once it has caught up.
   const positions = await client.positions.list(log);
   const { logStart, committedEnd } = await client.logs.describe(log);
@@ -220,8 +230,11 @@ async function effectOfDropRead(client: Client, log: string, { dropRead }: LogAl
 }
 
 /** Says how many records a shorter retention would delete, by age exactly, by size about; null when none. */
-async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes }: LogAlteration): Promise<string | null> {
+async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes, compact }: LogAlteration): Promise<string | null> {
   if (!retainMs && !retainBytes) return null;
+  const keepsLatest = compact === true || (await isCompacted(client, log));
+  // A compacted log refuses a size limit.
+  if (keepsLatest && retainBytes) return null;
   const now = await describeNow(client, log);
   if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, permanently`;
   const total = now.committedEnd - now.logStart;
@@ -231,6 +244,7 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
   if (gone <= 0) return null;
   const count = `${bySize > byAge ? 'about ' : ''}${gone.toLocaleString('en')} of the ${total.toLocaleString('en')} records`;
   const limit = bySize > byAge ? `--retain-bytes ${exactSize(retainBytes!)}` : `--retain-time ${exactDuration(retainMs!)}`;
+  if (keepsLatest) return `${limit} expires ${count} of log "${log}": each key's latest value is kept, and the rest is deleted permanently`;
   return `${limit} deletes ${count} of log "${log}", permanently`;
 }
 
@@ -297,13 +311,14 @@ const LABELS: Readonly<Record<string, string>> = {
   dropRead: 'deletes read records',
   idempotencyWindowMs: 'idempotency window',
   keyIndex: 'key index',
+  compact: 'compacted',
   keyIndexEnd: 'indexed up to offset',
   keyIndexBytes: 'key index size',
 };
 
-function fieldTable(description: LogDescription): string {
+function fieldTable(description: LogDescription, compaction: CompactionStatus | null): string {
   const rows = Object.entries(description).map(([name, value]) => [LABELS[name] ?? name, shown(name, value)]);
-  return formatTable([['FIELD', 'VALUE'], ...rows]);
+  return formatTable([['FIELD', 'VALUE'], ...rows, ...(compaction === null ? [] : compactionRows(compaction))]);
 }
 
 function tableOf(logs: readonly LogDescription[], timeColumn: string): string {

@@ -47,6 +47,7 @@ export const produceCommand: Command = {
   arity: [1, 2],
   options: {
     key: { type: 'string', hint: 'KEY', help: 'the key of each record' },
+    tombstone: { type: 'boolean', help: 'append one record without a value, which deletes --key from a compacted log' },
     header: {
       type: 'string', multiple: true, hint: 'NAME=VALUE',
       help: 'a header of each record (repeatable)',
@@ -74,7 +75,8 @@ store a dash, or a value that begins with one, put -- before it. With --input js
 in the input wins over --key, and headers in the input follow those of --header.
 
 JSON input: value, key and header values are strings, or {"base64":"…"} for bytes. Objects,
-arrays, numbers and booleans are stored as their JSON text. A value may be null, a header may not.
+arrays, numbers and booleans are stored as their JSON text. A null value is a tombstone.
+A header cannot be null.
 
 When piped, the command prints {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
 The acknowledged records are always a prefix of the input, and the exit code is 0 only if they
@@ -125,8 +127,10 @@ interface ProducePlan {
 
 function planOf({ values, operands, literals }: CommandInput): ProducePlan {
   const format = choiceOption(values, 'input', INPUT_FORMATS, 'lines');
-  const value = operands[1] === '-' && literals?.at(-1) !== '-' ? undefined : operands[1];
-  const plain = values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
+  const isTombstone = tombstoneOption(values, operands[1]);
+  // The empty VALUE makes a tombstone one record, for which stdin is not read.
+  const value = isTombstone ? '' : operands[1] === '-' && literals?.at(-1) !== '-' ? undefined : operands[1];
+  const plain = isTombstone ? asTombstone : values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
   const plan: ProducePlan = {
     log: operands[0]!,
     batchRecords: numberOption(values, 'batch', 1, BATCH_RECORDS_MAX) ?? BATCH_RECORDS_DEFAULT,
@@ -149,6 +153,20 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
   }
   if (plan.expect !== undefined && plan.producer !== undefined) throw new CliError('--expect and --producer do not go together', Exit.usage);
   return plan;
+}
+
+/** Throws CliError (usage). */
+function tombstoneOption(values: OptionValues, value: string | undefined): boolean {
+  if (values['tombstone'] !== true) return false;
+  if (values['key'] === undefined) throw new CliError('--tombstone needs the key to delete: add --key KEY', Exit.usage);
+  const other = value === undefined ? ['--input', '--resume'].find((flag) => values[flag.slice(2)] !== undefined) : 'VALUE';
+  if (other === undefined) return true;
+  const advice = 'for several keys, use --input json with lines such as {"key":"a","value":null}';
+  throw new CliError(`--tombstone cannot be combined with ${other}; ${advice}`, Exit.usage);
+}
+
+function asTombstone(): RecordInput {
+  return { value: null };
 }
 
 function withKeyAndHeaders(values: OptionValues, parse: ProducePlan['parse']): ProducePlan['parse'] {

@@ -24,6 +24,8 @@ const FIELDS: ReadonlyMap<string, Field> = new Map([
   ['value', ({ value }) => value ?? EMPTY],
   ['size', textField(({ value }) => value?.length ?? 0)],
   ['headers', allHeaders],
+  ['copy', textField(({ copy }) => String(copy === true))],
+  ['tombstone', textField(({ key, value }) => String(key !== null && value === null))],
 ]);
 
 const ENCODINGS: ReadonlyMap<string, (bytes: Buffer) => string> = new Map([
@@ -39,7 +41,8 @@ const NAMES = `${[...FIELDS.keys()].map((name) => `{${name}}`).join(' ')} {heade
 
 export const TEMPLATE_HELP = `--template accepts text with these placeholders, and prints a line for each record:
   ${NAMES}
-{time} is ISO, in UTC. Add :hex, :base64 or :json (a quoted string) to encode one. \\t, \\n and \\{ are escapes.
+{time} is ISO, in UTC. {copy} and {tombstone} are true or false.
+Add :hex, :base64 or :json (a quoted string) to encode one. \\t, \\n and \\{ are escapes.
   sidelog consume orders --since 5m --template '{time}\\t{key}\\t{value}'`;
 
 /** Returns a function that formats a record as a line, without the newline. Throws CliError (usage). */

@@ -1,6 +1,7 @@
 // `sidelog consume --key`: prints the records of one key from a log that has a key index.
 import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
+import { isCompacted } from '../compaction/describe.ts';
 import { scanPages } from './scan.ts';
 import { isStdoutGone, whenStdoutGone, writeStdout } from '../stdout.ts';
 
@@ -38,6 +39,9 @@ interface Cursor {
 export async function consumeKey(client: Client, plan: KeyPlan, values: OptionValues): Promise<ExitCode> {
   const key = values['key'] as string;
   const cursor: Cursor = { from: startOf(plan, values) };
+  // The newest records of a compacted log begin with a copy if the key's history has expired.
+  if (plan.last !== undefined && plan.last !== 1 && (await isCompacted(client, plan.log)))
+    cursor.from = 'earliest';
   if (plan.from === 'next') {
     await follow(client.followKey(plan.log, key, { from: 'next' }), plan, plan.count);
     return Exit.ok;
@@ -98,8 +102,8 @@ async function* pagesOf(
     const options = { from: cursor.from, last: last === 1, maxRecords: PAGE_RECORDS, linearizable: true };
     const { records, nextOffset, committedEnd, logUid } = await client
       .fetchKey(log, key, options)
-      .catch((error: unknown) => {
-        throw cursor.from === undefined ? explainTrimmed(error, log) : error;
+      .catch(async (error: unknown) => {
+        throw cursor.from === undefined ? await explainTrimmed(client, { log, last }, error) : error;
       });
     cursor.from = nextOffset;
     cursor.logUid = logUid;
@@ -108,12 +112,16 @@ async function* pagesOf(
   }
 }
 
-function explainTrimmed(error: unknown, log: string): unknown {
+async function explainTrimmed(
+  client: Client,
+  { log, last }: Pick<KeyPlan, 'log' | 'last'>,
+  error: unknown,
+): Promise<unknown> {
   if (!(error instanceof SidelogError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error;
   const problem = `log "${log}" was trimmed at offset ${error.detail.range?.logStart}, so the key may have had older records`;
-  return new CliError(`${problem}; --from earliest prints those that are left`, Exit.failed, {
-    cause: error,
-  });
+  const rest = `--from earliest${last === undefined ? '' : ', instead of --last,'} prints those that are left`;
+  const current = (await isCompacted(client, log)) ? ", and --last prints the key's current value" : '';
+  return new CliError(`${problem}; ${rest}${current}`, Exit.failed, { cause: error });
 }
 
 async function print(records: readonly LogRecord[], { format }: KeyPlan): Promise<void> {

@@ -12,7 +12,7 @@ import { JournalVersionError, readRecord, RECORD_SIZE } from '../../segment/jour
 import type { NodeDisk } from '../../segment/node-disk.ts';
 import { Scan } from '../../segment/scan.ts';
 import {
-  appendTime, baseOffset, batchCompression, batchCount, batchIndex, batchSize, batchTerm, bodyLen, isControl, producerEpoch,
+  appendTime, baseOffset, batchCompression, batchCount, batchIndex, batchSize, batchTerm, bodyLen, isControl, isCopy, producerEpoch,
   producerId, producerSeq,
 } from '../../wire/batch.ts';
 import { readU32 } from '../../wire/bytes.ts';
@@ -85,6 +85,7 @@ function batchFields(buffer: Buffer, at: number, position: number): object {
     baseOffset: baseOffset(buffer, at), count: batchCount(buffer, at), appendTime: appendTime(buffer, at),
     ...(batchCompression(buffer, at) === 0 ? {} : { compression: batchCompression(buffer, at) }),
     ...(producer === 0 ? {} : { producerId: producer, epoch: producerEpoch(buffer, at), seq: producerSeq(buffer, at) }),
+    ...(isCopy(buffer, at) ? { copy: true } : {}),
     ...(control ? { control: controlFields(buffer, at) } : {}),
   };
 }

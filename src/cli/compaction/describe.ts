@@ -1,0 +1,36 @@
+// What `sidelog log describe` shows about compaction, and how other commands find out that a log is compacted.
+import { type Client, type CompactionStatus, SidelogError } from '../../client/client.ts';
+import { printable } from '../../text/printable.ts';
+import { formatSize } from '../../text/units.ts';
+
+/** Callers only choose their wording by the result, so it is false if the server cannot tell. */
+export async function isCompacted(client: Client, log: string): Promise<boolean> {
+  if (client.server?.features.compaction !== true) return false;
+  return (await client.logs.settings(log).catch(nullIfRefused))?.compact === true;
+}
+
+/** Resolves with null if the log's leader does not respond. */
+export function compactionStatus(client: Client, log: string): Promise<CompactionStatus | null> {
+  return client.logs.compaction(log).catch(nullIfRefused);
+}
+
+function nullIfRefused(error: unknown): null {
+  if (!(error instanceof SidelogError)) throw error;
+  return null;
+}
+
+/** Returns the rows of the table of fields. */
+export function compactionRows(status: CompactionStatus): string[][] {
+  const { countedMs, liveKeys, liveBytes, garbageBytes, keylessExpired, overdueNodes, failure } = status;
+  const counts = [
+    ['live keys', `${liveKeys.toLocaleString('en')} (${formatSize(liveBytes)})`],
+    ['garbage', formatSize(garbageBytes)],
+    ['counted at', new Date(countedMs).toISOString()],
+  ];
+  return [
+    ...(countedMs === 0 ? [['live keys', 'not counted yet']] : counts),
+    ['expired without a key', keylessExpired.toLocaleString('en')],
+    ['erasure overdue on', overdueNodes.join(', ') || 'none'],
+    ...(failure === '' ? [] : [['compaction stopped', printable(failure)]]),
+  ];
+}
