@@ -225,7 +225,11 @@ export const AREAS = {
       'src/wire/operations/forwards.ts',
     ],
     tests: ['test/features/forwards/', 'test/external/forwards/'],
-    slow: ['test/features/forwards/http/spool', 'test/features/forwards/operating'],
+    slow: [
+      'test/features/forwards/compacted/processes',
+      'test/features/forwards/http/spool',
+      'test/features/forwards/operating',
+    ],
     long: [
       'test/features/forwards/dead-letter-commands',
       'test/features/forwards/http/proof',

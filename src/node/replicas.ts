@@ -356,6 +356,7 @@ export class Replicas {
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
         if (buried.descriptor.hasCrons) becomes = { ...becomes, hasCrons: true };
         if (buried.descriptor.isCompacted) becomes = { ...becomes, isCompacted: true };
+        if (buried.descriptor.feedsCompacted) becomes = { ...becomes, feedsCompacted: true };
         await this.#finishRestore(await this.#files.beginRestore(trashUid, becomes, again), becomes);
         return becomes;
       } catch (error) {
@@ -421,7 +422,7 @@ export class Replicas {
   }
 
   /** Durably sets a flag of the descriptor. Rejects with DiskError, or with ProtocolError if the replica has ended. */
-  async mark(slot: LogSlot, flag: 'hasCrons' | 'isCompacted'): Promise<void> {
+  async mark(slot: LogSlot, flag: 'hasCrons' | 'isCompacted' | 'feedsCompacted'): Promise<void> {
     if (slot.descriptor[flag]) return;
     await this.opener.change(slot, async () => {
       if (slot.descriptor[flag]) return;

@@ -68,6 +68,8 @@ export interface LogDescriptor {
   readonly hasCrons?: true | undefined;
   /** Set within a second after this replica has seen that the log is compacted. Never cleared. */
   readonly isCompacted?: true | undefined;
+  /** Set on the source and the dead-letter log of a forward to a compacted log in this cluster. Never cleared. */
+  readonly feedsCompacted?: true | undefined;
 }
 
 /** What is wrong with settings that were asked for: the field's name in the protocol, and its limit if it has one. */
@@ -206,7 +208,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const history = { deletedMs, trashKeepMs, figures, formerUid, ...undeleted };
   const crons = json['hasCrons'] === true ? ({ hasCrons: true } as const) : {};
   const compacted = json['isCompacted'] === true ? ({ isCompacted: true } as const) : {};
-  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history, ...crons, ...compacted };
+  const feeds = json['feedsCompacted'] === true ? ({ feedsCompacted: true } as const) : {};
+  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history, ...crons, ...compacted, ...feeds };
 }
 
 function isUid(value: unknown): value is string {

@@ -163,7 +163,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'linkSecretFile', kind: 'path', fallback: null, hint: 'FILE', help: 'secrets that sign links, one per line, each followed by the logs it covers' },
   {
     key: 'forward', kind: 'list', fallback: [], hint: 'NAME=URL',
-    help: 'deliver log NAME to https://HOST/PATH or sidelog://HOST:PORT/LOG (repeatable)',
+    help: 'deliver log NAME to https://HOST/PATH, sidelog://HOST:PORT/LOG or local://LOG (repeatable)',
   },
   {
     key: 'forwardOption', kind: 'list', fallback: [], hint: 'NAME.KEY=VALUE',

@@ -13,6 +13,8 @@ export interface ForwardStatus extends ForwardStatistics {
   readonly log: string;
   /** The target with possible secrets removed. Empty if the forward is no longer in the settings. */
   readonly target: string;
+  /** The name of the target log if it is compacted. It is absent until the leader has reached the target. */
+  readonly compactedTarget?: string;
   /** The log that receives the forward's dead letters. */
   readonly deadLetterLog: string;
   /** In the state `held`, nothing is sent until an operator intervenes. `lastError` says what to do. */

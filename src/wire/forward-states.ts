@@ -21,3 +21,23 @@ export const FORWARD_STATES = [
 
 /** This many consecutive refusals suggest a problem with the settings rather than with the records. */
 export const REFUSALS_IN_A_ROW = 10;
+
+interface Undelivered {
+  readonly name: string;
+  readonly log: string;
+  readonly compactedTarget?: string | undefined;
+  readonly deadWaiting: number;
+  readonly lost: number;
+}
+
+/** Explains that the forward's compacted target lacks records, and what to do. Returns '' if it lacks none. */
+export function compactedTargetAlert({ name, log, compactedTarget, deadWaiting, lost }: Undelivered): string {
+  if (compactedTarget === undefined || deadWaiting + lost === 0) return '';
+  const problem = `the compacted log ${compactedTarget} lacks records of ${log} (${deadWaiting} dead, ${lost} lost)`;
+  const rewrite = `write the current value or a tombstone of each affected key to ${log} again`;
+  const discard =
+    deadWaiting === 0
+      ? ''
+      : `, then run "sidelog forward discard-dead ${name} --all". Retrying a dead letter can overwrite a newer value`;
+  return `${problem}, so its table may be wrong: ${rewrite}${discard}`;
+}

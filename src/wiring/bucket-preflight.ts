@@ -24,8 +24,8 @@ export async function checkForwards(
   forwards: readonly Forward[],
   logs: readonly LogDescriptor[],
 ): Promise<void> {
-  const { durabilityConflict } = await import('../features/forwards/setup.ts');
-  const conflict = durabilityConflict(
+  const { conflictWithLogs } = await import('../features/forwards/setup.ts');
+  const conflict = conflictWithLogs(
     forwards.map(({ settings }) => settings),
     (log) => logs.find(({ name }) => name === log),
   );

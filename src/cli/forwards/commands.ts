@@ -4,12 +4,13 @@ import type { ForwardStatus } from '../../wire/described-forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
 import { orphanOf } from '../../wire/forward-control.ts';
+import { compactedTargetAlert } from '../../wire/forward-states.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
 import { type Columns, counted, formatAge, printResult, printRows, wantsJson } from '../output.ts';
 import { writeStdout } from '../stdout.ts';
-import { COMMON, withForward, YES } from './common.ts';
+import { COMMON, revivalWarning, withForward, YES } from './common.ts';
 import { deadLetterCommands } from './dead-letters.ts';
 
 const NONE_YET = 'There are no forwards. Add one with: sidelog serve --forward NAME=URL';
@@ -79,7 +80,8 @@ export const forwardCommands: readonly Command[] = [
     options: { ...YES, ...COMMON },
     details:
       'Records that the position passes are never sent. Moving it back sends records again: those that the ' +
-      'upstream already has arrive twice, even if the upstream is sidelog.',
+      'upstream already has arrive twice, even if the upstream is sidelog. In a compacted log, they can ' +
+      'overwrite newer values and revive erased ones.',
     run: move,
   },
   {
@@ -127,9 +129,11 @@ function printForwards(values: CommandInput['values'], forwards: readonly Forwar
 /** Returns the details that are too long for the table. */
 function notesOf(status: ForwardStatus): string[] {
   const { name, lastError, deadWaiting, resending, lost, discarded, deadLetterLog } = status;
-  const commands = `see "sidelog forward dead ${name}", and send them again with "sidelog forward retry-dead ${name}"`;
+  const retry = `, and send them again with "sidelog forward retry-dead ${name}"`;
+  const commands = `see "sidelog forward dead ${name}"${status.compactedTarget === undefined ? retry : ''}`;
   return [
     lastError,
+    compactedTargetAlert(status),
     resending === 0 ? '' : `sending up to ${counted(resending, 'dead letter')} again`,
     deadWaiting <= resending ? '' : `${counted(deadWaiting - resending, 'dead letter')} waiting: ${commands}`,
     lost === 0 ? '' : `see which records were lost with: sidelog consume ${deadLetterLog} --format json`,
@@ -150,7 +154,7 @@ function wait(input: CommandInput): Promise<ExitCode> {
       input.values,
       status,
       `Forward ${name} has caught up: ${counted(sent + resent, 'record')} sent${missing}.`,
-      ...(lastError === '' ? [] : [printable(lastError)]),
+      ...[lastError, compactedTargetAlert(status)].filter((note) => note !== '').map(printable),
     );
   });
 }
@@ -175,7 +179,7 @@ function placeOf(text: string): number | 'earliest' | 'next' {
 function move(input: CommandInput): Promise<ExitCode> {
   const place = placeOf(input.operands[1]!);
   return withForward(input, async (client, name) => {
-    const { position, end, log } = await client.forwards.status(name);
+    const { position, end, log, compactedTarget } = await client.forwards.status(name);
     // Fix the end offset now, so that records appended during the confirmation prompt are not skipped.
     const to = place === 'next' ? end : place;
     if (to !== 'earliest' && to > end) {
@@ -183,14 +187,22 @@ function move(input: CommandInput): Promise<ExitCode> {
         `offset ${to} is beyond the end of log "${log}", which is ${end}; to mean that, say next`,
       );
     }
-    if (to === 'earliest' || to < position) {
+    const isBack = to === 'earliest' || to < position;
+    const revival = isBack && compactedTarget !== undefined ? [revivalWarning(compactedTarget)] : [];
+    if (isBack) {
       const effect = `forward ${name} will send its log again from ${to === 'earliest' ? 'the start' : to}`;
-      await confirm(input.values, `${effect}, and records that the upstream already has arrive twice`);
+      const duplicates = `${effect}, and records that the upstream already has arrive twice`;
+      await confirm(input.values, [duplicates, ...revival].join('. '));
     } else if (to > position) {
-      await confirm(input.values, `forward ${name} will never send ${counted(to - position, 'record')}`);
+      const stale = compactedTarget === undefined ? '' : `, so the table in ${compactedTarget} may be wrong`;
+      await confirm(
+        input.values,
+        `forward ${name} will never send ${counted(to - position, 'record')}${stale}`,
+      );
     }
     const status = await client.forwards.move(name, to);
-    printResult(input.values, status, `Forward ${name} continues at offset ${status.position}.`);
+    const result = `Forward ${name} continues at offset ${status.position}.`;
+    printResult(input.values, status, result, ...revival.map((warning) => `${warning}.`));
   });
 }
 

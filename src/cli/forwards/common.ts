@@ -9,6 +9,11 @@ import { JSON_OPTION } from '../output.ts';
 export const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
 export const YES = { yes: { type: 'boolean', help: 'do not ask for confirmation' } } as const;
 
+/** A sentence without its full stop, for commands that send old records to a compacted log. */
+export function revivalWarning(compactedLog: string): string {
+  return `Old records can overwrite newer values in the compacted log ${compactedLog}, and revive erased values`;
+}
+
 export async function withForward(
   { values, operands }: CommandInput,
   use: (client: Client, name: string) => Promise<void>,

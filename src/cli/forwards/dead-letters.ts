@@ -6,7 +6,7 @@ import { numberOption } from '../connection.ts';
 import { confirm } from '../log.ts';
 import { type Columns, counted, formatAge, printResult, printRows } from '../output.ts';
 import { writeStderr } from '../stdout.ts';
-import { COMMON, withForward, YES } from './common.ts';
+import { COMMON, revivalWarning, withForward, YES } from './common.ts';
 
 const CELL_LENGTH_MAX = 40;
 /** Upper bound of --limit, because all dead letters are collected in memory for one table. */
@@ -42,10 +42,11 @@ export const deadLetterCommands: readonly Command[] = [
     operands: 'FORWARD [LETTER...]',
     arity: [1, 1 + LETTERS_NAMED_MAX],
     summary: 'resend all pending dead letters, or the given ones',
-    options: { limit: { type: 'string', hint: 'N', help: 'only the oldest N' }, ...COMMON },
+    options: { limit: { type: 'string', hint: 'N', help: 'only the oldest N' }, ...YES, ...COMMON },
     details:
       'Each record is resent with its original idempotency key; "sidelog forward wait" covers them. One ' +
-      'that is refused again becomes a new dead letter. Partly accepted ones are sent only if you name them.',
+      'that is refused again becomes a new dead letter. Partly accepted ones are sent only if you name them. ' +
+      'The command asks first if the target is compacted, because a dead letter can overwrite a newer value.',
     run: retry,
   },
   {
@@ -93,6 +94,11 @@ function list(input: CommandInput): Promise<ExitCode> {
 function retry(input: CommandInput): Promise<ExitCode> {
   const options = { letters: namedLetters(input), limit: numberOption(input.values, 'limit', 1) };
   return withForward(input, async (client, name) => {
+    const { compactedTarget } = await client.forwards.status(name);
+    if (compactedTarget !== undefined) {
+      const effect = `forward ${name} will send dead letters out of order`;
+      await confirm(input.values, `${effect}. ${revivalWarning(compactedTarget)}`);
+    }
     const result = await client.forwards.retryDead(name, options);
     const sentence =
       result.letters === 0

@@ -68,14 +68,17 @@ export class Forwards implements ForwardControl {
   constructor(options: ForwardsOptions) {
     const { node, service, forwards, engine, random } = options;
     const logs = service.open(SERVER_IDENTITY);
+    this.configured = forwards.map(({ settings }) => settings);
+    for (const { upstream } of forwards) if (upstream.kind === 'sidelog') upstream.attach?.(logs);
     const leaderService = new ForwardService(node, forwards, engine, {
       logs,
       service,
       deadlines: service.parts.deadlines,
       activeVersion: node.directory.activeVersion,
+      replicas: node.replicas,
+      configured: this.configured,
       random,
     });
-    this.configured = forwards.map(({ settings }) => settings);
     this.#options = options;
     this.#logs = logs;
     this.#permissions = new ForwardPermissions(service.parts);
@@ -85,7 +88,8 @@ export class Forwards implements ForwardControl {
       this.#setups.set(log, new engine!.LogSetup(service, logs, ofLog));
     }
     this.#statuses = new StatusCollector(service, logs, leaderService, this.#setups);
-    node.context.awaitsPosition = (replica) => leaderService.awaitsPosition(replica);
+    node.context.awaitsPosition = (replica) =>
+      leaderService.awaitsPosition(replica) || leaderService.awaitsTarget(replica);
     node.leaderWork.add(leaderService);
     service.addHandlers(forwardHandlers(leaderService));
   }

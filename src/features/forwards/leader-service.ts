@@ -111,6 +111,16 @@ export class ForwardService implements LeaderService<LogTask> {
     return this.forwardsOf(name).some(({ settings }) => table.get(settings.name) === undefined);
   }
 
+  /** True if drop-read must wait, because a forward's target may be a compacted log in this cluster. */
+  awaitsTarget(replica: LogReplica): boolean {
+    const runners = this.#tasks.get(replica)?.runners;
+    if (runners !== undefined) return runners.some(({ target }) => target?.keepsRecords === true);
+    return this.forwardsOf(replica.name).some(
+      ({ settings: { log, targetLog = log } }) =>
+        targetLog !== log && this.#node.directory.find(targetLog) !== null,
+    );
+  }
+
   /**
    * Returns the forward's runner, starting it if it should be running. Returns undefined if this node does
    * not run the forward.

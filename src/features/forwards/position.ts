@@ -22,6 +22,9 @@ const SENT_AND_DELETED =
   'the upstream lacks the records, which were deleted here after the forward had passed them: ' +
   'they went to another target, or the upstream has lost them';
 
+export const AS_SOURCE =
+  'be the source of a forward, which would send copies: forward the plain log that feeds it instead';
+
 /** The methods throw ProtocolError once the term is over, or while the log does not accept writes. */
 export class ForwardPosition {
   readonly #replica: LogReplica;
@@ -109,8 +112,7 @@ export class ForwardPosition {
   /** Creates the position at the start of the log, unless it exists. */
   create(): void {
     if (this.#find() !== undefined) return;
-    if (isCompacted(this.#replica))
-      throw notWhileCompacted(this.#replica.name, 'be the source of a forward, which would send copies');
+    if (isCompacted(this.#replica)) throw notWhileCompacted(this.#replica.name, AS_SOURCE);
     const { logStart, descriptor, context } = this.#replica;
     const row: ForwardRow = {
       name: this.#name,

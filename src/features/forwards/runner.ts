@@ -4,6 +4,7 @@
 // Invariant: every step starts from a committed position (but see run-ahead.ts). A deposed leader therefore
 // sends nothing beyond the requests that it already has in flight.
 import type { ActiveVersion } from '../../node/active-version.ts';
+import type { Replicas } from '../../node/replicas.ts';
 import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
 import type { LogWait } from '../../replica/read.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
@@ -28,7 +29,9 @@ import { Backoff, FailureLog, ForwardError } from './retries.ts';
 import type { Failure } from './retries.ts';
 import { RunAhead } from './run-ahead.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
+import type { ForwardSettings } from './settings.ts';
 import { SidelogSender } from './sidelog-sender.ts';
+import { TargetWatch } from './sidelog-target/target-watch.ts';
 import type { Forward } from './upstream.ts';
 import { UpstreamCheck } from './upstream-check.ts';
 
@@ -44,6 +47,9 @@ export interface RunnerPorts {
   readonly service: NodeService;
   readonly deadlines: DeadlineQueue;
   readonly activeVersion: ActiveVersion;
+  readonly replicas: Pick<Replicas, 'mark'>;
+  /** All forwards of this node. */
+  readonly configured: readonly ForwardSettings[];
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
 }
@@ -58,6 +64,8 @@ export class Runner {
   readonly failures: FailureLog;
   readonly refusals: RefusalRun;
   readonly letters: DeadLetters;
+  /** Null for an HTTP endpoint. */
+  readonly target: TargetWatch | null = null;
   readonly #replica: LogReplica;
   readonly #ports: RunnerPorts;
   readonly #parts: SenderParts;
@@ -112,7 +120,8 @@ export class Runner {
       if (replica.context.offsite?.holdsAcks === true) this.#runAhead = new RunAhead(replica);
     } else {
       this.#check = new UpstreamCheck(deadlines, clockMs);
-      this.#sender = new SidelogSender(this.#parts, upstream, this.#check);
+      this.target = new TargetWatch(settings, replica, ports);
+      this.#sender = new SidelogSender(this.#parts, upstream, this.#check, this.target);
     }
     this.#loop = this.#run();
   }
@@ -137,7 +146,10 @@ export class Runner {
   }
 
   tick(): void {
-    if (this.#isCurrent) this.hold.tick();
+    if (this.#isCurrent) {
+      this.hold.tick();
+      this.target?.tick();
+    }
     const { logStart } = this.#replica;
     if (logStart === this.#seenLogStart) return;
     this.#seenLogStart = logStart;

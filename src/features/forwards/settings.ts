@@ -9,6 +9,10 @@ export interface ForwardSettings {
   readonly log: string;
   /** The target as status shows it: without user, password or query. */
   readonly target: string;
+  /** The name of the log at a sidelog target. */
+  readonly targetLog?: string | undefined;
+  /** True for a `local://` target. Such a forward does not create its source. */
+  readonly isLocal?: boolean | undefined;
   /** Where refused records and lost ranges are written. It belongs to this forward alone. */
   readonly deadLetterLog: string;
   /** The budget of the log, if the forward has to create it. */
@@ -51,5 +55,11 @@ export const FORWARD_DEFAULTS = {
 } as const;
 
 export const FORWARD_PARALLEL_MAX = 64;
+
+/** Returns the budget with which these forwards create their common log, or null if they do not create it. */
+export function bufferBytesOf(forwards: readonly ForwardSettings[]): number | null {
+  if (forwards.some(({ isLocal }) => isLocal)) return null;
+  return Math.max(...forwards.map(({ budgetBytes }) => budgetBytes));
+}
 
 export { defaultDeadLetterLog } from '../../wire/dead-letter.ts';

@@ -1,7 +1,10 @@
 // Sets up one forwarded log: creates it as a buffer if it is missing, and creates the positions and
 // dead-letter logs of its forwards. Every node that has the forward in its settings does this, so that the
-// positions exist even if the log's leader does not have it.
+// positions exist even if the log's leader does not have it. The source of a `local://` forward is never created
+// here, because its user must choose its retention.
+import { notWhileCompacted } from '../../replica/modules/compaction.ts';
 import { FORWARDS } from '../../replica/modules/forwards.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { exactSize, formatSize } from '../../text/units.ts';
@@ -13,22 +16,28 @@ import { Alarm } from './alarm.ts';
 import { changeAtLeader } from './leaders.ts';
 import { letterWriter } from './dead-letters.ts';
 import { Change } from './messages.ts';
+import { AS_SOURCE } from './position.ts';
 import { pauseMs } from './retries.ts';
 import { mustSync } from './runner.ts';
-import type { ForwardSettings } from './settings.ts';
+import { bufferBytesOf, type ForwardSettings } from './settings.ts';
 
 const PAUSE_MS_MAX = 5_000;
 const READY = Promise.resolve();
 
 /** Returns why the forwards cannot use the logs that `find` knows, or '' if they can. */
-export function durabilityConflict(
+export function conflictWithLogs(
   forwards: readonly ForwardSettings[],
-  find: (log: string) => { readonly settings: { readonly durability: number } } | undefined,
+  find: (log: string) => Pick<LogDescriptor, 'settings' | 'isCompacted'> | undefined,
 ): string {
   for (const { name, log, deadLetterLog } of forwards) {
     for (const used of [log, deadLetterLog]) {
       const durability = find(used)?.settings.durability ?? Durability.FSYNC;
       if (durability !== Durability.FSYNC) return `forward ${name}: ${mustSync(used)}`;
+    }
+    if (find(log)?.isCompacted) return `forward ${name}: ${notWhileCompacted(log, AS_SOURCE).message}`;
+    if (find(deadLetterLog)?.isCompacted) {
+      const { message } = notWhileCompacted(deadLetterLog, 'hold dead letters: name another deadLetterLog');
+      return `forward ${name}: ${message}`;
     }
   }
   return '';
@@ -63,10 +72,17 @@ export class LogSetup {
     return this.#readyUid !== '';
   }
 
+  get createsLog(): boolean {
+    return bufferBytesOf(this.#forwards) !== null;
+  }
+
   /** Why these settings cannot work with the logs that this node knows; '' if they can. */
   get conflict(): string {
     const { directory } = this.#service.parts;
-    return durabilityConflict(this.#forwards, (log) => directory.find(log)?.log);
+    return conflictWithLogs(this.#forwards, (log) => {
+      const place = directory.find(log);
+      return place === null ? undefined : { ...place.log, isCompacted: place.here?.descriptor.isCompacted };
+    });
   }
 
   /** Rejects with ProtocolError. */
@@ -116,7 +132,7 @@ export class LogSetup {
       const logUid = await this.#createPositions().finally(() => this.#makeBuffer());
       const isFirstTime = this.#lacksDeadLetterLog;
       await this.#prepareDeadLetterLogs();
-      if (isFirstTime) await this.#warnIfUnlimited();
+      if (isFirstTime && this.createsLog) await this.#warnIfUnlimited();
       this.#readyUid = logUid;
       this.problem = '';
     } catch (error) {
@@ -135,6 +151,11 @@ export class LogSetup {
 
   async #createLog(): Promise<void> {
     if (this.#service.parts.directory.find(this.#log) !== null) return;
+    if (!this.createsLog) {
+      const create = `sidelog log create ${this.#log} --retain-time TIME`;
+      const message = `the source log ${this.#log} does not exist: run "${create}"`;
+      throw new ProtocolError(ErrorCode.LOG_NOT_FOUND, { message });
+    }
     try {
       await this.#logs.create(this.#log, DEFAULT_SETTINGS);
       this.#owesRules = true;
@@ -176,7 +197,7 @@ export class LogSetup {
   }
 
   get #budgetBytes(): number {
-    return Math.max(...this.#forwards.map((forward) => forward.budgetBytes));
+    return bufferBytesOf(this.#forwards)!;
   }
 
   /**

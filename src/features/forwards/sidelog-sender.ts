@@ -16,6 +16,7 @@ import { needsCheck, originAt, resume } from './resume.ts';
 import type { CheckResult, FoundCursor } from './resume.ts';
 import { ForwardError } from './retries.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
+import type { TargetWatch } from './sidelog-target/target-watch.ts';
 import { batchAt, TRIMMED } from './source.ts';
 import type { UpstreamCheck } from './upstream-check.ts';
 import type { SidelogUpstream, UpstreamCursor } from './upstream.ts';
@@ -47,6 +48,7 @@ export class SidelogSender implements Sender {
   readonly #upstream: SidelogUpstream;
   readonly #loops: LoopGuard;
   readonly #check: UpstreamCheck;
+  readonly #target: TargetWatch;
   #known: CachedCursor | null = null;
   /** The upstream's batch size limit, as estimated from its refusals. */
   #sizeLimit = BATCH_SIZE_DEFAULT;
@@ -55,7 +57,8 @@ export class SidelogSender implements Sender {
   /** The next batch, which is read ahead while the previous one is in flight. */
   #ahead: { readonly from: number; readonly joined: Promise<Joined | null> } | null = null;
 
-  constructor(parts: SenderParts, upstream: SidelogUpstream, check: UpstreamCheck) {
+  constructor(parts: SenderParts, upstream: SidelogUpstream, check: UpstreamCheck, target: TargetWatch) {
+    this.#target = target;
     this.#check = check;
     this.#parts = parts;
     this.#upstream = upstream;
@@ -99,7 +102,9 @@ export class SidelogSender implements Sender {
   async #findResumption(row: ForwardRow): Promise<void> {
     const { position } = this.#parts;
     this.#known = null;
-    this.#loops.identified(await this.#call(() => this.#upstream.identify()));
+    const targetUid = await this.#call(() => this.#upstream.identify());
+    this.#loops.identified(targetUid);
+    await this.#target.identified(targetUid, this.#upstream.isCompacted === true);
     const found = await this.#newestCursor(row);
     if (found !== null) await this.#resumeAt(row, found);
     if (!position.isAt(row)) return;

@@ -149,7 +149,7 @@ export class StatusCollector {
     const setup = this.#setups.get(log);
     if (setup === undefined) return [];
     const isDeleted = progress === undefined && setup.wasDone;
-    const why = isDeleted ? wasDeleted(log) : setup.problem;
+    const why = isDeleted ? wasDeleted(log, setup.createsLog) : setup.conflict || setup.problem;
     return this.#settingsOf(log)
       .filter(({ name }) => !found.some((status) => status.log === log && status.name === name))
       .map((settings) => bareStatus(settings, why === '' ? 'starting' : 'held', why, progress));
@@ -174,10 +174,11 @@ export class StatusCollector {
  * The message does not suggest creating the log by hand, because that log would have no size limit and would
  * not delete the records that were forwarded.
  */
-function wasDeleted(log: string): string {
+function wasDeleted(log: string, isBuffer: boolean): string {
+  const replace = isBuffer ? 'restart the server, which creates an empty buffer' : 'create it again';
   return (
     `${log} was deleted: bring it back with "sidelog log undelete" ("sidelog log list --deleted" has its ` +
-    'log_uid), or restart the server, which creates an empty buffer'
+    `log_uid), or ${replace}`
   );
 }
 

@@ -80,8 +80,10 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const resending = queuedCount(redrive);
   const [state, why] = stateOf(facts, resending);
   const names = settings ?? { name, log: replica.name };
+  const compactedTarget = runner?.target?.compactedLog;
   return {
     ...bareStatus(names, state, '', { position, end: replica.committedEnd }),
+    ...(compactedTarget === undefined ? {} : { compactedTarget }),
     leader: replica.context.nodeName,
     oldestAgeMs,
     sent,
@@ -132,7 +134,7 @@ function stateOf(facts: LeaderFacts, resending: number): [ForwardState, Omit<Fai
     return [failure.kind === 'retrying' ? 'retrying' : 'held', { message, quote, advice }];
   }
   const state = row.position < committedEnd || resending > 0 ? 'sending' : 'idle';
-  return [state, refusals.problem ?? { message: failures.warning }];
+  return [state, refusals.problem ?? { message: failures.warning || (runner.target?.warning ?? '') }];
 }
 
 export function notInSettings(node: string, names: Names, isReplicated: boolean): string {

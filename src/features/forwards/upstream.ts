@@ -3,6 +3,7 @@
 //
 // Every call settles within the upstream's timeout. A rejection means that there was no response, and is
 // retried forever. Its message is shown in status and in the server's log, so it must not contain a secret.
+import type { Logs } from '../../wire/session/logs.ts';
 import type { ForwardSettings } from './settings.ts';
 
 /** A record of the forwarded log. Its bytes must not be changed. */
@@ -97,6 +98,10 @@ export type CursorAnswer =
 
 export interface SidelogUpstream {
   readonly kind: 'sidelog';
+  /** True if the last `identify` found a compacted log. */
+  readonly isCompacted?: boolean;
+  /** Called once, before any request. `logs` is this node's typed service, with the server's identity. */
+  attach?(logs: Logs): void;
   /** The log_uid of the target log, in hex. Later appends go to that log or reject. */
   identify(): Promise<string>;
   /** The stored cursor of an origin; null = none. Changes nothing. */

@@ -50,6 +50,10 @@ const STATUS = {
   lastErrorAt: count('Unix milliseconds; 0 = never.'),
 };
 
+const OPTIONAL_STATUS = {
+  compactedTarget: described('The name of the target log, if it is compacted and the leader has reached it.'),
+};
+
 const DEAD_LETTER = {
   letter: count('Its offset in the dead-letter log, by which it is named.'),
   offset: count('Of its record in the forwarded log.'),
@@ -195,10 +199,10 @@ export const FORWARD_ROUTES: RouteTable = {
     }),
   },
   schemas: {
-    Forward: answerOf(STATUS),
+    Forward: answerOf(STATUS, OPTIONAL_STATUS),
     Forwards: answerOf({ forwards: listOf(ref('Forward')) }),
     ForwardSkip: requestOf(schemasOf(control.SKIP_FIELDS)),
-    SkippedRecord: answerOf({ ...STATUS, skipped: count('The offset of the record.') }),
+    SkippedRecord: answerOf({ ...STATUS, skipped: count('The offset of the record.') }, OPTIONAL_STATUS),
     ForwardMove: requestOf(schemasOf(control.MOVE_FIELDS), ['offset']),
     ForwardDeadLetters: answerOf({
       letters: listOf(answerOf(DEAD_LETTER)),
@@ -206,6 +210,6 @@ export const FORWARD_ROUTES: RouteTable = {
     }),
     ForwardRetryDead: requestOf(schemasOf(control.RETRY_FIELDS)),
     ForwardDiscardDead: requestOf(schemasOf(control.DISCARD_FIELDS), ['letters']),
-    ForwardLetterResult: answerOf({ ...STATUS, ...LETTER_COUNTS }),
+    ForwardLetterResult: answerOf({ ...STATUS, ...LETTER_COUNTS }, OPTIONAL_STATUS),
   },
 };

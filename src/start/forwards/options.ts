@@ -34,6 +34,7 @@ export type FileKey = KeyWith<'file'>;
 const FILE_KEYS = keysWith('file');
 const TLS_KEYS = keysWith('tls');
 const HTTP_KEYS = keysWith('httpOnly');
+const UNUSED_IF_LOCAL = [...TLS_KEYS, 'tokenFile', 'allowPlaintext', 'timeout', 'budget'] as const;
 
 /** The settings that forwards and pushes share. */
 export interface ConnectionOptions {
@@ -67,6 +68,7 @@ export function checkedForward(given: GivenForward): ForwardOptions {
     name,
     log: values.log('log') ?? name,
     target: target.shown,
+    ...(target.kind === 'http' ? {} : { targetLog: target.log, isLocal: target.kind === 'local' }),
     deadLetterLog: values.log('deadLetterLog') ?? defaultDeadLetterLog(name),
     budgetBytes: values.size('budget', MIB) ?? FORWARD_DEFAULTS.budgetBytes,
     joinRecords:
@@ -178,7 +180,11 @@ function filesOf(values: Values): ConnectionOptions['files'] {
 }
 
 function checkTogether(values: Values, target: Target, settings: ForwardSettings): void {
-  if (target.kind === 'sidelog') {
+  if (target.kind === 'local') {
+    const key = UNUSED_IF_LOCAL.find((each) => values.has(each));
+    if (key !== undefined) throw values.fault(key, `${key} does not apply to a local target; leave it out`);
+  }
+  if (target.kind !== 'http') {
     const key = settings.parallel > 1 ? 'parallel' : HTTP_KEYS.find((each) => values.has(each));
     if (key !== undefined) throw values.fault(key, `${key} is for HTTP targets only; leave it out`);
   }
@@ -198,7 +204,7 @@ function checkTogether(values: Values, target: Target, settings: ForwardSettings
 function usesTls(values: Values, target: Target): boolean {
   const mayBePlain = values.flag('allowPlaintext') || target.addresses.every(({ host }) => isLoopback(host));
   const tlsKey = TLS_KEYS.find((key) => values.has(key));
-  if (target.kind === 'sidelog') {
+  if (target.kind !== 'http') {
     if (tlsKey !== undefined || !mayBePlain) return true;
     if (values.has('tokenFile') && !target.addresses.every(({ host }) => isLoopback(host))) {
       throw values.fault(

@@ -4,7 +4,7 @@ import { type Address, formatAddress } from '../../text/units.ts';
 import { hostOf, portOf } from '../../outbound/dial.ts';
 
 const SIDELOG_PORT = 8400;
-const SCHEMES = 'a URL that begins with https://, http:// or sidelog://';
+const SCHEMES = 'a URL that begins with https://, http:// or sidelog://, or local://LOG';
 const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,252})$/i;
 export const LOG_NAME = /^[\w-][\w.-]{0,199}$/;
 
@@ -15,13 +15,14 @@ interface Common {
 }
 
 export type HttpTarget = Common & { readonly kind: 'http'; readonly url: URL };
-export type Target = HttpTarget | (Common & { readonly kind: 'sidelog'; readonly log: string });
+/** A `local` target is a log of this server or cluster, and has no addresses. */
+export type Target = HttpTarget | (Common & { readonly kind: 'sidelog' | 'local'; readonly log: string });
 
 /** `name` is the default log for a sidelog URL without one. Throws RangeError. */
 export function parseTarget(text: string, name: string): Target {
   const match = /^([a-z]+):\/\/(.*)$/is.exec(text);
   const scheme = match?.[1]?.toLowerCase() ?? '';
-  if (match === null || !['https', 'http', 'sidelog'].includes(scheme)) {
+  if (match === null || !['https', 'http', 'sidelog', 'local'].includes(scheme)) {
     throw new RangeError(`the target is not accepted; expected ${SCHEMES}`);
   }
   const rest = match[2]!;
@@ -30,6 +31,7 @@ export function parseTarget(text: string, name: string): Target {
     throw new RangeError('the URL has a space, a backslash or an invisible character; percent-encode it');
   }
   if (rest.includes('#')) throw new RangeError('the URL has a #; write it as %23');
+  if (scheme === 'local') return localTarget(rest);
   return scheme === 'sidelog' ? sidelogTarget(rest, name) : httpTarget(text, rest);
 }
 
@@ -65,6 +67,11 @@ function sidelogTarget(rest: string, name: string): Target {
     addresses,
     shown: `sidelog://${addresses.map(formatAddress).join()}/${log}`,
   };
+}
+
+function localTarget(log: string): Target {
+  if (LOG_NAME.test(log)) return { kind: 'local', log, addresses: [], shown: `local://${log}` };
+  throw new RangeError('a local URL must name one log, without a host; expected local://LOG');
 }
 
 function addressOf(text: string): Address {

@@ -40,6 +40,19 @@ export const FORWARD_EVENTS: EventTable = {
     effect: 'these records may never reach the upstream; the forward continues after them',
     remedy: 'see the dead-letter log; give the log a budget instead of a retention limit',
   },
+  'compacted log lacks records': {
+    message: 'A forward did not deliver records to a compacted log.',
+    effect:
+      'the compacted log may have outdated values, or values that should be erased; the forward continues',
+    remedy:
+      'write the current value or a tombstone of each affected key to the source again; ' +
+      'retrying a dead letter can overwrite a newer value',
+  },
+  'source of a compacted log is no longer a buffer': {
+    message: 'A forward removed the budget and drop-read from its source.',
+    effect: 'the source keeps forwarded records for its other consumers; writes continue',
+    remedy: 'give the source a retention time with "sidelog log alter"',
+  },
   'dead letters were deleted before they were sent again': {
     message: 'Dead letters queued for a retry no longer exist.',
     remedy: 'undelete their log, if possible',

@@ -5,6 +5,7 @@ import { type Address, formatAddress, isLoopback } from '../../text/units.ts';
 import { NodeHttpUpstream } from '../../features/forwards/targets/http.ts';
 import type { Environment } from '../../outbound/proxy.ts';
 import { SidelogClientUpstream } from '../../features/forwards/targets/sidelog.ts';
+import { LocalUpstream } from '../../features/forwards/sidelog-target/local-upstream.ts';
 import { SettingError, type Settings } from '../../start/config.ts';
 import { httpRouteOf, tlsOf, tokenOf } from '../../start/forwards/credentials.ts';
 import { checkedForward, type ForwardOptions } from '../../start/forwards/options.ts';
@@ -41,6 +42,7 @@ function upstreamOf(
     const route = httpRouteOf(options, target, environment);
     return new NodeHttpUpstream({ ...route, timeoutMs, join, contentType, spool, stamp, deadStatuses });
   }
+  if (target.kind === 'local') return new LocalUpstream(target.log);
   const { connectNote } = chooseProxy(target, options.proxy, environment);
   const token = tokenOf(options);
   const address = target.addresses.map(formatAddress);
@@ -91,8 +93,9 @@ function checkLoop(first: ForwardOptions, all: readonly ForwardOptions[], settin
 
 /** Returns the local log that a forward appends to, or null if the target is not a log on this node. */
 function ownLogOf({ target }: ForwardOptions, settings: Settings): string | null {
+  if (target.kind === 'local') return target.log;
   if (!target.addresses.some((address) => isOwn(address, settings))) return null;
-  if (target.kind === 'sidelog') return target.log;
+  if (target.kind !== 'http') return target.log;
   return /^\/v1\/(?:spool|stream|logs)\/([^/]+)/.exec(target.url.pathname)?.[1] ?? null;
 }
 

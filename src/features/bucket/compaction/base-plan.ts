@@ -2,8 +2,10 @@
 //
 // Entries are rewritten only when their run is merged: either into a run at least 1.5 times its size, or
 // because less than half of it is still in use. So each byte is uploaded only a few times, and runs hold at
-// most twice the live data. A run with trimmed entries of a compacted log is always rewritten, to erase them.
+// most twice the live data. A run with trimmed entries of a compacted log, or of a log that feeds one, is always
+// rewritten, to erase them.
 import type { Disk } from '../../../index/disk.ts';
+import type { LogDescriptor } from '../../../replica/settings.ts';
 import {
   type Base,
   type BaseLog,
@@ -86,16 +88,21 @@ async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined):
   };
 }
 
-/** Returns the runs that may have trimmed entries of a compacted log. A tombstone may have erased their values. */
+/** True if a tombstone in a compacted log may have erased the values of this log's trimmed records. */
+function needsErasure({ isCompacted, feedsCompacted }: LogDescriptor): boolean {
+  return isCompacted === true || feedsCompacted === true;
+}
+
+/** Returns the runs that may have trimmed entries of a log that needs erasure. */
 function runsToErase(
   log: LocalLog,
   { start }: LogPlan,
   earlier: BaseLog | undefined,
   before: Base | null,
 ): string[] {
-  if (log.descriptor.isCompacted !== true || earlier === undefined) return [];
-  // No base names the runs that still have the entries that were trimmed before the log was compacted.
-  const isUnknown = earlier.start.index > 0 && descriptorOf(earlier.descriptor).isCompacted !== true;
+  if (!needsErasure(log.descriptor) || earlier === undefined) return [];
+  // No base names the runs that still have the entries that were trimmed before the log got its flag.
+  const isUnknown = earlier.start.index > 0 && !needsErasure(descriptorOf(earlier.descriptor));
   if (isUnknown) return before!.runs.map(({ key }) => key);
   return earlier.entries.filter(({ from }) => from.index < start.index).map(({ run }) => run);
 }

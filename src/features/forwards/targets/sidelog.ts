@@ -6,11 +6,10 @@ import { Client } from '../../../client/client.ts';
 import type { ConnectOptions } from '../../../client/types.ts';
 import type { CursorAnswer, CursorAppend, SidelogUpstream, UpstreamCursor } from '../upstream.ts';
 import { formatAddress } from '../../../text/units.ts';
-import { batchCompression } from '../../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import { Compression } from '../../../wire/ops.ts';
 import { type Lookup, lookUp, rotated, serverNameOf } from '../../../outbound/dial.ts';
 import { CONNECTION_AGE_MS_MAX } from '../../../outbound/http-connections.ts';
+import { answerForError } from '../sidelog-target/append-errors.ts';
 import { whyNotConnected } from './sidelog-advice.ts';
 
 /**
@@ -64,6 +63,7 @@ class Attempt {
 
 export class SidelogClientUpstream implements SidelogUpstream {
   readonly kind = 'sidelog';
+  isCompacted = false;
   readonly #target: SidelogTarget;
   #attempt: Attempt | null = null;
   #connecting: Promise<Attempt> | null = null;
@@ -84,6 +84,8 @@ export class SidelogClientUpstream implements SidelogUpstream {
       client.forget(log);
       const { logUid } = await client.logs.describe(log);
       this.#logUid = logUid;
+      this.isCompacted =
+        client.server?.features.compaction === true && (await client.logs.settings(log)).compact;
       return logUid;
     });
   }
@@ -100,11 +102,7 @@ export class SidelogClientUpstream implements SidelogUpstream {
         await client.origins.appendBatch(this.#target.log, records, options);
         return { outcome: 'appended' };
       } catch (error) {
-        if (!(error instanceof ProtocolError)) throw error;
-        if (isAboutBatch(error, batch)) return { outcome: 'refused', reason: error.message };
-        if (error.status !== ErrorCode.CURSOR_MISMATCH) throw error;
-        const { nextOffset: next, check = Buffer.alloc(0) } = error.detail;
-        return { outcome: 'mismatch', cursor: next === undefined ? null : { next, check } };
+        return answerForError(error, batch);
       }
     });
   }
@@ -200,15 +198,6 @@ async function waysTo(
   const tls = given && { ...given, servername: serverNameOf(given.servername ?? host) || undefined };
   const addresses = rotated(await addressesOf(host), turn);
   return addresses.map((ip) => ({ ...options, tls, address: formatAddress({ host: ip, port }) }));
-}
-
-/**
- * Returns whether the error is specific to this batch. Refusing an uncompressed batch for its compression is
- * not, because that log would refuse every record.
- */
-function isAboutBatch({ status }: ProtocolError, batch: Buffer): boolean {
-  if (status === ErrorCode.BATCH_TOO_LARGE) return true;
-  return status === ErrorCode.UNSUPPORTED_COMPRESSION && batchCompression(batch, 0) !== Compression.NONE;
 }
 
 function explain(error: Error, log: string): string {
