@@ -92,6 +92,32 @@ func ExampleClient_FollowKey() {
 	// Output: delivered
 }
 
+func ExampleClient_ReadTable() {
+	check(client.EnsureCompactedLog(ctx, "customers", sidelog.LogSettings{Retention: 7 * 24 * time.Hour}))
+	_, err := client.Append(ctx, "customers", sidelog.Record{Key: []byte("c1"), Value: []byte("Oslo")})
+	check(err)
+
+	cities, errDone := map[string]string{}, errors.New("done")
+	err = client.ReadTable(ctx, "customers", sidelog.TableOptions{}, func(event sidelog.TableEvent) error {
+		switch record := event.Record; {
+		case event.Type == sidelog.TableCaughtUp:
+			return errDone // Return nil to receive later changes.
+		case event.Type == sidelog.TableReset:
+			clear(cities)
+		case record.Value == nil:
+			delete(cities, string(record.Key))
+		default:
+			cities[string(record.Key)] = string(record.Value)
+		}
+		return nil
+	})
+	if !errors.Is(err, errDone) {
+		check(err)
+	}
+	fmt.Println(cities)
+	// Output: map[c1:Oslo]
+}
+
 func ExampleAfter() {
 	check(client.CreateLog(ctx, "reminders"))
 

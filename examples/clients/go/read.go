@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"time"
 )
 
 // Earliest makes a read begin with the first record that is left.
@@ -86,15 +87,12 @@ func (r *reading) run(ctx context.Context, each func(Record) error, options []Re
 
 // fetch returns batches, and notes the offset to begin with and which log it is.
 func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*reader, error) {
-	const linearizable = 1 // answer with all that was acknowledged before, whichever node it is
-	const minBytes, maxBytes = 1, 1 << 20
 	q, batches := &request{op: opFetch, cluster: r.cluster}, &reader{}
 	q.acceptsNewCluster = r.client.isForgotten(r.log)
 	if r.follows {
 		q.wait, q.patience = longPoll, math.MaxInt64
 	}
-	q.payload = message{}.text(r.log).u8(origin).u8(linearizable).u64(offset).text("").
-		u32(minBytes).u32(maxBytes).u32(uint32(wholeMs(q.wait))).sized(r.sameLog)
+	q.payload = fetchPayload(r.log, origin, offset, q.wait, r.sameLog)
 	q.parse = func(answer *reader) {
 		r.next = answer.u64()
 		answer.take(16) // log_start, committed_end
@@ -104,6 +102,13 @@ func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*read
 		r.client.remember(r.log, r.sameLog)
 	}
 	return batches, r.client.call(ctx, q)
+}
+
+func fetchPayload(log string, origin uint8, offset uint64, wait time.Duration, pin message) message {
+	const linearizable = 1 // answer with all that was acknowledged before, whichever node it is
+	const minBytes, maxBytes = 1, 1 << 20
+	return message{}.text(log).u8(origin).u8(linearizable).u64(offset).text("").
+		u32(minBytes).u32(maxBytes).ms(wait).sized(pin)
 }
 
 // deliver hands out the next batch.

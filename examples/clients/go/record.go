@@ -3,6 +3,7 @@ package sidelog
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"hash/crc32"
 	"io"
 	"math"
@@ -85,9 +86,19 @@ func encodeBatch(body []byte, count int, s sequence) message {
 	return message("SLB1").u32(crc32.ChecksumIEEE(head)).raw(head).raw(body)
 }
 
-// readBatch returns the records of the next batch, and the offset after it.
+// A storedBatch is a batch whose checksums are valid.
+type storedBatch struct {
+	first      uint64
+	count      uint32
+	appendTime time.Time
+	isCopy     bool
+	packing    uint16
+	packed     []byte
+}
+
+// verifyBatch returns the next batch, and the offset after it.
 // That is known for a damaged batch too, unless its header is damaged: then it is 0.
-func readBatch(r *reader) (records []Record, next uint64, err error) {
+func verifyBatch(r *reader) (_ storedBatch, next uint64, err error) {
 	batch := r.rest
 	magic, headCRC := string(r.take(4)), r.u32()
 	r.take(16) // index, term
@@ -95,29 +106,72 @@ func readBatch(r *reader) (records []Record, next uint64, err error) {
 	origin := sequence{epoch: r.u16(), producer: r.u64(), seq: r.u64()}
 	packed := r.take(size)
 	if r.err != nil || magic != "SLB1" || headCRC != crc32.ChecksumIEEE(batch[8:batchHead]) {
-		return nil, 0, permanent(CorruptBatch, "its header is wrong")
+		return storedBatch{}, 0, permanent(CorruptBatch, "its header is wrong")
 	}
 	next = first + uint64(count)
 	if bodyCRC != crc32.ChecksumIEEE(batch[44:batchHead+size]) {
-		return nil, next, permanent(CorruptBatch, "its checksum is wrong")
+		return storedBatch{}, next, permanent(CorruptBatch, "its checksum is wrong")
 	}
-	body, err := unpack(&reader{rest: packed}, packing)
+	return storedBatch{first, count, appendTime, origin.isCopy(), packing, packed}, next, nil
+}
+
+func (b storedBatch) record(data []byte, index int) (Record, error) {
+	record, err := decodeRecord(data, b.first+uint64(index))
+	record.AppendTime = b.appendTime
+	if b.isCopy {
+		record.markAsCopy()
+	}
+	return record, err
+}
+
+// readBatch returns the records of the next batch, and the offset after it as verifyBatch does.
+func readBatch(r *reader) (records []Record, next uint64, err error) {
+	batch, next, err := verifyBatch(r)
+	if err != nil {
+		return nil, next, err
+	}
+	body, err := unpack(&reader{rest: batch.packed}, batch.packing)
 	if err != nil {
 		return nil, next, err
 	}
 	for len(body.rest) > 0 {
-		record, err := decodeRecord(body.bytes(), first+uint64(len(records)))
+		record, err := batch.record(body.bytes(), len(records))
 		if err != nil {
 			return nil, next, err
 		}
-		record.AppendTime = appendTime
-		if origin.isCopy() {
-			record.markAsCopy()
-		}
 		records = append(records, record)
 	}
-	if count == 0 || len(records) != int(count) {
+	if count := batch.count; count == 0 || len(records) != int(count) {
 		return nil, next, permanent(CorruptBatch, "it has another number of records than it says")
+	}
+	return records, next, nil
+}
+
+// readReadableRecords is readBatch without the records that the server cannot read either. If a producer's batch
+// cannot be decompressed or split into records, those are all of them. A malformed record affects only itself.
+func readReadableRecords(r *reader) (records []Record, next uint64, err error) {
+	const fixedSize = 9 // flags and time
+	batch, next, err := verifyBatch(r)
+	if err != nil {
+		return nil, next, err
+	}
+	body, err := unpack(&reader{rest: batch.packed}, batch.packing)
+	if errors.Is(err, CorruptBatch) {
+		return nil, next, nil
+	} else if err != nil {
+		return nil, next, err
+	}
+	for index := range int(batch.count) {
+		data := body.bytes()
+		if len(data) < fixedSize || data[0] > hasKey|hasHeaders|hasNoValue {
+			return nil, next, nil
+		}
+		if record, err := batch.record(data, index); err == nil {
+			records = append(records, record)
+		}
+	}
+	if len(body.rest) > 0 {
+		return nil, next, nil
 	}
 	return records, next, nil
 }

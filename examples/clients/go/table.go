@@ -1,0 +1,215 @@
+package sidelog
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The limits of the pause before a table reader starts again.
+const tablePauseMin, tablePauseMax = 25 * time.Millisecond, time.Second
+
+// A TableEventType says what an application must do with a TableEvent.
+type TableEventType string
+
+const (
+	// TableReset means that the application must clear its state, because the reader starts at the earliest record.
+	TableReset TableEventType = "reset"
+	// TableRecord means that the application must set the record's key, or delete it if the Value is nil.
+	TableRecord TableEventType = "record"
+	// TableCaughtUp means that the application has every record that was committed when the reader started, or
+	// when it was last reset.
+	TableCaughtUp TableEventType = "caught_up"
+)
+
+// A TableEvent is one step of ReadTable.
+type TableEvent struct {
+	Type       TableEventType
+	Record     Record // set for TableRecord; it has a key, and may be a copy of the key's current value
+	Checkpoint string // valid once the event is applied; store it atomically with the state
+}
+
+// TableOptions may be left at its zero value, which begins with TableReset.
+type TableOptions struct {
+	Checkpoint string // of the last event that the application's state includes
+}
+
+// ReadTable calls each with the events that keep an application's state equal to the keys of a compacted log. It
+// continues across restarts and failovers until the context ends, each returns an error, or the client is closed.
+// Records without a key are skipped.
+//
+// If compaction has overtaken the reader, or the log was restored or recreated, the reader sends TableReset and
+// starts again. The error is never nil. It is LogNotFound while the log does not exist, and InvalidArgument for a
+// log that has been trimmed and is not compacted.
+func (c *Client) ReadTable(ctx context.Context, log string, options TableOptions, each func(TableEvent) error) error {
+	t := &tableReader{client: c, log: log, each: each, closings: c.closings.Load(), pause: tablePauseMin}
+	if options.Checkpoint != "" {
+		var err error
+		if t.uid, t.next, err = parseCheckpoint(options.Checkpoint); err != nil {
+			return err
+		}
+	}
+	for {
+		kept, err := t.findRange(ctx)
+		if err == nil {
+			if err = t.follow(ctx, kept); err != errMustReset {
+				return err
+			}
+			t.uid = nil
+		} else if !isReplaced(err) {
+			return err
+		}
+		if !sleep(ctx, t.pause) {
+			return ctx.Err()
+		}
+		t.pause = min(2*t.pause, tablePauseMax)
+	}
+}
+
+// errMustReset means that the application's state may not match the log that has the name now.
+var errMustReset = errors.New("the table reader must start again")
+
+func isReplaced(err error) bool { return errors.Is(err, LogChanged) || errors.Is(err, WrongCluster) }
+
+// A tableReader is the progress of one ReadTable call. The records after a reset begin at an offset that was the
+// log's start, and have no gap. Compaction commits its copies before it trims, so the records up to the end of the
+// same moment contain every key.
+type tableReader struct {
+	client   *Client
+	log      string
+	each     func(TableEvent) error
+	closings uint64
+	pause    time.Duration
+	uid      []byte // of the log that the application's state comes from, or nil
+	next     uint64
+	isBehind bool   // TableCaughtUp is still due
+	end      uint64 // the log's end when the reader started
+}
+
+// A tablePage is the response to a FETCH.
+type tablePage struct {
+	uid        []byte // nil if the request has named it
+	start, end uint64 // of the log
+	batches    *reader
+}
+
+// findRange identifies the log with an empty read at its end, and checks that it has every key.
+func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
+	const tlvCompacted = 1
+	kept, err := t.fetch(ctx, fetchPayload(t.log, fromEnd, 0, 0, nil), 0)
+	if err != nil || kept.start == 0 {
+		return kept, err
+	}
+	var isCompacted bool
+	r := &request{op: opDescribeBudget, needs: featureBudget | featureCompaction}
+	r.payload = message{}.text(t.log).sized(critical(tlvLogUID, kept.uid))
+	r.parse = func(answer *reader) {
+		answer.take(42) // budget_bytes, drop_read, bytes, idempotency_window_ms, key_index, log_uid
+		_, isCompacted = answer.end()[tlvCompacted]
+	}
+	if err := t.call(ctx, r); isCompacted || err != nil && !errors.Is(err, UnsupportedFeature) {
+		return kept, err
+	}
+	const format = "the log %s is not compacted, and its records before offset %d were deleted, so a table could " +
+		"lack keys: read a compacted log, or use Read"
+	return kept, permanent(InvalidArgument, format, t.log, kept.start)
+}
+
+// follow never returns nil.
+func (t *tableReader) follow(ctx context.Context, kept tablePage) error {
+	if !bytes.Equal(t.uid, kept.uid) || t.next < kept.start || t.next > kept.end {
+		t.uid, t.next = kept.uid, kept.start
+		if err := t.emit(ctx, TableReset, Record{}); err != nil {
+			return err
+		}
+	}
+	t.isBehind, t.end = true, kept.end
+	if err := t.emitIfCaughtUp(ctx); err != nil {
+		return err
+	}
+	for pin := critical(tlvLogUID, t.uid); ; t.pause = tablePauseMin {
+		page, err := t.fetch(ctx, fetchPayload(t.log, fromOffset, t.next, longPoll, pin), longPoll)
+		if isReplaced(err) || errors.Is(err, OffsetOutOfRange) || errors.Is(err, LogNotFound) {
+			return errMustReset
+		} else if err != nil {
+			return err
+		}
+		for len(page.batches.rest) > 0 {
+			if err := t.deliverBatch(ctx, page.batches); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (t *tableReader) deliverBatch(ctx context.Context, batches *reader) error {
+	records, next, err := readReadableRecords(batches)
+	if err != nil {
+		return fmt.Errorf("the batch of offset %d: %w", t.next, err)
+	}
+	if next <= t.next {
+		return violation("a batch does not contain the offset %d", t.next)
+	}
+	for _, record := range records {
+		if record.Offset < t.next || record.Key == nil {
+			continue
+		}
+		t.next = record.Offset + 1
+		if err := t.emit(ctx, TableRecord, record); err != nil {
+			return err
+		}
+	}
+	t.next = next
+	return t.emitIfCaughtUp(ctx)
+}
+
+func (t *tableReader) emitIfCaughtUp(ctx context.Context) error {
+	if !t.isBehind || t.next < t.end {
+		return nil
+	}
+	t.isBehind = false
+	return t.emit(ctx, TableCaughtUp, Record{})
+}
+
+func (t *tableReader) emit(ctx context.Context, kind TableEventType, record Record) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return t.each(TableEvent{kind, record, hex.EncodeToString(t.uid) + ":" + strconv.FormatUint(t.next, 10)})
+}
+
+func (t *tableReader) fetch(ctx context.Context, payload message, wait time.Duration) (page tablePage, err error) {
+	r := &request{op: opFetch, payload: payload, wait: wait}
+	r.parse = func(answer *reader) {
+		answer.u64() // start_offset
+		page.start, page.end, page.uid = answer.u64(), answer.u64(), bytes.Clone(answer.ext()[tlvLogUID])
+		page.batches = &reader{rest: answer.rest}
+	}
+	err = t.call(ctx, r)
+	return page, err
+}
+
+// call accepts a new cluster, because every request that has an offset also has the log's uid.
+func (t *tableReader) call(ctx context.Context, r *request) error {
+	if t.client.closings.Load() != t.closings {
+		return errClosed
+	}
+	r.patience, r.acceptsNewCluster = math.MaxInt64, true
+	return t.client.call(ctx, r)
+}
+
+func parseCheckpoint(checkpoint string) (uid []byte, next uint64, err error) {
+	uidText, digits, _ := strings.Cut(checkpoint, ":")
+	uid, uidErr := hex.DecodeString(uidText)
+	next, offsetErr := strconv.ParseUint(digits, 10, 53)
+	if uidErr != nil || offsetErr != nil || len(uid) != 16 || uidText != strings.ToLower(uidText) {
+		return nil, 0, permanent(InvalidArgument, "Checkpoint must come from an event of ReadTable, not %.100q", checkpoint)
+	}
+	return uid, next, nil
+}
