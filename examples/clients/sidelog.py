@@ -1664,6 +1664,7 @@ def current_pin(log: str) -> Operation[bytes]:
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
+_BATCH_RECORDS_MAX = 65535
 _COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a batch of copies
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
@@ -1777,6 +1778,32 @@ def decode_batch(batch: bytes) -> list[Record]:
     return records
 
 
+def decode_readable_records(batch: bytes) -> list[Record]:
+    """Like `decode_batch`, but a record that the server cannot read either becomes one without a key."""
+    try:
+        return decode_batch(batch)
+    except DamagedBatch as error:
+        is_intact = has_valid_header(batch) and batch[40:44] == pack(">I", zlib.crc32(batch[44:]))
+        if error.code != Code.CORRUPT_BATCH or not is_intact:
+            raise
+    first, append_time, _, _, count, packing = unpack_from(">QQIIIH", batch, 24)
+    records = [Record(None, offset=first + index) for index in range(min(count, _BATCH_RECORDS_MAX))]
+    for index, data in enumerate(_split_records(batch[72:], packing, len(records))):
+        with contextlib.suppress(struct.error):  # a malformed record affects only itself
+            records[index] = decode_record(data, first + index, append_time)
+    return records
+
+
+def _split_records(packed: bytes, packing: int, count: int) -> list[bytes]:
+    """Returns no records if the body cannot be decompressed, or if its lengths or flags are wrong."""
+    try:
+        body = Fields(unpack_body(packed, packing))
+        parts = [body.sized("I") for _ in range(count)]
+    except (DamagedBatch, struct.error, zlib.error):
+        return []
+    return [] if body.left or any(len(data) < 9 or data[0] > 7 for data in parts) else parts
+
+
 def unpack_body(body: bytes, packing: int) -> bytes:
     if packing == 0:
         return body
@@ -1784,6 +1811,8 @@ def unpack_body(body: bytes, packing: int) -> bytes:
         raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "its compression is not supported")
     size, gzip = unpack_from(">I", body)[0], zlib.decompressobj(31)
     data = gzip.decompress(body[4:], min(size, MAX_FRAME) + 1)
+    if len(data) < size and gzip.unused_data.startswith(b"\x1f\x8b"):  # the server can read such a batch
+        raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "gzip with several members is not supported")
     if len(data) != size or not gzip.eof:
         raise _corrupt("its uncompressed size does not match its header")
     return data
@@ -4695,6 +4724,21 @@ def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
     return _fetch(log, _FROM_END, 0, pin, 0)
 
 
+def range_request(log: str) -> Request[tuple[int, int, bytes]]:
+    """Like `end_request`, but waits for an unavailable log. The response is its start, end and pin."""
+
+    def parse(fields: Fields) -> tuple[int, int, bytes]:
+        _offset, log_start, committed_end = fields.numbers("3Q")
+        return log_start, committed_end, log_pin(fields.ext())
+
+    return Request(FETCH, end_request(log, NO_EXT).payload, parse, patience=math.inf)
+
+
+def follow_request(log: str, offset: int, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
+    """A read that waits at the log's end. The response ends with the batches."""
+    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL)
+
+
 def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Request[tuple[int, bytes, bytes]]:
     """The response is the first offset, the pin for the next request, and the batches."""
 
@@ -4919,6 +4963,255 @@ class IgnoredArguments:
         if message not in self._logged:
             self._logged.add(message)
             logger.warning(message)
+
+
+# ---- _core/table.py
+
+_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})")
+_PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
+# After these errors, the app's state may not match the log that has the name now.
+_RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
+
+
+@dataclass(frozen=True)
+class TableReset:
+    """The app must clear its state, because the reader starts at the earliest record."""
+
+    checkpoint: str  # valid for the cleared state
+    type: Literal["reset"] = "reset"
+
+
+@dataclass(frozen=True)
+class TableRecord:
+    """The app must set a key to a value, or delete the key if the value is None."""
+
+    key: bytes
+    value: bytes | None
+    record: Record  # it may be a copy, which repeats the key's current value
+    checkpoint: str  # valid once the record is applied
+    type: Literal["record"] = "record"
+
+
+@dataclass(frozen=True)
+class TableCaughtUp:
+    """The app has every record that was committed when the reader started, or when it was last reset."""
+
+    checkpoint: str
+    type: Literal["caught_up"] = "caught_up"
+
+
+TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
+
+
+class _LogRange(NamedTuple):
+    start: int
+    end: int
+    pin: bytes
+
+
+# The log's range at a start, the next batches, or None if the reader must start again.
+TableResponse = Union[_LogRange, bytes, None]
+
+
+class TableState:
+    """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
+
+    def __init__(self, router: Router, log: str, checkpoint: str | None):
+        self._router, self._log = router, log
+        self._pin, self._offset = (NO_EXT, 0) if checkpoint is None else _parse_checkpoint(checkpoint)
+        self._is_started = self._must_reset = False
+        self._caught_up_at: int | None = None  # None after the event
+        self._batches, self._at = b"", 0
+        self._records: deque[Record] = deque()
+        self._delay, self._backoff = 0.0, _PAUSE_MIN
+
+    def take(self) -> TableEvent | None:
+        """Returns the next event, or None if the reader needs another response."""
+        if self._must_reset:
+            self._must_reset = False
+            return TableReset(self._checkpoint())
+        while self._caught_up_at is None or self._offset < self._caught_up_at:
+            if self._records:
+                record = self._records.popleft()
+                self._offset = record.offset + 1
+                if record.key is not None:
+                    return TableRecord(record.key, record.value, record, self._checkpoint())
+            elif self._at < len(self._batches):
+                self._decode_batch()
+            else:
+                return None
+        self._caught_up_at = None
+        return TableCaughtUp(self._checkpoint())
+
+    def fetch(self) -> Operation[TableResponse]:
+        cluster, is_started = self._router.cluster, self._is_started
+        try:
+            if is_started:
+                return (yield from send(follow_request(self._log, self._offset, self._pin)))[2]
+            return (yield from self._find_range())
+        except Refused as error:
+            if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
+                raise
+            if error.code == Code.WRONG_CLUSTER and self._router.cluster == cluster:
+                self._router.accept_new_cluster()  # a restore also changes the cluster's id
+            return None
+
+    def accept(self, response: TableResponse) -> None:
+        if isinstance(response, bytes):
+            self._batches, self._at, self._backoff = response, 0, _PAUSE_MIN
+        elif response is None:
+            if self._is_started:
+                self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
+            self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
+        else:
+            if response.pin != self._pin or not response.start <= self._offset <= response.end:
+                self._pin, self._offset, self._must_reset = response.pin, response.start, True
+            self._is_started, self._caught_up_at = True, response.end
+
+    def _find_range(self) -> Operation[_LogRange]:
+        request = range_request(self._log)
+        request.delay, self._delay = self._delay, 0
+        found = _LogRange(*(yield from send(request)))
+        if found.start > 0 and not (yield from self._is_compacted(found.pin)):
+            message = (
+                f"the log {self._log} is not compacted, and its records before offset {found.start} were "
+                "deleted, so a table could lack keys: read a compacted log, or use consume"
+            )
+            raise refusal(Code.INVALID_ARGUMENT, message)
+        return found
+
+    def _is_compacted(self, pin: bytes) -> Operation[bool]:
+        request = compacted_request(self._log, pin)
+        request.patience = float("inf")
+        try:
+            return (yield from send(request))
+        except Refused as error:
+            if error.code != Code.UNSUPPORTED_FEATURE:
+                raise
+            return False
+
+    def _decode_batch(self) -> None:
+        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
+        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
+        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
+        try:
+            records = decode_readable_records(self._batches[self._at : end])
+        except DamagedBatch as cause:
+            self._batches = b""  # the next call fetches the batch again
+            raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
+        if not records or not records[0].offset <= self._offset <= records[-1].offset:
+            self._batches = b""
+            raise violation(f"a batch does not contain the offset {self._offset}")
+        self._records, self._at = deque(records[self._offset - records[0].offset :]), end
+
+    def _checkpoint(self) -> str:
+        return f"{uid_of_pin(self._pin).hex()}:{self._offset}"
+
+
+def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int]:
+    match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
+    if match is None or int(match[2]) > U64_MAX:
+        raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
+    return pin_of_uid(bytes.fromhex(match[1])), int(match[2])
+
+
+# ---- _tables.py
+
+class _ClosableTable:
+    """Runs each request in a task of its own, which `_close` can cancel from any thread."""
+
+    def __init__(self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None):
+        self._table, self._timeout = TableState(router, log, checkpoint), timeout
+        self._is_closed = False
+        self._fetches: set[asyncio.Task[TableResponse]] = set()
+        self._response_count = 0
+
+    def _close(self) -> None:
+        self._is_closed = True
+        for task in self._fetches.copy():
+            call_on(task.get_loop(), task.cancel)
+
+    async def _fetch(self, session: Session, deadline: float) -> TableResponse:
+        task = asyncio.ensure_future(session.run(self._table.fetch(), deadline))
+        self._fetches.add(task)
+        task.add_done_callback(self._forget)
+        try:
+            if not self._is_closed:
+                await asyncio.wait([task])
+        finally:
+            task.cancel()
+        return None if self._is_closed else task.result()
+
+    def _forget(self, task: asyncio.Task[TableResponse]) -> None:
+        self._fetches.discard(task)
+        if not task.cancelled():
+            task.exception()  # otherwise asyncio logs the error of a request whose caller was canceled
+
+    def _accept(self, response: TableResponse, response_count: int) -> None:
+        """Ignores the response if a concurrent call has moved the reader since the request was sent."""
+        if response_count == self._response_count:
+            self._response_count += 1
+            self._table.accept(response)
+
+
+class TableReader(_ClosableTable):
+    """An iterator over the events of a table, for one thread. `Client.read_table` creates it."""
+
+    def __init__(self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None):
+        super().__init__(client._dialer.router, log, checkpoint, timeout)
+        self._client = client
+
+    def __enter__(self) -> TableReader:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __iter__(self) -> TableReader:
+        return self
+
+    def __next__(self) -> TableEvent:
+        deadline = deadline_after(self._timeout)
+        while not self._is_closed:
+            if (event := self._table.take()) is not None:
+                return event
+            count = self._response_count
+            self._accept(self._client._wait(lambda session: self._fetch(session, deadline)), count)
+        raise StopIteration
+
+    def close(self) -> None:
+        """Ends the iteration without an error. Any thread may call it."""
+        self._close()
+
+
+class AsyncTableReader(_ClosableTable):
+    """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
+
+    def __init__(self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None):
+        super().__init__(client._router, log, checkpoint, timeout)
+        self._client = client
+
+    async def __aenter__(self) -> AsyncTableReader:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __aiter__(self) -> AsyncTableReader:
+        return self
+
+    async def __anext__(self) -> TableEvent:
+        deadline = deadline_after(self._timeout)
+        while not self._is_closed:
+            if (event := self._table.take()) is not None:
+                return event
+            count = self._response_count
+            self._accept(await self._fetch(self._client._state.session, deadline), count)
+        raise StopAsyncIteration
+
+    async def close(self) -> None:
+        """Ends the iteration without an error. Any task may call it."""
+        self._close()
 
 
 # ---- _async_client.py
@@ -5271,6 +5564,12 @@ class AsyncClient:
     ) -> AsyncIterator[Record]:
         """Yields records to `async for`. See `Client.consume`."""
         return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
+
+    def read_table(
+        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+    ) -> AsyncTableReader:
+        """Yields the events of a compacted log to `async for`. See `Client.read_table`."""
+        return AsyncTableReader(self, log, checkpoint, timeout)
 
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""
@@ -6089,6 +6388,21 @@ class Client:
         request to the server.
         """
         return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
+
+    def read_table(
+        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+    ) -> TableReader:
+        """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
+
+        An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
+        or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
+        continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
+        restored or recreated.
+
+        The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
+        TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
+        """
+        return TableReader(self, log, checkpoint, timeout)
 
     def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
         """Opens a reader's position, which the server stores under this name."""
@@ -9307,6 +9621,7 @@ __all__ = [
     "AsyncPosition",
     "AsyncProducer",
     "AsyncQueue",
+    "AsyncTableReader",
     "AsyncTask",
     "AsyncTaskJob",
     "AsyncWorker",
@@ -9344,6 +9659,11 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "TableCaughtUp",
+    "TableEvent",
+    "TableReader",
+    "TableRecord",
+    "TableReset",
     "TaskJob",
     "TaskStatus",
     "Unavailable",

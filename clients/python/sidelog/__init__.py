@@ -24,10 +24,12 @@ from ._core.logs import LogInfo, LogSettings
 from ._core.records import Record
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus, NoResult
+from ._core.table import TableCaughtUp, TableEvent, TableRecord, TableReset
 from ._io.tls import load_tls
 from ._links import sign_link
 from ._lowlevel import *  # noqa: F403
 from ._streams import KeyFollower, Position, Producer
+from ._tables import AsyncTableReader, TableReader
 from ._tasks.async_queue import AsyncQueue, AsyncTask
 from ._tasks.blocking_queue import Queue as Queue
 from ._tasks.blocking_queue import Task as Task
@@ -44,6 +46,7 @@ __all__ = [
     "AsyncPosition",
     "AsyncProducer",
     "AsyncQueue",
+    "AsyncTableReader",
     "AsyncTask",
     "AsyncTaskJob",
     "AsyncWorker",
@@ -81,6 +84,11 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "TableCaughtUp",
+    "TableEvent",
+    "TableReader",
+    "TableRecord",
+    "TableReset",
     "TaskJob",
     "TaskStatus",
     "Unavailable",

@@ -32,6 +32,7 @@ from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
 from ._io.session import Session, countdown, deadline_after, holding
 from ._replacement import OnLogReplaced, notifier
+from ._tables import AsyncTableReader
 from ._work.state import WorkerOptions
 
 if TYPE_CHECKING:
@@ -382,6 +383,12 @@ class AsyncClient:
     ) -> AsyncIterator[Record]:
         """Yields records to `async for`. See `Client.consume`."""
         return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
+
+    def read_table(
+        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+    ) -> AsyncTableReader:
+        """Yields the events of a compacted log to `async for`. See `Client.read_table`."""
+        return AsyncTableReader(self, log, checkpoint, timeout)
 
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""

@@ -40,6 +40,7 @@ from ._io.threads import LoopThread, result_of
 from ._io.tls import current_context
 from ._replacement import OnLogReplaced, notifier
 from ._streams import KeyFollower, Position, consume
+from ._tables import TableReader
 from ._worker import Worker
 
 if TYPE_CHECKING:
@@ -499,6 +500,21 @@ class Client:
         request to the server.
         """
         return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
+
+    def read_table(
+        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+    ) -> TableReader:
+        """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
+
+        An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
+        or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
+        continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
+        restored or recreated.
+
+        The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
+        TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
+        """
+        return TableReader(self, log, checkpoint, timeout)
 
     def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
         """Opens a reader's position, which the server stores under this name."""

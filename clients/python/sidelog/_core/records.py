@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import struct
@@ -14,6 +15,7 @@ from .wire import MAX_FRAME, Fields, Text, ranged, sized, text, to_bytes
 
 KEY, HEADERS, NO_VALUE = 1, 2, 4  # the flags of a record
 BATCH_HEADER_SIZE = 72
+_BATCH_RECORDS_MAX = 65535
 _COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a batch of copies
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
@@ -127,6 +129,32 @@ def decode_batch(batch: bytes) -> list[Record]:
     return records
 
 
+def decode_readable_records(batch: bytes) -> list[Record]:
+    """Like `decode_batch`, but a record that the server cannot read either becomes one without a key."""
+    try:
+        return decode_batch(batch)
+    except DamagedBatch as error:
+        is_intact = has_valid_header(batch) and batch[40:44] == pack(">I", zlib.crc32(batch[44:]))
+        if error.code != Code.CORRUPT_BATCH or not is_intact:
+            raise
+    first, append_time, _, _, count, packing = unpack_from(">QQIIIH", batch, 24)
+    records = [Record(None, offset=first + index) for index in range(min(count, _BATCH_RECORDS_MAX))]
+    for index, data in enumerate(_split_records(batch[72:], packing, len(records))):
+        with contextlib.suppress(struct.error):  # a malformed record affects only itself
+            records[index] = decode_record(data, first + index, append_time)
+    return records
+
+
+def _split_records(packed: bytes, packing: int, count: int) -> list[bytes]:
+    """Returns no records if the body cannot be decompressed, or if its lengths or flags are wrong."""
+    try:
+        body = Fields(unpack_body(packed, packing))
+        parts = [body.sized("I") for _ in range(count)]
+    except (DamagedBatch, struct.error, zlib.error):
+        return []
+    return [] if body.left or any(len(data) < 9 or data[0] > 7 for data in parts) else parts
+
+
 def unpack_body(body: bytes, packing: int) -> bytes:
     if packing == 0:
         return body
@@ -134,6 +162,8 @@ def unpack_body(body: bytes, packing: int) -> bytes:
         raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "its compression is not supported")
     size, gzip = unpack_from(">I", body)[0], zlib.decompressobj(31)
     data = gzip.decompress(body[4:], min(size, MAX_FRAME) + 1)
+    if len(data) < size and gzip.unused_data.startswith(b"\x1f\x8b"):  # the server can read such a batch
+        raise DamagedBatch(Code.UNSUPPORTED_COMPRESSION, "gzip with several members is not supported")
     if len(data) != size or not gzip.eof:
         raise _corrupt("its uncompressed size does not match its header")
     return data

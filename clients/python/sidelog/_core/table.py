@@ -1,0 +1,169 @@
+"""Reads a compacted log as a table: as events that an app applies to its own state.
+
+Invariant: the records after a reset begin at an offset that was the log's start, and have no gap. Compaction
+commits its copies before it trims, so the records up to the end of the same moment contain every key.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import dataclass
+from struct import unpack_from
+from typing import Literal, NamedTuple, Union
+
+from .compaction import compacted_request
+from .errors import Code, DamagedBatch, Refused, refusal, violation
+from .identity import pin_of_uid, uid_of_pin
+from .read import follow_request, range_request
+from .records import BATCH_HEADER_SIZE, Record, decode_readable_records
+from .request import Operation, send
+from .routing import Router
+from .wire import NO_EXT, U64_MAX
+
+_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})")
+_PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
+# After these errors, the app's state may not match the log that has the name now.
+_RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
+
+
+@dataclass(frozen=True)
+class TableReset:
+    """The app must clear its state, because the reader starts at the earliest record."""
+
+    checkpoint: str  # valid for the cleared state
+    type: Literal["reset"] = "reset"
+
+
+@dataclass(frozen=True)
+class TableRecord:
+    """The app must set a key to a value, or delete the key if the value is None."""
+
+    key: bytes
+    value: bytes | None
+    record: Record  # it may be a copy, which repeats the key's current value
+    checkpoint: str  # valid once the record is applied
+    type: Literal["record"] = "record"
+
+
+@dataclass(frozen=True)
+class TableCaughtUp:
+    """The app has every record that was committed when the reader started, or when it was last reset."""
+
+    checkpoint: str
+    type: Literal["caught_up"] = "caught_up"
+
+
+TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
+
+
+class _LogRange(NamedTuple):
+    start: int
+    end: int
+    pin: bytes
+
+
+# The log's range at a start, the next batches, or None if the reader must start again.
+TableResponse = Union[_LogRange, bytes, None]
+
+
+class TableState:
+    """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
+
+    def __init__(self, router: Router, log: str, checkpoint: str | None):
+        self._router, self._log = router, log
+        self._pin, self._offset = (NO_EXT, 0) if checkpoint is None else _parse_checkpoint(checkpoint)
+        self._is_started = self._must_reset = False
+        self._caught_up_at: int | None = None  # None after the event
+        self._batches, self._at = b"", 0
+        self._records: deque[Record] = deque()
+        self._delay, self._backoff = 0.0, _PAUSE_MIN
+
+    def take(self) -> TableEvent | None:
+        """Returns the next event, or None if the reader needs another response."""
+        if self._must_reset:
+            self._must_reset = False
+            return TableReset(self._checkpoint())
+        while self._caught_up_at is None or self._offset < self._caught_up_at:
+            if self._records:
+                record = self._records.popleft()
+                self._offset = record.offset + 1
+                if record.key is not None:
+                    return TableRecord(record.key, record.value, record, self._checkpoint())
+            elif self._at < len(self._batches):
+                self._decode_batch()
+            else:
+                return None
+        self._caught_up_at = None
+        return TableCaughtUp(self._checkpoint())
+
+    def fetch(self) -> Operation[TableResponse]:
+        cluster, is_started = self._router.cluster, self._is_started
+        try:
+            if is_started:
+                return (yield from send(follow_request(self._log, self._offset, self._pin)))[2]
+            return (yield from self._find_range())
+        except Refused as error:
+            if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
+                raise
+            if error.code == Code.WRONG_CLUSTER and self._router.cluster == cluster:
+                self._router.accept_new_cluster()  # a restore also changes the cluster's id
+            return None
+
+    def accept(self, response: TableResponse) -> None:
+        if isinstance(response, bytes):
+            self._batches, self._at, self._backoff = response, 0, _PAUSE_MIN
+        elif response is None:
+            if self._is_started:
+                self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
+            self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
+        else:
+            if response.pin != self._pin or not response.start <= self._offset <= response.end:
+                self._pin, self._offset, self._must_reset = response.pin, response.start, True
+            self._is_started, self._caught_up_at = True, response.end
+
+    def _find_range(self) -> Operation[_LogRange]:
+        request = range_request(self._log)
+        request.delay, self._delay = self._delay, 0
+        found = _LogRange(*(yield from send(request)))
+        if found.start > 0 and not (yield from self._is_compacted(found.pin)):
+            message = (
+                f"the log {self._log} is not compacted, and its records before offset {found.start} were "
+                "deleted, so a table could lack keys: read a compacted log, or use consume"
+            )
+            raise refusal(Code.INVALID_ARGUMENT, message)
+        return found
+
+    def _is_compacted(self, pin: bytes) -> Operation[bool]:
+        request = compacted_request(self._log, pin)
+        request.patience = float("inf")
+        try:
+            return (yield from send(request))
+        except Refused as error:
+            if error.code != Code.UNSUPPORTED_FEATURE:
+                raise
+            return False
+
+    def _decode_batch(self) -> None:
+        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
+        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
+        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
+        try:
+            records = decode_readable_records(self._batches[self._at : end])
+        except DamagedBatch as cause:
+            self._batches = b""  # the next call fetches the batch again
+            raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
+        if not records or not records[0].offset <= self._offset <= records[-1].offset:
+            self._batches = b""
+            raise violation(f"a batch does not contain the offset {self._offset}")
+        self._records, self._at = deque(records[self._offset - records[0].offset :]), end
+
+    def _checkpoint(self) -> str:
+        return f"{uid_of_pin(self._pin).hex()}:{self._offset}"
+
+
+def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int]:
+    match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
+    if match is None or int(match[2]) > U64_MAX:
+        raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
+    return pin_of_uid(bytes.fromhex(match[1])), int(match[2])
