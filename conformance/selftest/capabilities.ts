@@ -6,6 +6,7 @@ import { connect } from '../../src/client/client.ts';
 import { endAll, serve } from '../../test/support/sidecar.ts';
 import { parseArgs, UsageError } from '../cli/args.ts';
 import { Adapter, type Program } from '../clients/adapter.ts';
+import { COMPACTION_CHECKS } from '../clients/capabilities/compaction.ts';
 import { JOB_CHECKS } from '../clients/capabilities/jobs.ts';
 import { LOG_CHECKS } from '../clients/capabilities/logs.ts';
 import { claimsFor, INTERFACES, unusedCalls } from '../clients/capabilities/manual.ts';
@@ -16,7 +17,7 @@ import { Journal } from '../clients/journal.ts';
 import { endInOrder } from '../engine/ending.ts';
 import { LIBRARIES } from './client-builds.ts';
 
-const CHECKS = { ...LOG_CHECKS, ...JOB_CHECKS, ...SCHEDULE_CHECKS, ...RULE_CHECKS };
+const CHECKS = { ...LOG_CHECKS, ...COMPACTION_CHECKS, ...JOB_CHECKS, ...SCHEDULE_CHECKS, ...RULE_CHECKS };
 const counts = { passed: 0, failed: 0 };
 
 async function buildAdapter(language: string): Promise<Program> {

@@ -27,6 +27,7 @@ export interface CapabilityCommand {
   count: number;
   last?: boolean;
   unchangedSince: number;
+  checkpoint?: string;
 }
 
 function renameKeys(value: unknown, rename: (key: string) => string): unknown {

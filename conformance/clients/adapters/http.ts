@@ -155,6 +155,7 @@ const COMMANDS: Record<string, (command: Command & { addresses?: string[] }) => 
     }
     return { records: records.slice(0, c.count) };
   },
+  describe_compaction: (c) => send('GET LOG/compaction', c),
   async append_if(c) {
     const { key, value, unchangedSince } = c;
     const receipt = await send('POST LOG/records?unchangedSince', c, { unchangedSince }, { key, value });

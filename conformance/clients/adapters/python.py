@@ -42,7 +42,8 @@ def settings_of(info, kind):
 
 def record_of(record):
     return {"offset": record.offset, "value": text(record.value), "key": text(record.key),
-            "headers": [(name, text(value)) for name, value in record.headers], "append_time": record.append_time}
+            "headers": [(name, text(value)) for name, value in record.headers], "append_time": record.append_time,
+            "copy": record.copy}
 
 
 def status_of(job):
@@ -70,6 +71,8 @@ class Capabilities:
     describe_log = call("describe_log", lambda log: {
         "log_start": log.log_start, "committed_end": log.committed_end,
         "settings": settings_of(log, sidelog.LogSettings)})
+    describe_compaction = call("describe_compaction", lambda status: {
+        "enabled": status.enabled, "live_keys": status.live_keys})
     list_logs = call("list_logs", names_of)
     trim_log = call("trim_log")
     delete_log = call("delete_log")
@@ -126,6 +129,14 @@ class Capabilities:
     def follow_key(self, count, **fields):
         records = itertools.islice(self.client.follow_key(**arguments_of(fields)), count)
         return {"records": list(map(record_of, records))}
+
+    def read_table(self, log, checkpoint=None):
+        events = []
+        for event in self.client.read_table(log, checkpoint):
+            record = {"key": text(event.key), "value": text(event.value)} if event.type == "record" else {}
+            events.append({"type": event.type, "checkpoint": event.checkpoint, **record})
+            if event.type == "caught_up":
+                return {"events": events}
 
     def append_if(self, log, key, value, unchanged_since):
         record = sidelog.Record(value.encode(), key.encode())

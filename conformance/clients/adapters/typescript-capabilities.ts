@@ -94,8 +94,9 @@ export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCo
       from: from as number | 'earliest',
       last,
     });
-    const shown = records.map(({ offset, value, appendTime }) => ({
+    const shown = records.map(({ offset, value, appendTime, copy }) => ({
       offset,
+      copy,
       value: String(value),
       appendTime,
     }));
@@ -104,10 +105,21 @@ export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCo
   async follow_key(client, { log, key, from, count }) {
     const records = [];
     const follower = client.followKey(log, key, { from: from === 'latest' ? 'next' : from });
-    for await (const { offset, value } of follower) {
-      if (records.push({ offset, value: String(value) }) === count) break;
+    for await (const { offset, value, copy } of follower) {
+      if (records.push({ offset, value: String(value), copy }) === count) break;
     }
     return { records };
+  },
+  describe_compaction: ({ logs }, { log }) => logs.compaction(log),
+  async read_table(client, { log, checkpoint }) {
+    const events = [];
+    for await (const event of client.readTable(log, { checkpoint })) {
+      const { key, value } = event.type === 'record' ? event.record : { key: null, value: null };
+      const type = event.type === 'caughtUp' ? 'caught_up' : event.type;
+      events.push({ type, checkpoint: event.checkpoint, key: key?.toString(), value: value?.toString() });
+      if (event.type === 'caughtUp') break;
+    }
+    return { events };
   },
   async append_if(client, { log, key, value, unchangedSince }) {
     const receipt = await client.produce(log, { key, value }, { unchangedSince: { [key]: unchangedSince } });

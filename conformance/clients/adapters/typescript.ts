@@ -57,8 +57,9 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
     isAtEnd = got.nextOffset >= got.committedEnd;
   }
   if (position !== undefined) await client.positions.put(log, position, records.at(-1)!.offset + 1);
-  const shown = records.map(({ offset, value, key, headers, appendTime }) => ({
+  const shown = records.map(({ offset, value, key, headers, appendTime, copy }) => ({
     offset,
+    copy,
     append_time: appendTime,
     value: value?.toString() ?? null,
     key: key?.toString(),

@@ -14,7 +14,7 @@ var errNoCommand = errors.New("no such command")
 
 // runCapability runs the commands behind docs/reference/capabilities.md.
 func runCapability(c command, answer fields) error {
-	for _, run := range []func(command, fields) error{runLog, runGroup, runJob, runSchedule, runKey} {
+	for _, run := range []func(command, fields) error{runLog, runGroup, runJob, runSchedule, runKey, runCompaction} {
 		if err := run(c, answer); err != errNoCommand {
 			return err
 		}
@@ -34,6 +34,9 @@ func mapped[T, U any](items []T, convert func(T) U) []U {
 func runLog(c command, answer fields) (err error) {
 	switch c.Do {
 	case "ensure_log":
+		if c.Settings.Compact {
+			return client.EnsureCompactedLog(ctx, c.Log, c.Settings.logSettings())
+		}
 		if err := client.EnsureLog(ctx, c.Log, c.Settings.logSettings()); err != nil {
 			return err
 		}
@@ -198,6 +201,27 @@ func runSchedule(c command, answer fields) (err error) {
 		return errNoCommand
 	}
 	return err
+}
+
+func runCompaction(c command, answer fields) error {
+	switch c.Do {
+	case "describe_compaction":
+		status, err := client.DescribeCompaction(ctx, c.Log)
+		answer["enabled"], answer["live_keys"] = status.Enabled, status.LiveKeys
+		return err
+	case "read_table":
+		var events []fields
+		defer func() { answer["events"] = events }()
+		return client.ReadTable(ctx, c.Log, sidelog.TableOptions{Checkpoint: c.Checkpoint}, func(event sidelog.TableEvent) error {
+			shown := recordFields(event.Record)
+			shown["type"], shown["checkpoint"] = event.Type, event.Checkpoint
+			if events = append(events, shown); event.Type == sidelog.TableCaughtUp {
+				return errEnough
+			}
+			return nil
+		})
+	}
+	return errNoCommand
 }
 
 func runKey(c command, answer fields) error {

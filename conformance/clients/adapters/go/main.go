@@ -18,10 +18,10 @@ type command struct {
 	N, Count, Parallel           int
 	Offset, ID                   uint64
 	From                         start
-	Do, Token, CA, Log, Value    string
+	Do, Token, CA, Log           string
 	Name, Position, Group, Error string
 	Addresses, Values            []string
-	Key                          *string
+	Key, Value                   *string
 	Headers                      [][2]string
 	IdempotencyKey               string `json:"idempotency_key"`
 	AfterMs                      *int   `json:"after_ms"`
@@ -32,7 +32,7 @@ type command struct {
 
 	Settings                        settings
 	Prefix, State, Expression, Zone string
-	Task                            string
+	Task, Checkpoint                string
 	At                              *int64
 	Replace, Last                   bool
 	EveryMs                         *int   `json:"every_ms"`
@@ -76,7 +76,10 @@ func connect(c command) error {
 }
 
 func (c command) record() sidelog.Record {
-	record := sidelog.Record{Value: []byte(c.Value)}
+	var record sidelog.Record
+	if c.Value != nil {
+		record.Value = []byte(*c.Value)
+	}
 	if c.Key != nil {
 		record.Key = []byte(*c.Key)
 	}
@@ -132,7 +135,7 @@ func recordFields(r sidelog.Record) fields {
 	}
 	return fields{
 		"offset": r.Offset, "value": text(r.Value), "key": text(r.Key), "headers": headers,
-		"append_time": r.AppendTime.UnixMilli(),
+		"append_time": r.AppendTime.UnixMilli(), "copy": r.IsCopy(),
 	}
 }
 

@@ -30,6 +30,7 @@ type settings struct {
 	DropRead            *bool   `json:"drop_read"`
 	KeyIndex            *bool   `json:"key_index"`
 	IdempotencyWindowMs *int    `json:"idempotency_window_ms"`
+	Compact             bool
 
 	ByKey             bool    `json:"by_key"`
 	LeaseMs           *int    `json:"lease_ms"`
