@@ -219,22 +219,20 @@ async function tellMissingNodes(client: Client, log: string, { replication }: Lo
 
 /** Says how many records drop-read would delete; null when none. */
 async function effectOfDropRead(client: Client, log: string, { dropRead, compact }: LogAlteration): Promise<string | null> {
-  // A compacted log refuses drop-read.
-  if (dropRead !== true || compact === true || (await isCompacted(client, log))) return null;
+  if (dropRead !== true) return null;
   // First, because a node answers this only once it has caught up.
   const positions = await client.positions.list(log);
   const { logStart, committedEnd } = await client.logs.describe(log);
   const read = Math.min(committedEnd, ...positions.map(({ offset }) => offset)) - logStart;
   if (positions.length === 0 || read <= 0) return null;
+  // A compacted log refuses drop-read.
+  if (compact === true || (await isCompacted(client, log))) return null;
   return `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, permanently`;
 }
 
 /** Says how many records a shorter retention would delete, by age exactly, by size about; null when none. */
 async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes, compact }: LogAlteration): Promise<string | null> {
   if (!retainMs && !retainBytes) return null;
-  const keepsLatest = compact === true || (await isCompacted(client, log));
-  // A compacted log refuses a size limit.
-  if (keepsLatest && retainBytes) return null;
   const now = await describeNow(client, log);
   if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, permanently`;
   const total = now.committedEnd - now.logStart;
@@ -242,6 +240,9 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
   const bySize = isShorter(retainBytes, now.retainBytes) ? Math.ceil(total * Math.max(0, 1 - retainBytes / now.bytes)) : 0;
   const gone = Math.min(total, Math.max(byAge, bySize));
   if (gone <= 0) return null;
+  const keepsLatest = compact === true || (await isCompacted(client, log));
+  // A compacted log refuses a size limit.
+  if (keepsLatest && retainBytes) return null;
   const count = `${bySize > byAge ? 'about ' : ''}${gone.toLocaleString('en')} of the ${total.toLocaleString('en')} records`;
   const limit = bySize > byAge ? `--retain-bytes ${exactSize(retainBytes!)}` : `--retain-time ${exactDuration(retainMs!)}`;
   if (keepsLatest) return `${limit} expires ${count} of log "${log}": each key's latest value is kept, and the rest is deleted permanently`;

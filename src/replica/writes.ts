@@ -21,6 +21,7 @@ import { admitsRecords } from './budget.ts';
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
+import { isCompacted } from './modules/compaction.ts';
 import type { PendingRing } from './pending.ts';
 import { indexToRead, lostBelow } from './read.ts';
 import type { LogReplica } from './replica.ts';
@@ -38,6 +39,7 @@ const ENTRY_OVERHEAD_SIZE = 128;
 const SMALL_ENTRY_SIZE = 512;
 
 const AT_BUDGET = 'the log has used up its budget: let its readers catch up, trim it, or raise the budget with "sidelog log buffer"';
+const COMPACTED_AT_BUDGET = 'the log has used up its budget: lower its retention time, or raise the budget with "sidelog log alter"';
 
 interface StagedPut {
   readonly session: Session;
@@ -430,7 +432,7 @@ export function writeErrorOptions(replica: LogReplica, code: number, detail: num
     case ErrorCode.UNSUPPORTED_COMPRESSION:
       return { supported: detail };
     case ErrorCode.STORAGE_FULL:
-      return { retryAfterMs: 1000, message: replica.context.space.reason || (replica.state.stream.rules.budgetBytes > 0 ? AT_BUDGET : 'the disk was full a moment ago') };
+      return { retryAfterMs: 1000, message: replica.context.space.reason || (replica.state.stream.rules.budgetBytes > 0 ? (isCompacted(replica) ? COMPACTED_AT_BUDGET : AT_BUDGET) : 'the disk was full a moment ago') };
     case ErrorCode.OVERLOADED:
       // Of a client that takes too much, with the message in the place of the field.
       if (field !== null) return { retryAfterMs: detail || 1000, message: field };

@@ -72,9 +72,15 @@ test('log alter warns about positions, and does not offer changes that the serve
   const { code, stderr } = await sidelog('log alter altered --compact --retain-time 1h');
   assert.is(code, 0);
   assert.match(stderr, /^sidelog: warning: altered is now compacted: .*named position.*copies\n$/);
-  for (const command of ['alter altered --drop-read', 'alter altered --retain-bytes 1', 'trim altered 1']) {
+  for (const command of ['alter altered --drop-read', 'alter altered --retain-bytes 1B', 'trim altered 1']) {
     assert.match(await refusal(`log ${command}`), /altered is compacted, so it cannot/);
   }
+});
+
+test('a compacted log at its budget does not advise a trim', async () => {
+  await output('log create full --compact --retain-time 1h --budget 1MiB');
+  for (const key of ['a', 'b']) await client.produce('full', { key, value: Buffer.alloc(600 * 1024) });
+  assert.match(await refusal('produce full 1 --key c --timeout 2s'), /budget: lower its retention time/);
 });
 
 test('consume marks copies or warns about them, and produce accepts its JSON', async () => {

@@ -79,8 +79,9 @@ test('log create and log alter accept every setting that HTTP accepts', async ()
     segmentBytes: 2 ** 21,
   };
   const second = { durability: 'interval', intervalMs: 50, expiresAtMs: Date.UTC(2200, 0) };
-  assert.equal(Object.keys(changed).sort(), Object.keys(CHANGE_FIELDS).sort());
-  assert.equal(Object.keys({ ...first, ...second }).sort(), Object.keys(CREATE_FIELDS).sort());
+  const third = { compact: true };
+  assert.equal(Object.keys({ ...changed, ...third }).sort(), Object.keys(CHANGE_FIELDS).sort());
+  assert.equal(Object.keys({ ...first, ...second, ...third }).sort(), Object.keys(CREATE_FIELDS).sort());
   await json(
     `log create first ${changes} --content-type text/plain --ttl 2h --replication 1 --segment-bytes 2MiB`,
   );
@@ -89,6 +90,8 @@ test('log create and log alter accept every setting that HTTP accepts', async ()
     'log create second --durability interval --sync-interval 50ms --content-type a/b --expires-at 2200-01-01',
   );
   assertHas(await described('second'), second);
+  await json('log create third --compact --retain-time 1h');
+  assertHas(await described('third'), third);
   await json('log create altered');
   await json(`log alter altered ${changes}`);
   assertHas(await described('altered'), changed);

@@ -106,6 +106,19 @@ test('logs over HTTP and metrics load neither the routes of features nor the Ope
   checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...TLS, 'http/live']);
 });
 
+test('a server without a compacted log loads only the entry point of compaction', async () => {
+  const loaded = await loadedByServer(
+    '/v1/logs/default',
+    '/v1/logs/default/compaction',
+    '/metrics',
+    '/status',
+  );
+  assert.equal(
+    loaded.filter((path) => path.startsWith('features/compaction/')),
+    ['features/compaction/service.ts'],
+  );
+});
+
 test('every command is found by its first word', async () => {
   for (const { name } of await allCommands()) {
     const found = await commandsOf(name.split(' ')[0]!);
