@@ -44,6 +44,17 @@ test('the commands for producing, consuming and retention work in their order', 
   assert.match(readFileSync(join(folder, 'archive.txt'), 'utf8'), /^\{"id":7\}\n1\n.*\n300\n$/s);
 });
 
+test('the examples of the compaction guide print what it says', async () => {
+  const server = await serve();
+  const folder = readersFolder();
+  const [program] = blocksOf('docs/guides/compaction.md', 'js');
+  writeFileSync(join(folder, 'app.mjs'), program);
+  const script = `${blocksOf('docs/guides/compaction.md', 'sh').join('')}node app.mjs`;
+  const { code, stdout, stderr } = await runScript(script, folder, { SIDELOG_TO: server.address });
+  assert.is(code, 0, stderr);
+  assert.ok(stdout.endsWith(`Porto\n${promisedBy(program)}`), stdout);
+});
+
 test('three nodes with mutual TLS come from the commands of the cluster page', async () => {
   const [certificates, start] = blocksOf('docs/operating/cluster.md', 'sh', 'Start three nodes');
   const folder = readersFolder();
