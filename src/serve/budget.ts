@@ -2,30 +2,31 @@
 // so they also work when the log's leader runs a release that lacks the public ops.
 import { type BudgetDescription, DropRead, type SetBudgetRequest } from '../wire/budget.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { FEATURE } from '../wire/features.ts';
 import { KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
 import { NONE } from '../wire/limits.ts';
 import type { LogFields, LogOperation } from '../wire/operation.ts';
 import { DESCRIBE_BUDGET, SET_BUDGET } from '../wire/operations/budget.ts';
 import { Op } from '../wire/ops.ts';
 import { alterBufferRequest, describeStreamRequest, describeStreamResponse } from '../wire/stream.ts';
-import { Errand } from './client.ts';
+import { type Client, Errand } from './client.ts';
 import { LogRequest } from './request.ts';
 import type { Handlers } from './service.ts';
 
 export const BUDGET_HANDLERS: Handlers = {
   ...translated(SET_BUDGET, setBudget),
-  ...translated(DESCRIBE_BUDGET, describeBudget),
+  ...translated(DESCRIBE_BUDGET, describeForClient),
 };
 
 function translated<Fields extends LogFields, Response>(
   operation: LogOperation<Fields, Response>,
-  work: (errand: Errand, fields: Fields) => Promise<Response>,
+  work: (errand: Errand, fields: Fields, client: Client) => Promise<Response>,
 ): Handlers {
   const handle: Handlers[Op] = (service, client, id, payload) => {
     const request = new LogRequest({ service, client, id, payload }, operation);
     if (!request.allow(request.fields.log)) return;
     const errand = new Errand(service, client.session.identity);
-    request.respond(work(errand, request.fields).finally(() => errand.end()));
+    request.respond(work(errand, request.fields, client).finally(() => errand.end()));
   };
   return { [operation.op]: handle };
 }
@@ -36,6 +37,15 @@ async function setBudget(errand: Errand, fields: SetBudgetRequest): Promise<obje
   const dropRead = fields.dropRead === DropRead.UNCHANGED ? NONE : fields.dropRead;
   await errand.ask(Op.ALTER_BUFFER, (w) => alterBufferRequest.write(w, { ...fields, dropRead }));
   return {};
+}
+
+async function describeForClient(
+  errand: Errand,
+  fields: LogFields,
+  { session }: Client,
+): Promise<BudgetDescription> {
+  const description = await describeBudget(errand, fields);
+  return session.lacksFeature?.(FEATURE.compaction) ? { ...description, compact: undefined } : description;
 }
 
 async function describeBudget(errand: Errand, { log, logUid }: LogFields): Promise<BudgetDescription> {

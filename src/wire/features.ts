@@ -104,6 +104,7 @@ export const FEATURE_TABLE = {
     specName: 'compaction',
     description: 'Logs that keep the latest record of each key: the setting `compact`.',
     noun: 'compacted logs',
+    isForwarded: true,
   },
 } as const satisfies Record<string, FeatureRow>;
 

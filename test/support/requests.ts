@@ -6,6 +6,7 @@ import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-sett
 import * as groups from '../../src/wire/groups.ts';
 import { EMPTY_RESULT } from '../../src/wire/job-outcomes.ts';
 import { completeRequest, jobStatusRequest } from '../../src/wire/job-status.ts';
+import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../src/wire/operations/compaction.ts';
 import * as search from '../../src/wire/job-search/messages.ts';
 import * as jobs from '../../src/wire/jobs.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../src/wire/limits.ts';
@@ -73,6 +74,8 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   SET_KEY_WINDOW: ask('admin', setKeyWindowRequest, { windowMs: 60_000 }),
   SET_BUDGET: ask('admin', budget.setBudgetRequest, { budgetBytes: 0, dropRead: 0 }),
   DESCRIBE_BUDGET: ask('any', budget.describeBudgetRequest, {}),
+  ENABLE_COMPACTION: ask('admin', ENABLE_COMPACTION.request, { retainMs: 0 }),
+  DESCRIBE_COMPACTION: ask('any', DESCRIBE_COMPACTION.request, {}),
   SET_KEY_INDEX: ask('admin', keys.setKeyIndexRequest, { enabled: 0 }),
   DESCRIBE_KEY_INDEX: ask('any', keys.describeKeyIndexRequest, {}),
   FETCH_KEY: ask('consume', keys.fetchKeyRequest, { key, flags: 0, from: NONE, maxRecords: 0, maxBytes: 0 }),

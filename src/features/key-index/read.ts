@@ -11,6 +11,7 @@ import { CONFIRM_MS } from '../../serve/fetch.ts';
 import { StartingRead } from '../../serve/starting-read.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, optionsOf, type ProtocolError } from '../../wire/errors.ts';
+import { FEATURE } from '../../wire/features.ts';
 import type { FetchKeyRequest } from '../../wire/keys.ts';
 import * as wire from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
@@ -217,13 +218,14 @@ export class KeyRead extends StartingRead implements Fetching {
     this.drop();
     replica.countRead(records.reduce((sum, { record }) => sum + record.length, 0));
     const logStart = Math.min(replica.logStart, this.offset);
+    const firstIsCopy = records[0]?.isCopy && !client.session.lacksFeature?.(FEATURE.compaction);
     const response = {
       nextOffset,
       logStart,
       committedEnd: this.#end,
       records,
       logUid: this.uid ?? undefined,
-      firstIsCopy: records[0]?.isCopy || undefined,
+      firstIsCopy: firstIsCopy || undefined,
     };
     client.session.reply(this.id, this.op, (w) => wire.fetchKeyResponse.write(w, response));
   }

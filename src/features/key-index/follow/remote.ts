@@ -6,6 +6,7 @@ import { Errand, type Fetching } from '../../../serve/client.ts';
 import type { NodeService } from '../../../serve/service.ts';
 import { NOT_QUEUED, type Waiting } from '../../../serve/tasks.ts';
 import { ErrorCode, type ErrorOptions, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { FEATURE } from '../../../wire/features.ts';
 import { FETCH_KEY_LINEARIZABLE, type FetchKeyResponse } from '../../../wire/keys.ts';
 import { FETCH_KEY } from '../../../wire/operations/keys.ts';
 import type { QueuedRead, RemoteQueue } from './remote-queue.ts';
@@ -108,6 +109,7 @@ export class RemoteFollow implements Fetching, QueuedRead, Waiting {
     this.#cursor = page.nextOffset;
     if (page.records.length > 0 || this.#isFinal || leftMs === 0 || this.#isOffsetBefore(page.logStart)) {
       const response = { ...page, logUid: request.logUid === undefined ? this.#logUid : undefined };
+      if (client.session.lacksFeature?.(FEATURE.compaction)) response.firstIsCopy = undefined;
       this.drop();
       client.session.reply(id, FETCH_KEY.op, (w) => FETCH_KEY.response.write(w, response));
     } else {
