@@ -283,7 +283,7 @@ export const AREAS = {
       'src/wire/operations/compaction.ts',
     ],
     tests: ['test/features/compaction/'],
-    steps: ['conformance'],
+    steps: ['conformance', 'extension-mutants'],
   },
   'key-index': {
     sources: [

@@ -5,6 +5,7 @@ import { authCases } from './auth.ts';
 import { batchCases, recordCases } from './batches.ts';
 import { clusterCases } from './cluster.ts';
 import { clusterFeatureCases } from './cluster-features.ts';
+import { compactionCases } from './compaction/index.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
 import { frameCases } from './frames.ts';
@@ -40,7 +41,7 @@ export const allCases: readonly Case[] = [
   ...batchCases, ...recordCases, ...produceCases, ...readCases,
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...jobCases,
-  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases,
+  ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases, ...compactionCases,
   ...likeProduceCases, ...extensionOpCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,

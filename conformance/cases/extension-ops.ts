@@ -56,6 +56,8 @@ const ALLOWED_ROLES: Partial<Record<OpName, readonly Role[]>> = {
   DESCRIBE_KEY_INDEX: ['producer', 'consumer', 'admin'],
   SET_BUDGET: ['admin'],
   DESCRIBE_BUDGET: ['producer', 'consumer', 'admin'],
+  ENABLE_COMPACTION: ['admin'],
+  DESCRIBE_COMPACTION: ['producer', 'consumer', 'admin'],
 };
 
 function validRequest(fields: object): never {

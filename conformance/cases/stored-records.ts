@@ -21,7 +21,7 @@ export function headerOf({ headers }: StoredRecord, name: string): string | null
   return headers.find(([other]) => other === name)?.[1].toString() ?? null;
 }
 
-function recordsOf(batch: Batch): StoredRecord[] {
+export function recordsOf(batch: Batch): StoredRecord[] {
   const stored = batch.bytes.subarray(BATCH_HEADER_SIZE);
   const body = batch.attributes & GZIP ? gunzipSync(stored.subarray(LENGTH_SIZE)) : stored;
   const bytes = Buffer.concat([batch.bytes.subarray(0, BATCH_HEADER_SIZE), body]);

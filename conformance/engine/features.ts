@@ -27,6 +27,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   fair: ['ALTER_GROUP', { group: 'g', ext: [{ type: CRITICAL | 17, value: Buffer.of(1) }] }],
   budget: ['DESCRIBE_BUDGET', {}],
   'job-search': ['FIND_JOBS', { group: 'g', states: 1 }],
+  compaction: ['DESCRIBE_COMPACTION', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';
 

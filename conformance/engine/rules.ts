@@ -1,7 +1,7 @@
 // Rules that hold for every frame a server ever sends, watched on every connection of every case:
 // layouts, classes, flags, TLVs, batches. A breach is not the fault of the case in which it shows,
 // so it is collected here and judged by the cases under always/.
-import { BatchError, parseBatches } from '../wire/batch.ts';
+import { BatchError, holdsCopies, parseBatches } from '../wire/batch.ts';
 import type { Batch } from '../wire/batch.ts';
 import { DecodeError, decodeError, decodeFields, decodeRequest } from '../wire/codec.ts';
 import { FATAL, errorRow, errorTlvs, statusName } from '../wire/errors.ts';
@@ -202,10 +202,11 @@ export class Rules {
   }
 }
 
-/** SL-HELLO-21 allows this much for the headers that a server adds to a dead letter. */
+/** SL-HELLO-21 allows this much for the headers that a server adds to a dead letter, or for the copy of a compressed record. */
 const DEAD_LETTER_EXTRA_BYTES = 4_096;
 
-function isTooLarge({ bytes }: Batch, maxBatch: number): boolean {
+function isTooLarge(batch: Batch, maxBatch: number): boolean {
+  const { bytes } = batch;
   if (bytes.length <= maxBatch) return false;
-  return bytes.length > maxBatch + DEAD_LETTER_EXTRA_BYTES || !bytes.includes('dead-record');
+  return bytes.length > maxBatch + DEAD_LETTER_EXTRA_BYTES || !(bytes.includes('dead-record') || holdsCopies(batch));
 }

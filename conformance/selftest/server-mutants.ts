@@ -4,6 +4,7 @@
 import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
+import { compactionMutants } from './mutants/compaction.ts';
 import { groupMutants } from './mutants/groups/index.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { jobMutants } from './mutants/jobs/index.ts';
@@ -21,6 +22,7 @@ export const patches: readonly Fault[] = [
   ...wireMutants, ...sessionMutants, ...replicaMutants, ...keyMutants, ...scheduleMutants,
   ...jobMutants,
   ...groupMutants,
+  ...compactionMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */

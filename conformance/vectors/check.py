@@ -133,6 +133,9 @@ LAYOUTS = {
     "SET_BUDGET": (45, "log:name budget_bytes:u64n drop_read:u8=0,1,2 " + UID, "ext:ext()"),
     "DESCRIBE_BUDGET": (46, NAMED, "budget_bytes:u64 drop_read:u8 bytes:u64 idempotency_window_ms:u64 key_index:u8 "
                         "log_uid:id16 ext:ext()"),
+    "ENABLE_COMPACTION": (29, "log:name retain_ms:u64 " + UID, "positions:u32 ext:ext()"),
+    "DESCRIBE_COMPACTION": (30, NAMED, "enabled:u8 counted_ms:u64 live_keys:u64 live_bytes:u64 garbage_bytes:u64 "
+                            "keyless_expired:u64 overdue_nodes:strs failure:str ext:ext()"),
     "FETCH_KEY": (57, "log:name key:bytes<65535 flags:u8&3 from:u64n max_records:u16 max_bytes:u32 "
                   "ext:ext(1=after.u64,2=log_uid.id16)", "next_offset:u64 log_start:u64 committed_end:u64 "
                   "records:[offset:u64,append_time:u64,term:u64,record:bytes] ext:ext()"),

@@ -6,6 +6,8 @@ import { U64_MAX } from './layouts.ts';
 
 export const BATCH_HEADER_SIZE = 72;
 export const BATCH_MAGIC = 0x534c_4231;
+/** The producer fields of a batch of copies (SL-COMPACT-10). */
+export const COPY_PRODUCER = { id: U64_MAX - 2n, epoch: 2 } as const;
 
 export interface RecordInput {
   readonly value?: Buffer | string | null;
@@ -94,6 +96,10 @@ export interface Batch {
   readonly producer: { readonly id: bigint; readonly epoch: number; readonly seq: bigint };
   /** base_offset + count. */
   readonly nextOffset: bigint;
+}
+
+export function holdsCopies({ producer }: Batch): boolean {
+  return producer.id === COPY_PRODUCER.id && producer.epoch === COPY_PRODUCER.epoch;
 }
 
 /** Why bytes are no sound sequence of batches. */

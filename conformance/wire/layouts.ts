@@ -18,7 +18,7 @@ export type Profile =
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, attempts: 2048n, 'follow-key': 4096n, fair: 8192n, 'job-search': 16384n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, attempts: 2048n, 'follow-key': 4096n, fair: 8192n, 'job-search': 16384n, compaction: 32768n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);
@@ -225,6 +225,14 @@ export const LAYOUTS = {
   LIST_CRONS: {
     op: 0x1c, profile: 'cron', tlvs: UID, request: [LOG, ['flags', 'u8'], ['name', 'str'], ['after', 'str'], EXT],
     response: [['flags', 'u8'], ['crons', 'crons'], ['log_uid', 'id16'], EXT],
+  },
+  ENABLE_COMPACTION: {
+    op: 0x1d, profile: 'compaction', tlvs: UID, request: [LOG, ['retain_ms', 'u64'], EXT], response: [['positions', 'u32'], EXT],
+  },
+  DESCRIBE_COMPACTION: {
+    op: 0x1e, profile: 'compaction', tlvs: UID, request: [LOG, EXT],
+    response: [['enabled', 'u8'], ['counted_ms', 'u64'], ['live_keys', 'u64'], ['live_bytes', 'u64'], ['garbage_bytes', 'u64'],
+      ['keyless_expired', 'u64'], ['overdue_nodes', 'strings'], ['failure', 'str'], EXT],
   },
   APPEND_ONCE: {
     op: 0x28, profile: 'idempotency', tlvs: { ...UID, 4: ['fingerprint', 'id16'] }, answersUid: true,

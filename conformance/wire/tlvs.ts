@@ -28,6 +28,8 @@ const IN_RESPONSES: readonly AddedTlv[] = [
   ['INSPECT_GROUPS', 17, 'fairness', 'fair'],
   ['INSPECT_GROUPS', 18, 'lanes', 'fair'],
   ['JOB_STATUS', 16, 'completion', 'attempts'],
+  ['DESCRIBE_BUDGET', 1, 'compacted', 'compaction'],
+  ['FETCH_KEY', 3, 'first_is_copy', 'compaction'],
 ];
 
 /** Returns the TLV types that an OK response may have on a connection with these feature bits. */

@@ -12,6 +12,7 @@ import * as keys from '../../src/wire/keys.ts';
 import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../src/wire/operations/compaction.ts';
 import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
 import * as schedules from '../../src/wire/schedules.ts';
 import * as wire from '../../src/wire/messages.ts';
@@ -68,6 +69,8 @@ export const REQUEST_CODECS: Record<number, AnyCodec> = {
   [Op.APPEND_IF]: keys.appendIfRequest,
   [Op.SET_BUDGET]: budget.setBudgetRequest,
   [Op.DESCRIBE_BUDGET]: budget.describeBudgetRequest,
+  [Op.ENABLE_COMPACTION]: ENABLE_COMPACTION.request,
+  [Op.DESCRIBE_COMPACTION]: DESCRIBE_COMPACTION.request,
   [Op.SET_KEY_INDEX]: keys.setKeyIndexRequest,
   [Op.DESCRIBE_KEY_INDEX]: keys.describeKeyIndexRequest,
   [Op.FETCH_KEY]: keys.fetchKeyRequest,
@@ -132,6 +135,8 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.APPEND_IF]: wire.produceResponse,
   [Op.SET_BUDGET]: wire.emptyResponse,
   [Op.DESCRIBE_BUDGET]: budget.describeBudgetResponse,
+  [Op.ENABLE_COMPACTION]: ENABLE_COMPACTION.response,
+  [Op.DESCRIBE_COMPACTION]: DESCRIBE_COMPACTION.response,
   [Op.SET_KEY_INDEX]: wire.emptyResponse,
   [Op.DESCRIBE_KEY_INDEX]: keys.describeKeyIndexResponse,
   [Op.FETCH_KEY]: keys.fetchKeyResponse,

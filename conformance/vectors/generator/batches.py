@@ -108,6 +108,8 @@ def rows_batches():
         batch_row("idempotent", IDEMPOTENT),
         batch_row("idempotent-limits", Batch(TWO, producer=(MAX_SAFE, 65535, MAX_SAFE))),
         batch_row("idempotent-stamped", Batch(TWO, producer=PRODUCER, stamp=STAMP)),
+        batch_row("copies", Batch([record(b"paid", key=b"k")], producer=(MAX_SAFE - 2, 2, 0), stamp=STAMP),
+                  "copies in a compacted log: producer_id 2^53 - 3 and producer_epoch 2; no log knows that producer"),
         batch_row("epoch-and-seq-without-producer", Batch(TWO, producer=(0, 9, 99)),
                   "producer_id 0: epoch and seq are ignored"),
         batch_row("seq-above-2-53-without-producer", Batch(TWO, producer=(0, 65535, 1 << 53)),

@@ -5,6 +5,7 @@ from .features import rows_features
 from .idempotency import rows_idempotency
 from .keys import rows_keys
 from .budget import rows_budget
+from .compaction import rows_compaction
 from .cron import rows_cron
 from .schedule_ids import rows_schedule_ids
 from .schedules import rows_schedules
@@ -190,3 +191,4 @@ def rows_frames():
     yield from rows_schedule_ids()
     yield from rows_budget()
     yield from rows_job_search()
+    yield from rows_compaction()

@@ -19,10 +19,10 @@ def fetch_key(key, flags=0, start=NONE, max_records=0, max_bytes=0, ext=()):
             .u16("max_records", max_records).u32("max_bytes", max_bytes).ext(*ext))
 
 
-def page(next_offset, offsets):
+def page(next_offset, offsets, ext=()):
     records = [P().u64("offset", offset).u64("append_time", 1_790_000_000_005).u64("term", 3).bytes("record", RECORD)
                for offset in offsets]
-    return P().u64("next_offset", next_offset).u64("log_start", 0).u64("committed_end", 912).list("records", records).ext()
+    return P().u64("next_offset", next_offset).u64("log_start", 0).u64("committed_end", 912).list("records", records).ext(*ext)
 
 
 def rows_keys():

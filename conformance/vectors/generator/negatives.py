@@ -1,7 +1,7 @@
 """negatives.json: prefaces and frames that are refused, ignored or end the connection."""
 from .encode import NONE, RESPONSE, blob, tlv, u16, u32, u64, u8
 from .rows import MARKS, MIB, UID, edited
-from . import budget, cron, features, idempotency, job_search, jobs, keys, outcomes, schedule_ids, schedules
+from . import budget, compaction, cron, features, idempotency, job_search, jobs, keys, outcomes, schedule_ids, schedules
 from .frames import rows_frames
 
 INVALID, FEATURE = "INVALID_ARGUMENT", "UNSUPPORTED_FEATURE"
@@ -112,7 +112,7 @@ PLAIN = {
 
 def bad_payloads(n):
     """Mechanical ones: every field cut, every u64 out of range, one byte too many."""
-    for op, base in {**PLAIN, **features.PLAIN, **idempotency.PLAIN, **jobs.PLAIN, **keys.PLAIN, **outcomes.PLAIN, **schedules.PLAIN, **cron.PLAIN, **schedule_ids.PLAIN, **budget.PLAIN, **job_search.PLAIN}.items():
+    for op, base in {**PLAIN, **features.PLAIN, **idempotency.PLAIN, **jobs.PLAIN, **keys.PLAIN, **outcomes.PLAIN, **schedules.PLAIN, **cron.PLAIN, **schedule_ids.PLAIN, **budget.PLAIN, **job_search.PLAIN, **compaction.PLAIN}.items():
         # An error answer to HELLO ends the connection, whatever its code.
         more = {"state": "preface", "fatal": True} if op == "hello" else {}
         if op not in PLAIN:
