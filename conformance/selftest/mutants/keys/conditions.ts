@@ -37,9 +37,9 @@ export const conditionMutants: readonly Fault[] = [
   {
     faults: { 'conditions-vs-committed': 'conditions ignore uncommitted records' },
     file: 'src/features/key-index/append.ts',
-    find: 'const end = this.#replica.overlay.nextOffset;',
-    replace: `const end = MUT('conditions-vs-committed')
-      ? this.#replica.committedEnd : this.#replica.overlay.nextOffset;`,
+    find: 'const { logStart, nextOffset: end } = this.#replica.overlay;',
+    replace: `const { logStart, nextOffset } = this.#replica.overlay;
+      const end = MUT('conditions-vs-committed') ? this.#replica.committedEnd : nextOffset;`,
   },
   {
     faults: {
