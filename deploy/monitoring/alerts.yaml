@@ -317,6 +317,18 @@ groups:
             Retention or a trim deleted them, or they were unreadable. Delivery and writes continue. The
             dead-letter log has their offsets. Give {{ $labels.log }} a budget instead of retention.
 
+      - alert: SidelogCompactedLogLacksRecords
+        expr: >-
+          sidelog_forward_compacted_target and ignoring (target)
+          (sidelog_forward_waiting_dead_letters > 0 or increase(sidelog_forward_lost_records_total[1h]) > 0)
+        labels: { severity: critical }
+        annotations:
+          summary: "The compacted log {{ $labels.target }} lacks records of {{ $labels.log }}, so its table may be wrong"
+          description: >-
+            Delivery and writes continue. Write the current value or a tombstone of each affected key to
+            {{ $labels.log }} again, then run `sidelog forward discard-dead {{ $labels.forward }} --all`. Retrying a
+            dead letter can overwrite a newer value.
+
       - alert: SidelogForwardCertificateEnds
         expr: sidelog_forward_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
@@ -357,6 +369,55 @@ groups:
           description: >-
             The log is full or closed, or this node lacks the cron's time zone. When that is fixed, one
             record replaces all missed runs. `sidelog cron list {{ $labels.log }}` shows the cause.
+
+      # Every replica reports compaction, so these rules group by log.
+      - alert: SidelogErasureOverdue
+        expr: max by (job, log, replica) (sidelog_compaction_erasure_overdue) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.replica }} may still have erased values of {{ $labels.log }} after the deadline"
+          description: >-
+            Writes continue. Start or repair that node, and check that compaction has not stopped. If you remove the
+            node instead, wipe its disk.
+
+      - alert: SidelogCompactionStopped
+        expr: max by (job, log) (sidelog_compaction_stopped) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Compaction of {{ $labels.log }} has stopped"
+          description: >-
+            Writes continue, but the log grows and erases nothing. `sidelog status` on its leader shows the cause.
+
+      - alert: SidelogCompactionWithoutRetention
+        expr: max by (job, log) (sidelog_compaction_retention_missing) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The compacted log {{ $labels.log }} has no retention time"
+          description: >-
+            Writes continue, but the log grows and erases nothing. Run `sidelog log alter {{ $labels.log }}
+            --retain-time TIME`.
+
+      - alert: SidelogCompactionIgnoresSizeLimit
+        expr: max by (job, log) (sidelog_compaction_size_limit_ignored) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The size limit of the compacted log {{ $labels.log }} has no effect"
+          description: >-
+            Writes continue beyond the limit. Run `sidelog log alter {{ $labels.log }} --retain-bytes 0`, and use
+            --budget instead.
+
+      - alert: SidelogCompactionDeletedKeylessRecords
+        expr: max by (job, log) (increase(sidelog_compaction_keyless_expired_records_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Records without a key have expired in the compacted log {{ $labels.log }}"
+          description: >-
+            Compaction keeps only records with a key, so these are deleted. Writes continue. Find the producer that
+            omits the key.
 
       - alert: SidelogGroupBehind
         expr: sidelog_group_oldest_age_seconds > 900

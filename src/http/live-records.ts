@@ -131,6 +131,7 @@ function viewOf(record: ScannedRecord): RecordView {
     appendTime: record.appendTime,
     key: key && previewOf(key, FIELD_SIZE_MAX),
     value: value && previewOf(value, VALUE_SIZE_MAX),
+    ...(record.isCopy && { copy: true }),
     headers: headers
       .slice(0, HEADERS_SHOWN)
       .map(([name, bytes]) => [name.slice(0, FIELD_SIZE_MAX), previewOf(bytes, FIELD_SIZE_MAX)]),

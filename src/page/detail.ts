@@ -1,6 +1,7 @@
 // Shows one record in full. The record is fetched from the JSON API when it is opened, or on request if it is
 // large.
 import { fetchOfLog } from './api.ts';
+import { COPY_TEXT, isTombstone, TOMBSTONE_TEXT } from './compaction.ts';
 import { byId, type Child, element, facts, show, small } from './dom.ts';
 import { counted, isoTime, number, size, visible } from './format.ts';
 import { queryOf } from './route.ts';
@@ -15,6 +16,7 @@ const FIELD_LENGTH_MAX = 2048;
 interface FullRecord {
   readonly appendTime: number;
   readonly clientTime?: number;
+  readonly copy?: boolean;
   readonly key?: Encoded;
   readonly headers?: readonly (readonly [string, Encoded])[];
   readonly value: Encoded | null;
@@ -100,7 +102,9 @@ function draw(): void {
 
 const copyOf = (child: Child): Child => (typeof child === 'string' ? child : child.cloneNode(true));
 
-function valuePane({ bytes, view: chosen }: Opened, { value }: FullRecord): Element {
+function valuePane({ log, bytes, view: chosen }: Opened, record: FullRecord): Element {
+  const { value } = record;
+  if (isTombstone(log, record)) return element('div', {}, small(TOMBSTONE_TEXT));
   if (value === null) return element('div', {}, small('This record has no value.'));
   if (bytes.length === 0) return element('div', {}, small('The value is empty.'));
   const views = viewsOf(value, bytes.length);
@@ -125,6 +129,7 @@ function factsPane(record: FullRecord, role?: RecordRole): Element {
   const headers = ownHeaders(record, role);
   const pairs: [Child, Child][] = [['Appended', isoTime(appendTime)]];
   if (clientTime !== undefined) pairs.push(['Client time', isoTime(clientTime)]);
+  if (record.copy) pairs.push(['Copy', COPY_TEXT]);
   pairs.push(['Key', key === undefined ? small('none') : field(key)]);
   const shown = headers.slice(0, HEADERS_SHOWN).map(([name, value]) => [field(name), field(value)] as const);
   const some = headers.length > shown.length ? ` (${shown.length} of ${number(headers.length)})` : '';

@@ -1,4 +1,5 @@
 // A page of a log's records, newest first, and the controls that move it.
+import { copyMarks, hasTombstones, isTombstone, tombstoneMark } from './compaction.ts';
 import { closeDetail, showDetail } from './detail.ts';
 import {
   badge,
@@ -43,7 +44,14 @@ export function showRecords(page: RecordPage | string | null): void {
   show('pager', ...pagerOf(route, page));
   const notices = [page.fault, missingOf(route, page)].filter((text) => text !== '');
   show('notice', ...notices.map((text) => element('p', {}, badge('warn', text))));
-  const wanted = JSON.stringify([page.logUid, page.start, page.end, page.records.length, route]);
+  const wanted = JSON.stringify([
+    page.logUid,
+    page.start,
+    page.end,
+    page.records.length,
+    route,
+    hasTombstones(route.log),
+  ]);
   if (wanted === drawn) return;
   drawn = wanted;
   const rows = page.records.flatMap((record) => rowsOf(route, page, record));
@@ -105,7 +113,7 @@ function rowsOf(route: Route, page: RecordPage, record: RecordView): Element[] {
     element('a', { href, 'aria-expanded': `${isOpen}` }, number(offset)),
     element('time', { title: isoTime(appendTime) }, moment(appendTime)),
     key === null ? small(UNKNOWN) : previewOf(key),
-    value === null ? small('no value') : previewOf(value),
+    [...copyMarks(record.copy), valueCell(route.log, record)],
     headersOf(record),
     size(value?.size ?? 0),
   ];
@@ -113,6 +121,11 @@ function rowsOf(route: Route, page: RecordPage, record: RecordView): Element[] {
   if (!isOpen) return [line];
   const cell = element('td', { colspan: `${COLUMNS.length}` }, element('div', { id: 'detail' }));
   return [line, element('tr', { class: 'detail' }, cell)];
+}
+
+function valueCell(log: string, record: RecordView): Element {
+  if (isTombstone(log, record)) return tombstoneMark();
+  return record.value === null ? small('no value') : previewOf(record.value);
 }
 
 function previewOf({ text, isBinary, isCut, size }: Preview): Element {

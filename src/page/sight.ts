@@ -42,6 +42,8 @@ export interface ForwardView extends Omit<Monitored<typeof FORWARD_STATISTICS>, 
   readonly name: string;
   readonly log: string;
   readonly target: string;
+  /** The name of the target log, if it is known to be compacted. */
+  readonly compactedTarget?: string | undefined;
   readonly deadLetterLog: string;
   readonly state: string;
   /** The log's next offset when these figures were taken. */
@@ -96,6 +98,26 @@ export interface CronSummary {
   readonly isStale?: boolean;
 }
 
+/** Also in /status, so its fields stay. */
+export interface CompactionView {
+  readonly log: string;
+  /** When the leader counted the next three fields, in Unix milliseconds. All four are null before the first count. */
+  readonly countedMs: number | null;
+  readonly liveKeys: number | null;
+  readonly liveBytes: number | null;
+  readonly garbageBytes: number | null;
+  /** The records that compaction has deleted because they had no key. */
+  readonly keylessExpired: number;
+  /** The nodes that may still have erased values after the deadline. */
+  readonly overdueNodes: readonly string[];
+  /** Why compaction cannot continue, or ''. Only the leader knows it. */
+  readonly failure: string;
+  readonly retainMs: number;
+  readonly retainBytes: number;
+  /** The log's leader does not respond, so these values are old. */
+  readonly isStale?: boolean;
+}
+
 /** A named position below the start of its log. */
 export interface OvertakenPosition {
   readonly log: string;
@@ -147,6 +169,7 @@ export interface ReportRows {
   /** Of the logs that have scheduled records. */
   readonly schedules: readonly ScheduleView[];
   readonly crons: readonly CronSummary[];
+  readonly compactedLogs: readonly CompactionView[];
 }
 
 export interface Snapshot extends ReportRows {
@@ -206,6 +229,8 @@ export interface RecordView {
   readonly appendTime: number;
   readonly key: Preview | null;
   readonly value: Preview | null;
+  /** Present if compaction appended this record. */
+  readonly copy?: true;
   /** The first few of `headerCount`. */
   readonly headers: readonly (readonly [name: string, value: Preview])[];
   readonly headerCount: number;

@@ -1,6 +1,7 @@
 // The overview, and the screen of one log. Records are drawn by records.ts, a group or a forward by jobs/.
 import { showBucket } from './bucket.ts';
 import { scaleOf, type Tile, tile, topOf, trend } from './chart.ts';
+import { showCompaction } from './compaction.ts';
 import {
   badge,
   byId,
@@ -65,6 +66,7 @@ export function showSnapshot(): void {
   if (showJobScreen(route)) return;
   if (log === '') showOverview(sight);
   else showLog(sight, log);
+  showCompaction(sight, log);
   showForwards(sight, log);
   showSenders(sight, log);
   showQueues(sight, log);

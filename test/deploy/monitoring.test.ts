@@ -29,6 +29,7 @@ const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
   sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60', sidelog_position_lost: '0x60',
+  sidelog_forward_compacted: '_x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
@@ -87,6 +88,17 @@ const HOURS: [Course, ...string[]][] = [
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
   [{ sidelog_forward_certificate: '86400x60' }, 'ForwardCertificateEnds'],
+  [{ sidelog_forward_compacted: '1x60' }],
+  [{ sidelog_forward_compacted: '1x60', 'sidelog_forward_waiting_dead_letters{log="out"': '1x60' }],
+  [{ sidelog_forward_compacted: '1x60', sidelog_forward_waiting: '1x60' }, 'CompactedLogLacksRecords'],
+  [{ sidelog_forward_compacted: '1x60', sidelog_forward_lost: '0x30 9x30' }, 'CompactedLogLacksRecords'],
+  [{ sidelog_compaction_erasure: '0x55 1x5' }, 'ErasureOverdue'],
+  [{ sidelog_compaction_stopped: '0x58 1 1' }],
+  [{ sidelog_compaction_stopped: '1x60' }, 'CompactionStopped'],
+  [{ sidelog_compaction_retention: '1x60' }, 'CompactionWithoutRetention'],
+  [{ sidelog_compaction_size: '1x60' }, 'CompactionIgnoresSizeLimit'],
+  [{ sidelog_compaction_keyless: '7x60' }],
+  [{ sidelog_compaction_keyless: '0x55 1x5' }, 'CompactionDeletedKeylessRecords'],
   [{ sidelog_sender_silent: '0+60x60' }],
   [{ sidelog_sender_silent: '3000+60x60' }, 'SenderSilent'],
   [{ sidelog_scheduled_late: '0x57 0+60x3' }],
@@ -148,13 +160,15 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
 async function samplesOfWork(certs: string): Promise<string> {
   const args = ['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`];
   const store = await S3Mock.start();
-  args.push('--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`);
+  args.push('--forward', 'events=local://table', '--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`);
   const { address } = await serve({ args: [...args, '--bucket', store.url('shop')], env: store.env });
   const client = await connect(address);
   await client.origins.append('default', [], { origin: 'box', expected: null, next: 1 });
   await client.produce('default', { value: 'a' }, { idempotencyKey: 'k' });
   await client.schedule('default', { value: 'a' }, { afterMs: 3_600_000 });
   await client.cron.set('default', 'report', { value: 'a' }, { expression: '@yearly' });
+  await client.logs.create('table', { compact: true, retainMs: 3_600_000 });
+  await client.logs.create('events');
   await client.positions.put('default', 'overtaken', 0);
   await client.logs.trim('default', 1);
   await client.close();
@@ -163,9 +177,10 @@ async function samplesOfWork(certs: string): Promise<string> {
   await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
   const text = await until(async () => {
     const found = await (await fetch(`http://${address}/metrics`)).text();
-    return found.includes('state="idle"} 1') && found.includes('state="active"} 1') && found;
+    const wanted = ['"out",state="idle"} 1', '"events",state="idle"} 1', 'state="active"} 1', 'target="table"', 'retention_missing{log="table"} 0'];
+    return wanted.every((text) => found.includes(text)) && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(bucket_|forward_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(bucket_|compaction_|forward_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 async function samplesOfPool(): Promise<string> {

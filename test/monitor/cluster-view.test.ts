@@ -1,6 +1,7 @@
 // The dashboard's rows when the viewed node stops leading a log.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { COMPACTION_REPORT } from '../../src/monitor/reports/compaction.ts';
 import { CRON_REPORT } from '../../src/monitor/reports/cron.ts';
 import { GROUP_REPORT } from '../../src/monitor/reports/groups.ts';
 import { SCHEDULE_REPORT } from '../../src/monitor/reports/schedules.ts';
@@ -60,6 +61,31 @@ test('a dashboard that is opened during an outage lists groups, crons and schedu
       field,
     );
   }
+});
+
+test("compaction shows the leader's failure, also without a replica, and plain logs are not queried", async () => {
+  const settings = { retainMs: 1000, retainBytes: 0 };
+  const replicas = { plain: { descriptor: {} }, near: { descriptor: { isCompacted: true } }, far: null };
+  const facts = { node: { directory: { find: (log) => ({ log: { settings }, here: replicas[log] }) } } };
+  const asked = [];
+  const invoke = async (_, { log }) => {
+    asked.push(log);
+    return { enabled: 1, countedMs: 0, liveKeys: 0, failure: 'EIO', overdueNodes: ['n3'] };
+  };
+  const view = COMPACTION_REPORT.clusterView();
+  const service = { open: () => ({ invoke, end() {} }) };
+  await Promise.all(view.refresh({ facts, service, userLogs: Object.keys(replicas) }));
+  const { compactedLogs } = view.merge({
+    compactedLogs: [{ log: 'near', failure: '', overdueNodes: ['n1'] }],
+  });
+  assert.equal(asked, ['near', 'far']);
+  assert.equal(
+    compactedLogs.map(({ log, liveKeys, failure, overdueNodes }) => [log, liveKeys, failure, overdueNodes]),
+    [
+      ['far', null, 'EIO', ['n3']],
+      ['near', null, 'EIO', ['n1', 'n3']],
+    ],
+  );
 });
 
 test.run();

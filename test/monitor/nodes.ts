@@ -30,6 +30,7 @@ async function busyNode(program) {
     ...['--tls-cert', `${certs}/server.pem`, '--tls-key', `${certs}/server-key.pem`],
     ...['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`],
     ...['--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`, '--bucket', store.url('shop')],
+    ...['--forward', 'events=local://table'],
     ...linkFlags(),
   ];
   const { address } = await serve({ args, env: store.env, program });
@@ -39,6 +40,9 @@ async function busyNode(program) {
   await client.origins.append('orders', [], { origin: 'box', expected: null, next: 1 });
   await client.produce('orders', record, { idempotencyKey: 'k' });
   await client.positions.put('orders', 'reader', 0);
+  await client.logs.create('table', { compact: true, retainMs: 3_600_000 });
+  await client.logs.create('events');
+  await client.produce('table', record);
   await client.logs.create('trimmed');
   await client.positions.put('trimmed', 'overtaken', 0);
   await client.produce('trimmed', record);
@@ -48,7 +52,15 @@ async function busyNode(program) {
   await client.logs.describe('missing').catch(() => null);
   await client.close();
   await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
-  return untilScraped(address, 'state="idle"} 1', 'state="active"} 1', 'key_index_bytes{', 'cron="report"');
+  return untilScraped(
+    address,
+    '"out",state="idle"} 1',
+    'state="active"} 1',
+    'key_index_bytes{',
+    'cron="report"',
+    'target="table"',
+    'live_keys{',
+  );
 }
 
 async function poolNode(program) {

@@ -15,7 +15,26 @@ const FORWARD = { name: 'out', log: 'out', state: 'idle', behind: 3, oldestAgeMs
 const GROUP = { log: 'jobs', group: 'mail', blockedReason: '', backlog: 5, inWork: 2, unattendedMs: 20_000 };
 const PUSH = { log: 'hooks', group: 'send', state: 'active', lastError: '' };
 const DUE = { log: 'jobs', pending: 1, next: 'report', nextDue: 0, lateMs: 60_000, blocked: null };
-const HEALTHY = { forwards: [FORWARD], groups: [GROUP], pushes: [PUSH], schedules: [DUE], crons: [DUE] };
+const COMPACTED = {
+  log: 'table',
+  overdueNodes: [],
+  failure: '',
+  retainMs: 1,
+  retainBytes: 0,
+  countedMs: null,
+  liveKeys: null,
+  liveBytes: null,
+  garbageBytes: null,
+  keylessExpired: 0,
+};
+const HEALTHY = {
+  compactedLogs: [COMPACTED],
+  forwards: [FORWARD],
+  groups: [GROUP],
+  pushes: [PUSH],
+  schedules: [DUE],
+  crons: [DUE],
+};
 const OVERDUE = [
   { ...DUE, lateMs: 61_000 },
   { ...DUE, blocked: 'the log is full' },
@@ -27,7 +46,9 @@ const UNHEALTHY = {
   forwards: [
     ...['retrying', 'held', 'unconfigured'].map((state) => ({ ...FORWARD, state })),
     { ...FORWARD, isRefused: true },
+    { ...FORWARD, compactedTarget: 'table', deadWaiting: 1, lost: 0 },
   ],
+  compactedLogs: [{ ...COMPACTED, overdueNodes: ['n3'], failure: 'EIO', retainMs: 0, retainBytes: 1 }],
   forwardsElsewhere: ['other'],
   groups: [{ ...GROUP, isUnattended: true, paused: true, blockedReason: 'records cannot be read: EIO' }],
   pushes: ['unreachable', 'blocked', 'backing-off'].map((state) => ({

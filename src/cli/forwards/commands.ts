@@ -10,7 +10,7 @@ import { numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';
 import { type Columns, counted, formatAge, printResult, printRows, wantsJson } from '../output.ts';
 import { writeStdout } from '../stdout.ts';
-import { COMMON, revivalWarning, withForward, YES } from './common.ts';
+import { COMMON, confirmResend, withForward, YES } from './common.ts';
 import { deadLetterCommands } from './dead-letters.ts';
 
 const NONE_YET = 'There are no forwards. Add one with: sidelog serve --forward NAME=URL';
@@ -187,12 +187,10 @@ function move(input: CommandInput): Promise<ExitCode> {
         `offset ${to} is beyond the end of log "${log}", which is ${end}; to mean that, say next`,
       );
     }
-    const isBack = to === 'earliest' || to < position;
-    const revival = isBack && compactedTarget !== undefined ? [revivalWarning(compactedTarget)] : [];
-    if (isBack) {
+    if (to === 'earliest' || to < position) {
       const effect = `forward ${name} will send its log again from ${to === 'earliest' ? 'the start' : to}`;
       const duplicates = `${effect}, and records that the upstream already has arrive twice`;
-      await confirm(input.values, [duplicates, ...revival].join('. '));
+      await confirmResend(input.values, duplicates, compactedTarget);
     } else if (to > position) {
       const stale = compactedTarget === undefined ? '' : `, so the table in ${compactedTarget} may be wrong`;
       await confirm(
@@ -201,8 +199,7 @@ function move(input: CommandInput): Promise<ExitCode> {
       );
     }
     const status = await client.forwards.move(name, to);
-    const result = `Forward ${name} continues at offset ${status.position}.`;
-    printResult(input.values, status, result, ...revival.map((warning) => `${warning}.`));
+    printResult(input.values, status, `Forward ${name} continues at offset ${status.position}.`);
   });
 }
 

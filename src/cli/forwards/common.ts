@@ -3,15 +3,24 @@ import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
 import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, withClient } from '../connection.ts';
+import { confirm } from '../log.ts';
 import { checkName } from '../operands.ts';
 import { JSON_OPTION } from '../output.ts';
+import { writeStderr } from '../stdout.ts';
 
 export const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
 export const YES = { yes: { type: 'boolean', help: 'do not ask for confirmation' } } as const;
 
-/** A sentence without its full stop, for commands that send old records to a compacted log. */
-export function revivalWarning(compactedLog: string): string {
-  return `Old records can overwrite newer values in the compacted log ${compactedLog}, and revive erased values`;
+/** Asks before a forward sends old records. With `--yes`, the risk to a compacted target is still printed. */
+export async function confirmResend(
+  values: CommandInput['values'],
+  effect: string,
+  compactedLog: string | undefined,
+): Promise<void> {
+  if (compactedLog === undefined) return confirm(values, effect);
+  const risk = `records can overwrite newer values in the compacted log ${compactedLog}, and revive erased values`;
+  if (values['yes'] === true) writeStderr(`sidelog: old ${risk}\n`);
+  else await confirm(values, `${effect}. Old ${risk}`);
 }
 
 export async function withForward(

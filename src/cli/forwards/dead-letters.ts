@@ -6,7 +6,7 @@ import { numberOption } from '../connection.ts';
 import { confirm } from '../log.ts';
 import { type Columns, counted, formatAge, printResult, printRows } from '../output.ts';
 import { writeStderr } from '../stdout.ts';
-import { COMMON, revivalWarning, withForward, YES } from './common.ts';
+import { COMMON, confirmResend, withForward, YES } from './common.ts';
 
 const CELL_LENGTH_MAX = 40;
 /** Upper bound of --limit, because all dead letters are collected in memory for one table. */
@@ -97,7 +97,7 @@ function retry(input: CommandInput): Promise<ExitCode> {
     const { compactedTarget } = await client.forwards.status(name);
     if (compactedTarget !== undefined) {
       const effect = `forward ${name} will send dead letters out of order`;
-      await confirm(input.values, `${effect}. ${revivalWarning(compactedTarget)}`);
+      await confirmResend(input.values, effect, compactedTarget);
     }
     const result = await client.forwards.retryDead(name, options);
     const sentence =

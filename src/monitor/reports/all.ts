@@ -1,6 +1,7 @@
 // The list of reports, in the order in which they are shown.
 import type { Report } from '../report.ts';
 import { BUCKET_REPORT, type BucketFields } from './bucket.ts';
+import { COMPACTION_REPORT, type CompactionFields, type CompactionWork } from './compaction.ts';
 import { CRON_REPORT, type CronFields, type CronWork } from './cron.ts';
 import { DISK_REPORT, type DiskFields } from './disk.ts';
 import { FORWARD_REPORT, type ForwardFields, type ForwardWork } from './forwards.ts';
@@ -17,6 +18,7 @@ export const REPORTS: readonly Report[] = [
   DISK_REPORT,
   MEMORY_REPORT,
   KEY_INDEX_REPORT,
+  COMPACTION_REPORT,
   FORWARD_REPORT,
   GROUP_REPORT,
   PUSH_REPORT,
@@ -31,6 +33,7 @@ export const REPORTS: readonly Report[] = [
 /** The fields that the reports add to /status. */
 export type ReportFields = DiskFields &
   MemoryFields &
+  CompactionFields &
   ForwardFields &
   GroupFields &
   PushFields &
@@ -41,4 +44,10 @@ export type ReportFields = DiskFields &
   PoolFields;
 
 /** The services that the reports read. */
-export type Work = KeyIndexWork & ForwardWork & GroupWork & SenderWork & ScheduleWork & CronWork;
+export type Work = KeyIndexWork &
+  CompactionWork &
+  ForwardWork &
+  GroupWork &
+  SenderWork &
+  ScheduleWork &
+  CronWork;

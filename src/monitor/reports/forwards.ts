@@ -3,7 +3,7 @@ import type { ForwardStatus } from '../../wire/described-forwards.ts';
 import type { ForwardControl } from '../../features/forwards/control.ts';
 import { counted } from '../../page/format.ts';
 import type { ForwardView } from '../../page/sight.ts';
-import { FORWARD_STATES, REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';
+import { compactedTargetAlert, FORWARD_STATES, REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';
 import { FORWARD_STATISTICS, monitored } from '../../wire/statistics.ts';
 import { metricsOf } from '../metrics/table.ts';
 import { type ClusterView, emptyCache, isDue, isStale, runQuery } from '../remote.ts';
@@ -52,6 +52,12 @@ const METRICS = metricsOf((facts: SidecarFacts) => ({
     const hasTotals = forward.behind !== null && forward.state !== 'unconfigured';
     return hasTotals || WITHOUT_TOTALS.has(field) ? forward[field] : null;
   })
+  .per(['log', 'forward', 'target'], ({ forwards }) =>
+    forwards.flatMap(({ log, forward, compactedTarget: target }) =>
+      target ? [{ log, forward, target }] : [],
+    ),
+  )
+  .gauge('sidelog_forward_compacted_target', '1 for a forward whose target is a compacted log.', () => 1)
   .per(['forward'], ({ facts }) => facts.forwardCertificates)
   .gauge(
     'sidelog_forward_certificate_expiry_timestamp_seconds',
@@ -87,6 +93,10 @@ function findingsFor(
       .map((view) => ({ subject: { log: view.log, forward: view.name }, message: describe(view) }));
 }
 
+function withMissingRecords(forwards: readonly ForwardView[]): ForwardView[] {
+  return forwards.filter((view) => compactedTargetAlert(view) !== '');
+}
+
 const WARNINGS: readonly Warning[] = [
   {
     phrases: ['delivery failed and is being retried'],
@@ -119,6 +129,21 @@ const WARNINGS: readonly Warning[] = [
       const remedy = `add it to the settings of the log's leader, or run sidelog forward forget ${name}`;
       return `the forward is not configured, so it sends nothing → ${remedy}`;
     }),
+  },
+  {
+    phrases: ['its table may be wrong'],
+    explanation:
+      'A forward did not deliver records to a compacted log. Write the affected keys to the source again, ' +
+      'and discard the dead letters. Lost records remain as a note.',
+    lines: ({ forwards = [] }) =>
+      withMissingRecords(forwards).map((view) => `forward ${view.name}: ${compactedTargetAlert(view)}`),
+    findings: ({ forwards }) =>
+      withMissingRecords(forwards).map((view) => ({
+        subject: { log: view.log, forward: view.name },
+        message: compactedTargetAlert(view),
+        // The count of lost records never decreases, so it must not make the cluster unhealthy forever.
+        isNote: view.deadWaiting === 0,
+      })),
   },
   {
     phrases: ['see sidelog forward list'],
@@ -193,6 +218,7 @@ export function forwardViewOf(status: ForwardStatus, isPublic: boolean): Forward
     name,
     log,
     target: isPublic ? '' : status.target,
+    compactedTarget: status.compactedTarget,
     deadLetterLog,
     state,
     end: status.end,

@@ -119,17 +119,19 @@ function showLetter(route: Route, forward: Forward, letter: Letter | undefined):
 }
 
 /** The Retry and Discard buttons for one dead letter or, without `one`, for all waiting dead letters. */
-function buttonsFor({ name, deadWaiting }: Forward, one?: Letter): Element[] {
+function buttonsFor({ name, deadWaiting, compactedTarget }: Forward, one?: Letter): Element[] {
   const what = one ? `record ${number(one.offset)}` : `all dead letters (now ${number(deadWaiting)})`;
   const suffix = one ? '' : ' all';
   const noun = one ? 'dead letter' : counted(deadWaiting, 'dead letter');
   const skipped = 'skipped';
+  const order = one
+    ? 'The upstream receives the record out of order. Any part that it already accepted is sent twice.'
+    : 'The upstream receives the records out of order. Partly accepted records are skipped.';
+  const revival = `An old record can overwrite a newer value in the compacted log ${compactedTarget}, or revive an erased one.`;
   return [
     changeButton(`Retry${suffix}`, {
       question: `Send ${what} of forward ${name} again?`,
-      effect: one
-        ? 'The upstream receives the record out of order. Any part that it already accepted is sent twice.'
-        : 'The upstream receives the records out of order. Partly accepted records are skipped.',
+      effect: compactedTarget === undefined ? order : revival,
       verb: `Retry ${noun}`,
       path: `${pathOf(name)}/retry-dead`,
       body: one ? { letters: [one.letter] } : {},

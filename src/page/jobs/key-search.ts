@@ -1,5 +1,6 @@
 // The screen that lists the records of one key, oldest first. A log without a key index is scanned.
 import { Failure, logPath, request } from '../api.ts';
+import { copyMarks, isTombstone, tombstoneMark } from '../compaction.ts';
 import { type Column, element, heading, show, small } from '../dom.ts';
 import { number, visible } from '../format.ts';
 import { logLink, queryOf, type Route } from '../route.ts';
@@ -42,7 +43,7 @@ export class KeyScreen implements Subject {
       const title = heading(`Records with key ${visible(key)}`);
       show('subject', element('div', { class: 'bar' }, title, toolbar(logLink(log, 'All records'))));
       show('job-tabs', small('Oldest first'));
-      showList(route, page instanceof Failure ? page : listOf(page));
+      showList(route, page instanceof Failure ? page : listOf(log, page));
       if (open === undefined) showOpened(route);
       else showOpened(route, [openedBar(route, `Key ${visible(key)}`, toolbar())], { log, offset: open });
     };
@@ -75,11 +76,14 @@ function planOf({ log, key, from }: Route): ScanPlan<Found> {
   };
 }
 
-function listOf({ total: { records, page }, isComplete }: Scanned<Found>): List {
+function listOf(log: string, { total: { records, page }, isComplete }: Scanned<Found>): List {
   const items = records.slice(0, LIST_LENGTH).map((record) => ({
     id: record.offset,
     label: number(record.offset),
-    cells: [timeOf(record.appendTime), previewOf(record)],
+    cells: [
+      timeOf(record.appendTime),
+      [...copyMarks(record.copy), isTombstone(log, record) ? tombstoneMark() : previewOf(record)],
+    ],
     buttons: [],
   }));
   const position =

@@ -46,7 +46,11 @@ export interface Content {
 }
 
 export interface RecordList {
-  readonly records: readonly (Content & { readonly offset: number; readonly appendTime: number })[];
+  readonly records: readonly (Content & {
+    readonly offset: number;
+    readonly appendTime: number;
+    readonly copy?: boolean;
+  })[];
   readonly nextOffset: number;
   readonly logStart: number;
   readonly committedEnd: number;

@@ -7,6 +7,7 @@ import { type Client, connect } from '../../../../src/client/client.ts';
 import { readAll, withClient } from '../../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../../support/cluster.ts';
 import { endAll, freeAddress, run, serve, temporaryFolder, until } from '../../../support/sidecar.ts';
+import { hasTerminal, onTerminal } from '../../../support/terminal.ts';
 
 const test = suite('a forward into a compacted log, on real servers');
 test.after.each(endAll);
@@ -100,7 +101,10 @@ test('compressed batches are unpacked, and the commands that can revive values s
     assert.equal(await contents(client, 'customers'), ['ada=aaaaaaaa', 'ada=null']);
     await until(async () => (await client.forwards.status('orders')).compactedTarget, TIMEOUT_MS);
   });
-  assert.match((await forward('list')).stdout, 'the compacted log customers lacks records of orders (1 dead');
+  if (hasTerminal) {
+    const { screen } = await onTerminal(['forward', 'list', '--to', address]);
+    assert.match(screen, 'the compacted log customers lacks records of orders (1 dead');
+  }
   const warning = 'can overwrite newer values in the compacted log customers, and revive erased values';
   for (const args of [
     ['retry-dead', 'orders'],
@@ -109,7 +113,7 @@ test('compressed batches are unpacked, and the commands that can revive values s
     const { code, stderr } = await forward(...args);
     assert.equal([code, stderr.includes(warning)], [1, true], stderr);
   }
-  assert.match((await forward('move', 'orders', 'earliest', '--yes')).stdout, warning);
+  assert.match((await forward('move', 'orders', 'earliest', '--yes')).stderr, warning);
   await end();
 
   const args = [

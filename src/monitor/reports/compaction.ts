@@ -1,0 +1,201 @@
+// The report of compacted logs. Every replica reports them, but only the leader knows that compaction has stopped.
+import type { CompactionStats } from '../../features/compaction/stats.ts';
+import { size } from '../../page/format.ts';
+import type { CompactionView } from '../../page/sight.ts';
+import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { metricsOf } from '../metrics/table.ts';
+import { type ClusterView, LOGS_SHOWN, PerLogQuery, queryLog } from '../remote.ts';
+import type { Report, Warning } from '../report.ts';
+import type { SidecarFacts } from '../status.ts';
+import { UNKNOWN } from './backlog.ts';
+
+export interface CompactionWork {
+  readonly compaction: { stats(): CompactionStats[] };
+}
+
+export interface CompactionFields {
+  /** The compacted logs of which this node has a replica. */
+  readonly compactedLogs: readonly CompactionView[];
+}
+
+function viewOf(stats: CompactionStats): CompactionView {
+  const { log, countedMs, keylessExpired, overdueNodes, failure, retainMs, retainBytes } = stats;
+  const ifCounted = (value: number): number | null => (countedMs === 0 ? null : value);
+  return {
+    log,
+    countedMs: ifCounted(countedMs),
+    liveKeys: ifCounted(stats.liveKeys),
+    liveBytes: ifCounted(stats.liveBytes),
+    garbageBytes: ifCounted(stats.garbageBytes),
+    keylessExpired,
+    overdueNodes,
+    failure,
+    retainMs,
+    retainBytes,
+  };
+}
+
+const byName = (a: CompactionView, b: CompactionView): number => a.log.localeCompare(b.log);
+const localViews = ({ work }: SidecarFacts): CompactionView[] =>
+  work.compaction.stats().map(viewOf).sort(byName);
+
+const METRICS = metricsOf((facts: SidecarFacts) => ({
+  logs: localViews(facts),
+  self: facts.settings.nodeName,
+}))
+  .per(['log'], ({ logs }) => logs)
+  .gauge('sidelog_compaction_live_keys', 'Keys of a compacted log that have a value.', (row) => row.liveKeys)
+  .gauge('sidelog_compaction_live_bytes', 'Size of the latest records of those keys.', (row) => row.liveBytes)
+  .gauge('sidelog_compaction_garbage_bytes', 'Size of all other retained records.', (row) => row.garbageBytes)
+  .gauge(
+    'sidelog_compaction_counted_timestamp_seconds',
+    'When the leader counted the live keys and the garbage, in Unix time.',
+    ({ countedMs }) => countedMs && countedMs / 1000,
+  )
+  .counter(
+    'sidelog_compaction_keyless_expired_records_total',
+    'Records that compaction has deleted because they had no key.',
+    ({ keylessExpired }) => keylessExpired,
+  )
+  .gauge(
+    'sidelog_compaction_stopped',
+    '1 on the leader if compaction cannot continue.',
+    (row) => row.failure !== '',
+  )
+  .gauge(
+    'sidelog_compaction_retention_missing',
+    '1 if a compacted log has no retention time, so that nothing is compacted or erased.',
+    ({ retainMs }) => retainMs === 0,
+  )
+  .gauge(
+    'sidelog_compaction_size_limit_ignored',
+    '1 if a compacted log has a size limit, which has no effect.',
+    ({ retainBytes }) => retainBytes > 0,
+  )
+  .per(['log', 'replica'], ({ logs, self }) =>
+    logs.flatMap(({ log, overdueNodes }) =>
+      [...new Set([self, ...overdueNodes])].map((replica) => ({ log, replica, overdueNodes })),
+    ),
+  )
+  .gauge(
+    'sidelog_compaction_erasure_overdue',
+    '1 if the node that the label replica names may still have erased values after the deadline.',
+    ({ replica, overdueNodes }) => overdueNodes.includes(replica),
+  );
+
+/** `describe` returns false for a log without the condition. */
+function shownAs(
+  describe: (view: CompactionView) => string | false,
+  isNote = false,
+): Pick<Warning, 'lines' | 'findings'> {
+  const found = (views: readonly CompactionView[]) =>
+    views.flatMap((view) => {
+      const message = describe(view);
+      return message === false ? [] : [{ subject: view.log, message, isNote }];
+    });
+  return {
+    lines: ({ compactedLogs = [] }) =>
+      found(compactedLogs).map(({ subject, message }) => `log ${subject}: ${message}`),
+    findings: ({ compactedLogs = [] }) => found(compactedLogs),
+  };
+}
+
+const WARNINGS: readonly Warning[] = [
+  {
+    phrases: ['erasure is overdue on'],
+    explanation:
+      'A replica of a compacted log may still have erased values after the deadline. Start or repair the ' +
+      'named node. If you remove it instead, wipe its disk.',
+    ...shownAs(
+      ({ overdueNodes }) =>
+        overdueNodes.length > 0 &&
+        `erasure is overdue on ${overdueNodes.join(', ')}, where erased values may still be on disk → ` +
+          'check that the node runs and that compaction has not stopped',
+    ),
+  },
+  {
+    phrases: ['compaction has stopped'],
+    explanation: 'The log grows and erases nothing until you fix the cause that the message names.',
+    ...shownAs(
+      ({ failure }) =>
+        failure !== '' && `compaction has stopped, so the log grows and erases nothing: ${failure}`,
+    ),
+  },
+  {
+    phrases: ['the compacted log has no retention time'],
+    explanation: 'Only expired records are compacted or erased. Set a retention time.',
+    ...shownAs(
+      ({ log, retainMs }) =>
+        retainMs === 0 &&
+        'the compacted log has no retention time, so it grows and erases nothing → ' +
+          `run sidelog log alter ${log} --retain-time TIME`,
+    ),
+  },
+  {
+    phrases: ['the size limit of … is ignored'],
+    explanation: 'A size limit would delete current values of a compacted log. Use a budget instead.',
+    ...shownAs(
+      ({ log, retainBytes }) =>
+        retainBytes > 0 &&
+        `the size limit of ${size(retainBytes)} is ignored, because the log is compacted → ` +
+          `run sidelog log alter ${log} --retain-bytes 0, and use --budget`,
+      true,
+    ),
+  },
+];
+
+export const COMPACTION_REPORT: Report<CompactionFields> = {
+  metrics: METRICS,
+  warnings: WARNINGS,
+  fields: (facts) => ({ compactedLogs: localViews(facts) }),
+  table: ({ compactedLogs = [], timeMs = 0 }, format) =>
+    format.table(compactedLogs, {
+      'COMPACTED LOG': ({ log }) => log,
+      'LIVE KEYS': ({ liveKeys }) => liveKeys ?? UNKNOWN,
+      LIVE: ({ liveBytes }) => (liveBytes === null ? UNKNOWN : size(liveBytes)),
+      GARBAGE: ({ garbageBytes }) => (garbageBytes === null ? UNKNOWN : size(garbageBytes)),
+      'AGE OF COUNT': ({ countedMs }) => format.age(countedMs && Math.max(0, timeMs - countedMs)),
+      'EXPIRED WITHOUT KEY': ({ keylessExpired }) => keylessExpired,
+    }),
+  clusterView,
+};
+
+function clusterView(): ClusterView {
+  const query = new PerLogQuery<CompactionView>();
+  return {
+    refresh(remote) {
+      const { directory } = remote.facts.node;
+      // A local replica shows whether its log is compacted, so the leaders of plain logs are not queried.
+      const candidates = remote.userLogs.filter((log) => {
+        const here = directory.find(log)?.here;
+        return here === null || here?.descriptor.isCompacted === true;
+      });
+      const ask = (log: string) => queryLog(remote, log, (logs) => describeAtLeader(logs, log, remote.facts));
+      return query.refresh(candidates, ask, () => []);
+    },
+    merge({ compactedLogs: local }) {
+      const views = new Map(query.merge([]).map((view): [string, CompactionView] => [view.log, view]));
+      for (const own of local) {
+        const leader = views.get(own.log);
+        if (leader === undefined || leader.isStale) views.set(own.log, own);
+        else views.set(own.log, { ...leader, overdueNodes: union(leader.overdueNodes, own.overdueNodes) });
+      }
+      const isTroubled = ({ failure, overdueNodes }: CompactionView): boolean =>
+        failure !== '' || overdueNodes.length > 0;
+      const all = [...views.values()].sort(byName);
+      return { compactedLogs: all.filter((view, at) => at < LOGS_SHOWN || isTroubled(view)) };
+    },
+  };
+}
+
+async function describeAtLeader(logs: Logs, log: string, { node }: SidecarFacts): Promise<CompactionView[]> {
+  const description = await logs.invoke(DESCRIBE_COMPACTION, { log });
+  const settings = node.directory.find(log)?.log.settings;
+  if (description.enabled === 0 || settings === undefined) return [];
+  return [viewOf({ ...description, log, retainMs: settings.retainMs, retainBytes: settings.retainBytes })];
+}
+
+function union(a: readonly string[], b: readonly string[]): string[] {
+  return [...new Set([...a, ...b])].sort();
+}
