@@ -149,7 +149,7 @@ function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
       problem: `${names(lagging)} cannot be filled past the damage on ${node}: ${found?.detail}`,
       remedy:
         'trim the log past the end of the damaged segment (sidelog log trim), ' +
-        `or stop ${node} and see sidelog verify --accept-loss`,
+        `or stop ${node} and see sidelog verify --accept-loss; a compacted log must be copied to a new one`,
     };
   }
   if (unheard.length > 0) {

@@ -39,7 +39,9 @@ export const WARNINGS: readonly Warning[] = [
   },
   {
     phrases: ['that no replica can repair', 'cannot be filled past the damage'],
-    explanation: 'No replica has an intact copy. Trim the log past the damage, or restore a backup.',
+    explanation:
+      'No replica has an intact copy. Trim the log past the damage, or restore a backup. If the log is compacted, ' +
+      'copy its readable records to a new log instead of trimming it.',
   },
   {
     phrases: ['--max-logs allows'],

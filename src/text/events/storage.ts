@@ -28,7 +28,8 @@ export const STORAGE_EVENTS: EventTable = {
   'compaction stopped': {
     message: 'Compaction cannot read or copy a record.',
     effect: 'expired and erased records stay on disk, and the log grows; writes continue',
-    remedy: 'free disk space, or repair the damaged records; the leader retries at least once a minute',
+    remedy:
+      'free disk space; after damage that no replica repairs, restore the file or copy the readable records to a new log',
   },
   'erasure is overdue': {
     message: 'A node may still have values that a tombstone has erased.',
