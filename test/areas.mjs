@@ -299,6 +299,7 @@ export const AREAS = {
       'test/http/many-streams',
       'test/http/event-source',
     ],
+    slow: ['test/features/key-streams/cutoffs'],
     long: ['test/features/key-streams/operating'],
     simulations: ['key-streams'],
     steps: ['streams'],

@@ -169,6 +169,11 @@ export class TrustedClock {
     return this.nowMs() + Math.ceil(this.#agreedStepBack?.lengthMs ?? 0);
   }
 
+  /** Like `nowMs`, but includes a forward jump of the wall clock that is not confirmed yet. */
+  latestMs(): number {
+    return this.nowMs() + Math.max(0, this.unconfirmedJumpMs());
+  }
+
   /** Monotonic milliseconds, read as often as `nowMs`: for deadlines. */
   monotonicMs(): number {
     if (!this.#fresh) this.#read();

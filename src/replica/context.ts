@@ -57,6 +57,8 @@ export interface ReplicaClock {
   nowMs(): number;
   /** Ahead of `nowMs` for ten minutes after a short downtime. */
   appendTimeMs(): number;
+  /** Like `nowMs`, but includes a forward jump that is not confirmed yet. */
+  latestMs(): number;
   monotonicMs(): number;
   passedMs(): number;
   /** An upper bound of the true `passedMs`. */

@@ -3,11 +3,14 @@
 // Invariant: a stream does not expire within its TTL of a read. Reads during the first eighth of the TTL store
 // nothing, so the stream lives for one eighth longer.
 import { NONE } from '../../wire/limits.ts';
+import type { StreamProperties } from '../../wire/stream.ts';
 import type { StreamState } from './state.ts';
 
 const RENEWALS_PER_TTL = 8;
 /** Limits the rate of reads by a waiting reader whose node's clock is ahead of the leader's. */
 const RECHECK_MS_MIN = 100;
+
+export type Expiry = Pick<StreamProperties, 'ttlSeconds' | 'expiresAtMs'>;
 
 /** The part of `TrustedClock` that decides expiry. */
 interface ExpiryClock {
@@ -28,6 +31,11 @@ export function recheckMs(stream: StreamState, clock: ExpiryClock, renews: boole
   const hasTtl = stream.properties.ttlSeconds !== NONE;
   const ms = renews && hasTtl ? 2 * renewalIntervalMs(stream) : remainingMs(stream, clock);
   return ms === Infinity ? NONE : Math.max(RECHECK_MS_MIN, Math.ceil(ms));
+}
+
+/** Returns the Unix time at which a stream with an expiry ends if it is not used after `usedAtMs`. */
+export function expiryTimeMs({ ttlSeconds, expiresAtMs }: Expiry, usedAtMs: number): number {
+  return expiresAtMs === NONE ? usedAtMs + ttlSeconds * 1000 * (1 + 1 / RENEWALS_PER_TTL) : expiresAtMs;
 }
 
 function remainingMs(stream: StreamState, clock: ExpiryClock): number {

@@ -2,6 +2,7 @@
 //
 // Invariant: state is read only from batches with the producer id and epoch of STREAM_BATCH. PRODUCE refuses that
 // id, and the other append ops overwrite the epoch, so no client can store such a batch.
+import { tagOf } from '../../replica/modules/stream-cutoffs.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import * as batches from '../../wire/batch.ts';
 import { Reader, readU16, Writer } from '../../wire/bytes.ts';
@@ -9,8 +10,9 @@ import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, NONE } from '../../wire/limits.ts
 import { type RecordBytes, RecordReader } from '../../wire/record.ts';
 import { readProducer, type StreamProducer, writeProducer } from '../../wire/stream.ts';
 import { RESERVED_KEY_PREFIX, STREAM_HEADER } from '../../wire/stream-records.ts';
+import { type Expiry, expiryTimeMs } from './expiry.ts';
 import { STREAM_ID_END } from './operations.ts';
-import type { Change, Head, StreamState } from './state.ts';
+import type { Change, FormerExpiry, Head, StreamState } from './state.ts';
 
 /** One record of a batch is reserved for a displaced producer. */
 export const DATA_RECORDS_MAX: number = BATCH_RECORDS_MAX - 1;
@@ -21,6 +23,14 @@ const FLAG_DELETED = 1;
 const FLAG_CLOSED = 2;
 const FLAG_DISPLACED = 4;
 const FLAG_EXPIRES = 8;
+
+interface StoredExpiry extends Expiry {
+  readonly logTag: number;
+  readonly usedAtMs: number;
+  readonly jumpMs: number;
+}
+
+const NO_EXPIRY = { ttlSeconds: NONE, expiresAtMs: NONE, usedAtMs: 0 };
 
 const WITHOUT_STATE: RecordBytes['headers'] = [[STREAM_HEADER, Buffer.alloc(0)]];
 
@@ -48,15 +58,18 @@ export function producerKey({ start }: StreamState, producerId: string): Buffer 
   return Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from(`producer/${start}/${producerId}`)]);
 }
 
-/** Builds the batch of a change. `data` is empty, or is a batch of `dataRecord`s. */
-export function encodeChange(key: Buffer, change: Change, data: Buffer, logUid: Buffer): Buffer {
+/**
+ * Builds the batch of a change. `data` is empty, or is a batch of `dataRecord`s. `jumpMs` is the length of a forward
+ * jump of the leader's wall clock that is not confirmed yet.
+ */
+export function encodeChange(key: Buffer, change: Change, data: Buffer, logUid: Buffer, jumpMs = 0): Buffer {
   const { stream, displaced } = change;
   if (displaced !== null) {
     const w = new Writer();
     writeProducer(w, displaced);
     addMarker(producerKey(stream, displaced.id), w.view());
   }
-  const state = encodeState(change, logUid);
+  const state = encodeState(change, logUid, jumpMs);
   if (data.length === 0) addMarker(key, state);
   else addData(key, data, state);
   return builder.finish(STREAM_BATCH);
@@ -84,7 +97,7 @@ function addData(key: Buffer, data: Buffer, state: Buffer): void {
 }
 
 /** The result is valid until the next call. */
-function encodeState({ stream, previousEnd }: Change, logUid: Buffer): Buffer {
+function encodeState({ stream, previousEnd }: Change, logUid: Buffer, jumpMs: number): Buffer {
   const { contentType, ttlSeconds, expiresAtMs } = stream.properties;
   const expires = ttlSeconds !== NONE || expiresAtMs !== NONE;
   const w = stateWriter;
@@ -106,6 +119,7 @@ function encodeState({ stream, previousEnd }: Change, logUid: Buffer): Buffer {
     w.u64(ttlSeconds);
     w.u64(expiresAtMs);
     w.u64(stream.usedAtMs);
+    if (jumpMs > 0) w.u64(jumpMs);
   }
   return w.view();
 }
@@ -124,10 +138,9 @@ export function decodeChange(batch: Buffer, logUid: Buffer): Omit<Change, 'displ
   const streamSeq = r.str('stream_seq');
   const producers: StreamProducer[] = [];
   for (let left = r.u8('producers'); left > 0; left--) producers.push(readProducer(r));
-  // A restore removes the expiry, because the log may have been restored to recover the stream.
-  const expires = (flags & FLAG_EXPIRES) !== 0 && r.u64('log_tag') === tagOf(logUid);
-  const ttlSeconds = expires ? r.u64OrNone('ttl_seconds') : NONE;
-  const expiresAtMs = expires ? r.u64OrNone('expires_at_ms') : NONE;
+  const stored = (flags & FLAG_EXPIRES) === 0 ? null : readExpiry(r);
+  const isFormer = stored !== null && stored.logTag !== tagOf(logUid);
+  const { ttlSeconds, expiresAtMs, usedAtMs } = stored === null || isFormer ? NO_EXPIRY : stored;
   const stream = {
     id,
     start,
@@ -135,11 +148,27 @@ export function decodeChange(batch: Buffer, logUid: Buffer): Omit<Change, 'displ
     closed: (flags & FLAG_CLOSED) !== 0,
     properties: { contentType, ttlSeconds, expiresAtMs },
     streamSeq,
-    usedAtMs: expires ? r.u64('used_at_ms') : 0,
+    usedAtMs,
     producers,
     hasDisplaced: (flags & FLAG_DISPLACED) !== 0,
   };
-  return { stream, previousEnd };
+  return { stream: isFormer ? { ...stream, formerExpiry: asFormer(stored, batch) } : stream, previousEnd };
+}
+
+function readExpiry(r: Reader): StoredExpiry {
+  return {
+    logTag: r.u64('log_tag'),
+    ttlSeconds: r.u64OrNone('ttl_seconds'),
+    expiresAtMs: r.u64OrNone('expires_at_ms'),
+    usedAtMs: r.u64('used_at_ms'),
+    jumpMs: r.remaining > 0 ? r.u64('jump_ms') : 0,
+  };
+}
+
+/** A cutoff is an append time, and clocks may disagree, so the TTL counts from the latest time that the write had. */
+function asFormer(stored: StoredExpiry, batch: Buffer): FormerExpiry {
+  const usedAtMs = Math.max(stored.usedAtMs + stored.jumpMs, batches.appendTime(batch, 0));
+  return { logTag: stored.logTag, atMs: expiryTimeMs(stored, usedAtMs) };
 }
 
 /** Decodes the batch that holds the newest record of a stream's key. */
@@ -157,8 +186,4 @@ function openRecord(batch: Buffer, at: number): { header: Reader; hasValue: bool
   const sizeAt = records.headersStart + 2 + STREAM_HEADER.length;
   const header = new Reader(batch, sizeAt + 2, sizeAt + 2 + readU16(batch, sizeAt));
   return { header, hasValue: records.valueStart >= 0 };
-}
-
-function tagOf(logUid: Buffer): number {
-  return logUid.readUIntBE(0, 6);
 }

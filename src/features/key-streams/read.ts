@@ -2,7 +2,7 @@
 // key changes. The response may have no records even so.
 //
 // Invariants: the state and the records of a response belong to one committed prefix of the log. An expiry is
-// reported only after the leader has stored it.
+// reported only after the leader has stored it, or a cutoff that implies it.
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
@@ -19,7 +19,7 @@ import { isExpired, isRenewalDue, recheckMs } from './expiry.ts';
 import { KeyOutcome, READ_KEY_STREAM, ReadFrom, type ReadHead, type ReadRequest } from './operations.ts';
 import { emptyPage, type Page, readPage } from './page.ts';
 import type { SharedWork } from './shared-work.ts';
-import { type Head, type StreamState, streamOf } from './state.ts';
+import { type FormerExpiry, type Head, type StreamState, streamOf } from './state.ts';
 import type { StreamLog } from './stream-log.ts';
 
 export interface ReadPorts {
@@ -137,9 +137,19 @@ export class StreamRead extends StartingRead implements Fetching {
     }
     const stream = streamOf(found.value);
     if (stream === null) return found.value;
+    if (stream.formerExpiry !== undefined && (await this.#hadExpired(stream.id, stream.formerExpiry)))
+      return null;
     if (isExpired(stream, clock) && (await this.#ports.expire(log, key, stream.id))) return null;
     if (renews && isRenewalDue(stream, clock)) this.#ports.renew(log, key, stream.id);
     return stream;
+  }
+
+  async #hadExpired(id: number, expiry: FormerExpiry): Promise<boolean> {
+    const { cutoffs } = this.#log;
+    const { modules } = this.replica.state;
+    await cutoffs.load(expiry, modules);
+    // Until this replica has applied the cutoff, only the leader knows it.
+    return cutoffs.hadExpired(expiry, modules) ?? this.#ports.expire(this.#log, this.#request.key, id);
   }
 
   #readPage({ id, start, end }: StreamState): Page | Promise<Page> {

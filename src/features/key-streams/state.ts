@@ -8,6 +8,12 @@ import { Action, type ChangeRequest, KeyOutcome, type StreamDescription } from '
 /** The number of producers in a stream's state. Each other producer has a record under its own key. */
 const PRODUCERS_IN_STATE = 4;
 
+/** An expiry that was set under an earlier log_uid. Only that log_uid's cutoff can apply it (cutoffs.ts). */
+export interface FormerExpiry {
+  readonly logTag: number;
+  readonly atMs: number;
+}
+
 export interface StreamState extends StreamDescription {
   /** The last Stream-Seq, or ''. */
   readonly streamSeq: string;
@@ -17,6 +23,8 @@ export interface StreamState extends StreamDescription {
   readonly producers: readonly StreamProducer[];
   /** True once a producer has been moved out of `producers`. */
   readonly hasDisplaced: boolean;
+  /** The next write removes it. */
+  readonly formerExpiry?: FormerExpiry;
 }
 
 /** The meaning of a key's newest record. It is null if there is no record, or if the stream was deleted. */

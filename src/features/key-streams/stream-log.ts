@@ -14,19 +14,22 @@ import type { KeyIndex } from '../key-index/key-index.ts';
 import { INDEX_WAIT_MS } from '../key-index/limits.ts';
 import { IndexNotReadyError, KeySearch, type Match } from '../key-index/search.ts';
 import type { Found, HeadCache } from './cache.ts';
+import type { Cutoffs } from './cutoffs.ts';
 import { decodeDisplaced, decodeHead, isStreamBatch } from './format.ts';
 import type { Head } from './state.ts';
 
 /** Asynchronous methods reject with ProtocolError. `end` is the log offset below which records count. */
 export class StreamLog {
   readonly replica: LogReplica;
+  readonly cutoffs: Cutoffs;
   readonly #indexes: KeyIndexes;
   readonly #cache: HeadCache;
   readonly #prefix: string;
 
   /** `number` distinguishes this replica's entries in the cache, also from those of an earlier opening. */
-  constructor(replica: LogReplica, indexes: KeyIndexes, cache: HeadCache, number: number) {
+  constructor(replica: LogReplica, indexes: KeyIndexes, cache: HeadCache, number: number, cutoffs: Cutoffs) {
     this.replica = replica;
+    this.cutoffs = cutoffs;
     this.#indexes = indexes;
     this.#cache = cache;
     this.#prefix = `${number}/`;

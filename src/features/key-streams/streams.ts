@@ -7,6 +7,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { HeadCache } from './cache.ts';
+import { Cutoffs } from './cutoffs.ts';
 import type { ChangeRequest, ChangeResponse, ReadRequest } from './operations.ts';
 import { Action, CHANGE_KEY_STREAM, KeyOutcome } from './operations.ts';
 import { type ReadPorts, StreamRead } from './read.ts';
@@ -107,7 +108,8 @@ export class KeyStreams implements ReadPorts {
   #logOf(replica: LogReplica): StreamLog {
     let log = this.#logs.get(replica);
     if (log === undefined) {
-      log = new StreamLog(replica, this.#indexes, this.cache, this.#logCount++);
+      const cutoffs = new Cutoffs(replica, () => this.#service.parts.directory.activeVersion.current);
+      log = new StreamLog(replica, this.#indexes, this.cache, this.#logCount++, cutoffs);
       this.#logs.set(replica, log);
     }
     return log;

@@ -67,6 +67,11 @@ export class StreamWrite {
     const head = this.#head.offset < replica.overlay.logStart ? null : this.#head.value;
     const stream = streamOf(head);
     if (stream !== null && isExpired(stream, replica.context.clock)) return this.#expire();
+    if (stream?.formerExpiry !== undefined) {
+      const hadExpired = this.#log.cutoffs.hadExpired(stream.formerExpiry, replica.overlay.modules);
+      if (hadExpired === null) return null;
+      if (hadExpired) return this.#execute(null, null);
+    }
     const last =
       stream === null || note.producer === null ? null : this.#producerAtHand(stream, note.producer.id);
     return last === undefined ? null : this.#execute(head, last);
@@ -80,6 +85,8 @@ export class StreamWrite {
       throw new ProtocolError(ErrorCode.OVERLOADED, { retryAfterMs: 500, message });
     }
     this.#head = await this.#log.findHead(this.#request.key, this.#head!, overlay.nextOffset);
+    const formerExpiry = streamOf(this.#head.value)?.formerExpiry;
+    if (formerExpiry !== undefined) await this.#log.cutoffs.load(formerExpiry, overlay.modules);
     const displaced = this.#displaced;
     if (displaced === null) return;
     displaced.found = await this.#log.findProducer(displaced.key, displaced.found, overlay.nextOffset);
@@ -130,7 +137,8 @@ export class StreamWrite {
     const stream = old ?? newStream(context.randomBytes(6).readUIntBE(0, 6), baseOffset, note.made!);
     const dataCount = batch.length === 0 ? 0 : batchCount(batch, 0);
     const change = applyNote(stream, note, { baseOffset, dataCount, stampMs: context.clock.stampMs() });
-    this.#append(encodeChange(key, change, batch, uid), change.stream);
+    const jumpMs = context.clock.latestMs() - context.clock.nowMs();
+    this.#append(encodeChange(key, change, batch, uid, jumpMs), change.stream);
     return change.stream;
   }
 
@@ -138,6 +146,7 @@ export class StreamWrite {
     const replica = this.#replica;
     requireValidBatch(replica, batch);
     requireRoom(replica, batch.length);
+    this.#log.cutoffs.registerUid();
     replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime);
     const end = replica.overlay.nextOffset;
     this.#log.remember(this.name, {

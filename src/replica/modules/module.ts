@@ -35,7 +35,15 @@ export interface StateModule<State extends ModuleState<Change>, Change> {
    * Returns a change that a new leader makes before it accepts any record, or null. Called only if the state
    * is not empty. A module uses this to record where the log ended when a restore gave it a new log_uid.
    */
-  onLead?(state: State, log: { readonly logUid: Buffer; readonly nextOffset: number }): Change | null;
+  onLead?(state: State, log: LogAtElection): Change | null;
+}
+
+interface LogAtElection {
+  readonly logUid: Buffer;
+  readonly nextOffset: number;
+  readonly lastIndex: number;
+  /** The leader's wall clock, including a forward jump that is not confirmed yet. */
+  readonly wallMs: number;
 }
 
 export type AnyModule = StateModule<ModuleState<unknown>, unknown>;

@@ -22,6 +22,7 @@ import { ORIGINS } from './origins.ts';
 import { SCHEDULE } from './schedule.ts';
 import { CANCELED_KEYS, SCHEDULE_HISTORY } from './schedule-history.ts';
 import { SENDERS } from './senders.ts';
+import { STREAM_CUTOFFS } from './stream-cutoffs.ts';
 
 /** In the order of their ids. */
 export const MODULES: readonly AnyModule[] = [
@@ -36,6 +37,7 @@ export const MODULES: readonly AnyModule[] = [
   SCHEDULE_HISTORY,
   CANCELED_KEYS,
   HANDOFFS,
+  STREAM_CUTOFFS,
 ];
 
 export class ModuleStates {

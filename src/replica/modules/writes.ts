@@ -126,10 +126,12 @@ export class ModuleWrites implements PendingVisitor<Waiter> {
 
   /** Called when this replica becomes the leader. */
   leading(): void {
-    const { overlay, uid: logUid } = this.#replica;
+    const { overlay, context, uid: logUid } = this.#replica;
+    const { nextOffset, lastIndex } = overlay;
     for (const module of MODULES) {
       if (module.onLead === undefined || !overlay.modules.has(module)) continue;
-      const change = module.onLead(this.view(module), { logUid, nextOffset: overlay.nextOffset });
+      const log = { logUid, nextOffset, lastIndex, wallMs: context.clock.latestMs() };
+      const change = module.onLead(this.view(module), log);
       if (change !== null) this.#stage(module, change);
     }
   }
