@@ -350,6 +350,7 @@ export const AREAS = {
       'test/cli/habits',
       'test/cli/interrupted-creation',
       'test/cli/life',
+      'test/cli/orphans',
       'test/cli/package',
       'test/cli/pipes',
       'test/cli/reader-position',

@@ -10,7 +10,7 @@ import { drain } from './forwards/drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { BacklogWatch } from './run/backlog.ts';
 import { appEnvironment, variablesCostingIdentity } from './run/environment.ts';
-import { startWatched } from './run/watchdog.ts';
+import { Watchdog } from './run/watchdog.ts';
 import { addressFromHere, begin, SERVER_OPTIONS } from './serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;
@@ -64,7 +64,9 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   const env = appEnvironment(process.env, settings, addressFromHere(sidecar.ready.address));
   const withheld = variablesCostingIdentity(process.env, env, settings, args);
   if (withheld.length > 0) logger.log('warn', 'app has no identity', { withheld: withheld.join(', ') });
-  const app = startWatched(() => spawn(program!, args, { stdio: 'inherit', env }), settings.shutdownGrace);
+  const watchdog = new Watchdog(settings.shutdownGrace);
+  const app = watchdog.watch((variables) => spawn(program!, args, { stdio: 'inherit', env: { ...env, ...variables } }));
+  app.once('exit', () => watchdog.release(app));
   watchForEnd(sidecar, settings, () => {
     pausePushes();
     app.kill();

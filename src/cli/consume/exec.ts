@@ -6,11 +6,14 @@ import type { Client, LogRecord } from '../../client/client.ts';
 import { CliError, type ExitCode } from '../command.ts';
 import { Interrupt } from '../interrupt.ts';
 import type { ReaderPosition } from '../reader-position.ts';
+import { Watchdog } from '../run/watchdog.ts';
 
 /** Size limit, in stored bytes, of the records passed to one run of the command. */
 const PORTION_SIZE = 1024 * 1024;
 /** How long one fetch waits for new records when following a log. */
 const WAIT_MS = 20_000;
+/** The time from SIGTERM to SIGKILL for a command that outlives this process. */
+const ORPHAN_GRACE_MS = 1_000;
 const NEWLINE = Buffer.from('\n');
 
 interface ExecPlan {
@@ -31,6 +34,7 @@ export async function consumeInto(
   const first = await client.fetch(plan.log, { from: position.start, maxBytes: 1, linearizable: true });
   const { logUid } = first;
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
+  const watchdog = new Watchdog(ORPHAN_GRACE_MS);
   let left = plan.count;
   let next = first.startOffset;
   while (next < end && left > 0) {
@@ -43,7 +47,7 @@ export async function consumeInto(
     if (portion.length > 0) {
       next = portion.at(-1)!.offset + 1;
       left -= portion.length;
-      const code = await deliver(command, portion, plan, () => position.storeNow(logUid, next));
+      const code = await deliver(command, watchdog, portion, plan, () => position.storeNow(logUid, next));
       if (code !== 0) return code;
     }
     if (stopAt >= 0) break;
@@ -52,18 +56,26 @@ export async function consumeInto(
 }
 
 /**
- * Runs the command on one chunk and calls `store` if it succeeds. An interrupt is forwarded to the command as
- * SIGTERM.
+ * Runs the command on one chunk and calls `store` if it succeeds. An interrupt is forwarded to the command and
+ * its descendants as SIGTERM.
  */
 async function deliver(
   command: string,
+  watchdog: Watchdog,
   portion: readonly LogRecord[],
   { format }: ExecPlan,
   store: () => Promise<void>,
 ): Promise<ExitCode> {
-  const child = spawn(command, { shell: true, stdio: ['pipe', 'inherit', 'inherit'] });
+  const child = watchdog.watch((variables) =>
+    spawn(command, {
+      shell: true,
+      stdio: ['pipe', 'inherit', 'inherit'],
+      env: { ...process.env, ...variables },
+    }),
+  );
+  child.once('exit', () => watchdog.release(child));
   const interrupt = new Interrupt();
-  interrupt.whenRaised(() => child.kill('SIGTERM'));
+  interrupt.whenRaised(() => watchdog.terminate(child));
   const ended = new Promise<string | null>((resolve) => {
     child.once('error', (error) => resolve(`could not be started: ${error.message}`));
     child.once('exit', (code, signal) => {

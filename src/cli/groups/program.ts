@@ -9,6 +9,7 @@ import { constants as system } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, Exit } from '../command.ts';
+import type { Watchdog } from '../run/watchdog.ts';
 
 const HAS_PROCESS_GROUPS = process.platform !== 'win32';
 /** Delay between SIGTERM and SIGKILL. */
@@ -32,6 +33,7 @@ const SIGNAL_EXIT_BASE = 128;
 export interface Run {
   readonly input: Buffer | string;
   readonly env: NodeJS.ProcessEnv;
+  readonly watchdog: Watchdog;
 }
 
 export interface Ending {
@@ -89,17 +91,19 @@ export class RunningProgram {
   #readAhead = 0;
 
   /** Throws if the command cannot be started. */
-  constructor([program, ...args]: readonly string[], { input, env }: Run) {
-    const child = spawn(program!, args, {
-      env,
-      stdio: ['pipe', 'inherit', 'pipe'],
-      detached: HAS_PROCESS_GROUPS,
-    });
+  constructor([program, ...args]: readonly string[], { input, env, watchdog }: Run) {
+    const child = watchdog.watch((variables) =>
+      spawn(program!, args, {
+        env: { ...env, ...variables },
+        stdio: ['pipe', 'inherit', 'pipe'],
+        detached: HAS_PROCESS_GROUPS,
+      }),
+    );
     this.#child = child;
-    this.ended = new Promise((resolve, reject) => {
+    this.ended = new Promise<Ending>((resolve, reject) => {
       child.on('error', reject);
       child.once('exit', (code, signal) => resolve(this.#endingOf(code, signal)));
-    });
+    }).finally(() => watchdog.release(child));
     // A command may succeed without reading its input.
     child.stdin?.on('error', () => undefined).end(input);
     child.stderr?.on('data', (chunk: Buffer) => {

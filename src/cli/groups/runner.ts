@@ -7,6 +7,7 @@ import { printable } from '../../text/printable.ts';
 import { exactDuration } from '../../text/units.ts';
 import { CliError } from '../command.ts';
 import { endAtOnce, leaveSignals } from '../interrupt.ts';
+import { Watchdog } from '../run/watchdog.ts';
 import { counted } from '../output.ts';
 import { formatJsonRecord } from '../record-json.ts';
 import { jobEnvironment } from './environment.ts';
@@ -24,6 +25,8 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGA
  * worker does.
  */
 const SIGNAL_LAG_MS = 500;
+/** The time from SIGTERM to SIGKILL after the worker has died. The server keeps its leases for at most 5 s. */
+const ORPHAN_GRACE_MS = 1_000;
 
 export interface Plan {
   readonly command: readonly string[];
@@ -45,6 +48,7 @@ export class Runner {
   readonly #plan: Plan;
   readonly #stop = new AbortController();
   readonly #running = new Set<RunningProgram>();
+  readonly #watchdog = new Watchdog(ORPHAN_GRACE_MS);
   #signalMs = Number.NEGATIVE_INFINITY;
 
   constructor(plan: Plan) {
@@ -124,7 +128,8 @@ export class Runner {
   async #execute(record: LogRecord, job: Job): Promise<{ ending: Ending; isLate: boolean }> {
     const { command, isJson, timeoutMs, env } = this.#plan;
     const input = isJson ? `${formatJsonRecord(record)}\n` : (record.value ?? '');
-    const program = new RunningProgram(command, { input, env: jobEnvironment(env, record, job) });
+    const run = { input, env: jobEnvironment(env, record, job), watchdog: this.#watchdog };
+    const program = new RunningProgram(command, run);
     let isLate = false;
     const expire = (): void => {
       isLate = true;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { RunningProgram } from '../../../src/cli/groups/program.ts';
+import { Watchdog } from '../../../src/cli/run/watchdog.ts';
 import { temporaryFolder } from '../../support/sidecar.ts';
 
 const test = suite('cli/groups/program');
@@ -22,7 +23,8 @@ test('the last line of stderr is read though the worker stalls right after the e
     while (!existsSync(said));
   };
   subscribe('child_process', ({ process: child }) => child.once('exit', () => setImmediate(stall)));
-  const program = new RunningProgram(['sh', '-c', script, go, said], { input: '', env: process.env });
+  const run = { input: '', env: process.env, watchdog: new Watchdog(0) };
+  const program = new RunningProgram(['sh', '-c', script, go, said], run);
   const { code, stderr } = await program.ended;
   assert.equal([code, stderr], [3, 'why']);
 });
