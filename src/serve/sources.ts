@@ -1,17 +1,19 @@
 // Dead letters are records of the logs that they come from, so reading them takes `consume` on those too.
 // An SQS dead-letter queue requires that only while it may still hold messages of a source. For this, it stores
 // the offset at which the messages of each source end (`untilOrigin`), including the sources of its sources.
+// Results have no such offsets, so their source always counts, whatever groups the results log has.
 //
 // Invariant: a source's end is stored no later than its dead letters, so no reader sees them without the check.
 import { GROUPS } from '../replica/modules/groups.ts';
+import { KEY_INDEX } from '../replica/modules/key-index.ts';
 import { ORIGINS, sourceOf, untilOrigin } from '../replica/modules/origins.ts';
 import type { ModuleStates } from '../replica/modules/states.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { batchCount } from '../wire/batch.ts';
-import { splitDeadHeaders } from '../wire/dead-letter.ts';
+import { SHARING_CHECK, splitDeadHeaders } from '../wire/dead-letter.ts';
 import { contentOf, QUEUE_GROUP } from '../wire/groups.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
-import type { AppendOriginRequest } from '../wire/origin.ts';
+import { type AppendOriginRequest, SERVER_ORIGIN_PREFIX } from '../wire/origin.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Policy } from './policy.ts';
 
@@ -19,7 +21,7 @@ const NO_SOURCES: readonly string[] = [];
 const NO_CHECK = Buffer.alloc(0);
 
 /**
- * The logs whose records this log may hold as dead letters. A read in progress passes its first offset as `from`,
+ * The logs whose records this log may hold as dead letters or results. A read in progress passes its first offset as `from`,
  * because a trim may have overtaken it.
  */
 export function sourcesOf(
@@ -34,15 +36,25 @@ export function sourcesOf(
   // Before active version 4, the log did not record where each source's dead letters end, so any retained
   // record may come from such a source.
   const unknown = committedEnd > start ? [...writers].filter((log) => !ends.has(log)) : [];
-  return [...present, ...unknown];
+  return [...new Set([...present, ...unknown, ...resultSources(modules)])];
 }
 
 /**
- * If this log is an SQS dead-letter queue, returns the logs that its messages came from. Reading this queue's
- * own dead letters requires permission on those logs too.
+ * Returns the sources that may store results in this log. A results log has had a key index since its creation, and
+ * its source has bound it without sharing it, unlike a queue with a redrive policy. Both facts survive an undelete
+ * under another name.
  */
+function resultSources(modules: ModuleStates): readonly string[] {
+  if (!modules.has(KEY_INDEX)) return NO_SOURCES;
+  const origins = modules.of(ORIGINS);
+  return [...origins.sources].filter(
+    (log) => !origins.get(SERVER_ORIGIN_PREFIX + log)?.check.equals(SHARING_CHECK),
+  );
+}
+
+/** Returns the logs that this log's records came from. Reading its own dead letters requires permission on them too. */
 export function inheritedSources(replica: LogReplica): string[] {
-  return hasQueueRules(replica.state.modules) ? [...sourcesOf(replica)] : [];
+  return [...sourcesOf(replica)];
 }
 
 /**

@@ -78,16 +78,27 @@ interface SentReport extends Omit<LeaderReport, 'forwards'> {
   readonly forwards: readonly ForwardStatus[];
   /** Missing if the leader runs release 0.3. */
   readonly fullErrors?: readonly string[];
+  /** The errors that also need permission on other logs. They are not in `fullErrors`, which an older node shows. */
+  readonly restrictedErrors?: readonly (Pick<QuotingStatus, 'fullError' | 'sources'> | null)[];
 }
 
 function sent({ forwards, ...rest }: LeaderReport): SentReport {
-  const statuses = forwards.map(({ fullError: _, ...status }) => status);
-  return { ...rest, forwards: statuses, fullErrors: forwards.map(({ fullError }) => fullError) };
+  const statuses = forwards.map(({ fullError: _, sources: __, ...status }) => status);
+  const fullErrors = forwards.map(({ fullError, sources }) => (sources === undefined ? fullError : ''));
+  const restrictedErrors = forwards.map(({ fullError, sources }) =>
+    sources ? { fullError, sources } : null,
+  );
+  return {
+    ...rest,
+    forwards: statuses,
+    fullErrors,
+    ...(restrictedErrors.some(Boolean) && { restrictedErrors }),
+  };
 }
 
-function received({ forwards, fullErrors, ...rest }: SentReport): LeaderReport {
+function received({ forwards, fullErrors, restrictedErrors, ...rest }: SentReport): LeaderReport {
   const statuses = forwards.map((status, at): QuotingStatus => {
-    if (fullErrors !== undefined) return { ...status, fullError: fullErrors[at]! };
+    if (fullErrors !== undefined) return { ...status, fullError: fullErrors[at]!, ...restrictedErrors?.[at] };
     const { lastError, quote } = splitQuote(status.lastError);
     const fullError = quote === '' ? '' : status.lastError;
     return { ...status, ...NO_LETTER_STATS, deadWaiting: status.dead, lastError, fullError };

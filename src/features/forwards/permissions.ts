@@ -46,11 +46,12 @@ export class ForwardPermissions {
   }
 
   /**
-   * Includes the upstream's response text only if the identity may consume the log. The server's own identity
-   * never gets it, because it fetches statuses for pages that many users share.
+   * Includes the upstream's response text only if the identity may consume the log and its sources. The
+   * server's own identity never gets it, because it fetches statuses for pages that many users share.
    */
-  shown(identity: Identity, { fullError, ...status }: QuotingStatus): ForwardStatus {
-    const mayRead = identity.isServer !== true && this.#parts.policy.allows(identity, 'consume', status.log);
+  shown(identity: Identity, { fullError, sources = [], ...status }: QuotingStatus): ForwardStatus {
+    const mayConsume = (log: string): boolean => this.#parts.policy.allows(identity, 'consume', log);
+    const mayRead = identity.isServer !== true && [status.log, ...sources].every(mayConsume);
     return mayRead && fullError !== '' ? { ...status, lastError: fullError } : status;
   }
 

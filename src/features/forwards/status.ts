@@ -18,6 +18,8 @@ export interface QuotingStatus extends ForwardStatus {
    * may see it.
    */
   readonly fullError: string;
+  /** The other logs whose records `fullError` may quote, because the log holds their dead letters or results. */
+  readonly sources?: readonly string[];
 }
 
 /** Defaults for the statistics that a leader running release 0.3 does not have. */
@@ -79,6 +81,7 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const redrive = replica.state.modules.of(FORWARDS).redriveOf(name);
   const resending = queuedCount(redrive);
   const [state, why] = stateOf(facts, resending);
+  const sources = why.quote ? inheritedSources(replica) : [];
   const names = settings ?? { name, log: replica.name };
   return {
     ...bareStatus(names, state, '', { position, end: replica.committedEnd }),
@@ -98,9 +101,8 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
     resending,
     resent: redrive.resent,
     refusalsInARow: runner?.refusals.length ?? 0,
-    // Omit the upstream's response if this log holds dead letters of other logs. The response may quote their
-    // records, and the viewer's permission is checked only for this log.
-    fullError: why.quote && inheritedSources(replica).length === 0 ? describeFailure(why) : '',
+    fullError: why.quote ? describeFailure(why) : '',
+    ...(sources.length > 0 && { sources }),
   };
 }
 

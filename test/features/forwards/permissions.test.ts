@@ -55,6 +55,22 @@ test("the upstream's words are shown only to who may consume the log", async () 
   }
 });
 
+test("the upstream's words about a dead letter are shown only to who may also consume its source", async () => {
+  const allows = ({ name }, _action, log) => name === 'reader' || log !== 'orders';
+  const endpoints = [new Endpoint(), new Endpoint()];
+  endpoints[0].answer = () => 422;
+  endpoints[1].answer = ([value]) => ({ status: 500, text: `cannot handle ${value}` });
+  const ofLetters = { name: 'letters', log: 'orders.dead', deadLetterLog: 'letters.dead' };
+  const configured = [forwardTo(endpoints[0]), forwardTo(endpoints[1], ofLetters)];
+  const edge = await Edge.start(configured, { policy: { version: 0, allows } });
+  await edge.produce(['SECRET']);
+  await edge.advance(1_000);
+  const errorFor = async (who) => (await edge.run(edge.forwards.status(who, 'letters'))).lastError;
+  assert.match(await errorFor(reader), 'cannot handle SECRET');
+  assert.match(await errorFor(stranger), 'answered 500');
+  assert.not.match(await errorFor(stranger), 'SECRET');
+});
+
 test('to a stranger, a forward is like one that does not exist, and each try is audited', async () => {
   const { edge, forwards, refusals } = await start();
   const ask = async (name) => {
