@@ -6962,7 +6962,11 @@ class QueueSetup:
     def _report_omitted_options(self, info: LogInfo, warn: Warn) -> Operation[None]:
         """An option keeps its stored value after the code has stopped setting it, as after a rollback."""
         group = yield from describe_group(self.name, TASK_GROUP)
-        defaults = {**_GROUP_DEFAULTS, "dead_log": f"{self.name}.{TASK_GROUP}.dead"}
+        dead_log = f"{self.name}.{TASK_GROUP}.dead"
+        # The server chooses this name if the usual one belongs to another log.
+        if group.dead_log == f"{dead_log}-{len(TASK_GROUP)}":
+            dead_log = group.dead_log
+        defaults = {**_GROUP_DEFAULTS, "dead_log": dead_log}
         options = [(name, getattr(group, name), default) for name, default in defaults.items()]
         if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
             options += [(name, getattr(info, name), default) for name, default in _LOG_DEFAULTS.items()]

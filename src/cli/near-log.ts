@@ -24,7 +24,7 @@ export async function withNearLog(error: CliError, log: string, values: OptionVa
 }
 
 function isDeadLogOf(log: string, name: string): boolean {
-  return name.startsWith(`${log}.`) && /\.(dead|results)$/.test(name);
+  return name.startsWith(`${log}.`) && /\.(dead|results)(-\d+)?$/.test(name);
 }
 
 function isNotFound(cause: unknown): boolean {

@@ -14,12 +14,14 @@ const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead
 
 /** The logs of a queue's dead letters, results and steps, unless they have queues or forwards of their own. */
 function helperLogsOf(snapshot: Snapshot, { log, group, deadLetterLog }: GroupView): [string, string][] {
+  const exists = (name: string): boolean => snapshot.logs.some((one) => one.name === name);
+  const results = `${log}.${group}.results`;
+  const alternate = `${results}-${group.length}`;
   const candidates: [role: string, name: string][] = [
     ['Dead letters', deadLetterLog],
-    ['Results', `${log}.${group}.results`],
+    ['Results', exists(alternate) ? alternate : results],
   ];
   if (group === TASK_GROUP) candidates.push(['Steps and output', `${log}.${group}.steps`]);
-  const exists = (name: string): boolean => snapshot.logs.some((one) => one.name === name);
   const isConsumed = (name: string): boolean =>
     snapshot.groups.some((one) => one.log === name) || snapshot.forwards.some((one) => one.log === name);
   return candidates.filter(([, name]) => exists(name) && !isConsumed(name));

@@ -1,4 +1,5 @@
 // The outcomes and results of jobs: their codes and limits.
+import { alternateLogName } from './groups.ts';
 
 export const JobOutcome = {
   /** The job is not finished. */
@@ -53,4 +54,10 @@ export function limitedResult(given: JobResult): JobResult {
 
 export function resultsLogOf(log: string, group: string): string {
   return `${log}.${group}.results`;
+}
+
+/** Returns the usual name and the alternate name of a group's results log. */
+export function resultsLogsOf(log: string, group: string): [usual: string, alternate: string] {
+  const usual = resultsLogOf(log, group);
+  return [usual, alternateLogName(usual, group)];
 }

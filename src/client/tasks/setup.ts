@@ -4,7 +4,7 @@
 // queue has created.
 import { ProtocolError } from '../../wire/errors.ts';
 import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/group-setting-table.ts';
-import { defaultDeadLog } from '../../wire/groups.ts';
+import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
 import type { Client } from '../client.ts';
 import type { Cron, CronOptions } from '../cron/types.ts';
@@ -111,7 +111,9 @@ export async function warnOfOmittedOptions(client: Client, queue: QueueDefinitio
     delayMs: Math.min(GROUP_SETTING_TABLE.delayMs.default, given.maxDelayMs ?? Infinity),
     maxDelayMs: Math.max(GROUP_SETTING_TABLE.maxDelayMs.default, given.delayMs ?? 0),
     fair: true,
-    deadLog: defaultDeadLog(name, TASK_GROUP),
+    deadLog: isDefaultDeadLog(group.deadLog, name, TASK_GROUP)
+      ? group.deadLog
+      : defaultDeadLog(name, TASK_GROUP),
     checkpointsMs: CHECKPOINTS_MS_DEFAULT,
   };
   for (const option of Object.keys(defaults) as (keyof typeof defaults)[]) {

@@ -5,7 +5,8 @@ import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { AlterGroupRequest, GroupConfig } from '../../wire/group-settings.ts';
 import { changedConfig } from '../../wire/group-settings.ts';
-import { checkDeadLog, prepareDeadLog } from './dead-letters/dead-log.ts';
+import { isDefaultDeadLog } from '../../wire/groups.ts';
+import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupRequest } from './requests.ts';
 import { prepareResultsLog } from './results/results-log.ts';
@@ -17,7 +18,8 @@ export function alterGroup(request: Request): void {
   request.atGroup(request.fields.group, RoomFor.MAINTENANCE, async (led, log) => {
     const { group } = led.dispatcher;
     const { replica } = log.leader;
-    const config = changedConfig(group.config, request.fields);
+    let fields = keepingDefault(request.fields, group);
+    const config = changedConfig(group.config, fields);
     const hasNewDeadLog = config.settings.deadLog !== group.settings.deadLog;
     if (request.lacksVersion) {
       if (hasNewDeadLog) await checkDeadLog(request, config.settings.deadLog);
@@ -29,21 +31,34 @@ export function alterGroup(request: Request): void {
     const concernsDeadLog =
       hasNewDeadLog || (config.controls.sharesDeadLog && !group.config.controls.sharesDeadLog);
     const { resultsMs = 0 } = request.fields.changes;
-    if (!concernsDeadLog && resultsMs === 0) return stage(request, led, log);
+    if (!concernsDeadLog && resultsMs === 0) return stage(fields, led, log);
     return request.groups.inTurn(replica, async () => {
       const obstacle = obstacleOf(group, config);
       if (obstacle !== null) return log.leader.refuseByState(obstacle);
-      if (concernsDeadLog)
-        await prepareDeadLog(request, replica, changedConfig(group.config, request.fields));
+      if (fields.changes.deadLog === '') {
+        fields = withDeadLog(fields, await prepareDefaultDeadLog(request, replica, config));
+      } else if (concernsDeadLog) {
+        await prepareDeadLog(request, replica, changedConfig(group.config, fields));
+      }
       if (resultsMs > 0)
         await prepareResultsLog(request, replica, { resultsMs, deadLog: config.settings.deadLog });
-      return stage(request, led, log);
+      return stage(fields, led, log);
     });
   });
 }
 
+/** A request for the default dead-letter log does not change a group that has either of the default names. */
+function keepingDefault(fields: AlterGroupRequest, { settings: { deadLog } }: GroupRows): AlterGroupRequest {
+  const isKept = fields.changes.deadLog === '' && isDefaultDeadLog(deadLog, fields.log, fields.group);
+  return isKept ? withDeadLog(fields, deadLog) : fields;
+}
+
+function withDeadLog(fields: AlterGroupRequest, deadLog: string): AlterGroupRequest {
+  return { ...fields, changes: { ...fields.changes, deadLog } };
+}
+
 /** Applies the changes to the current settings, which may have changed since the request arrived. */
-async function stage({ fields }: Request, { dispatcher }: LedGroup, log: LogGroups): Promise<object> {
+async function stage(fields: AlterGroupRequest, { dispatcher }: LedGroup, log: LogGroups): Promise<object> {
   const { leader } = log;
   const { group, schedule } = dispatcher;
   if (!leader.mayStage) throw leader.refusal;

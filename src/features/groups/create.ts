@@ -9,11 +9,11 @@ import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
 import type { DefineGroupRequest, GroupConfig } from '../../wire/group-settings.ts';
 import { CONTROL_NAMES, newConfig } from '../../wire/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups.ts';
-import { GROUPS_MAX } from '../../wire/groups.ts';
+import { GROUPS_MAX, isDefaultDeadLog } from '../../wire/groups.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { CREATE_GROUP } from '../../wire/operations/groups.ts';
 import { Durability, From, Op } from '../../wire/ops.ts';
-import { checkDeadLog, prepareDeadLog } from './dead-letters/dead-log.ts';
+import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
 import type { GroupRequest } from './requests.ts';
 import { prepareResultsLog } from './results/results-log.ts';
@@ -47,14 +47,14 @@ export function createGroup(request: Request, asked: DefineGroupRequest): void {
 }
 
 async function create(creation: Creation): Promise<Response> {
-  const { request, asked, config, replica } = creation;
+  const { request, asked, replica } = creation;
   const { service } = request;
   // Check again, because other requests may have run while this one was queued.
   checkRoom(replica);
   const early = obstacleOf(creation);
   if (early !== null) return answerByState(creation, early);
   const { resultsMs = 0, fair = false, maxHeldPerKey = 0 } = asked.changes;
-  await prepareDeadLog(request, replica, config);
+  const config = await withDeadLog(creation);
   if (resultsMs > 0)
     await prepareResultsLog(request, replica, { resultsMs, deadLog: config.settings.deadLog });
   const value = asked.from === From.TIME ? await findTime(replica, asked.value) : asked.value;
@@ -84,6 +84,16 @@ async function create(creation: Creation): Promise<Response> {
   const knowsBacklog = request.op === Op.DEFINE_GROUP || request.fields.wantsBacklog;
   const backlog = knowsBacklog && nextOffset > group.next ? nextOffset - group.next : undefined;
   return { created: 1, backlog };
+}
+
+/** Prepares the dead-letter log, and returns the configuration with that log's name. */
+async function withDeadLog({ request, asked, config, replica }: Creation): Promise<GroupConfig> {
+  if (asked.changes.deadLog) {
+    await prepareDeadLog(request, replica, config);
+    return config;
+  }
+  const deadLog = await prepareDefaultDeadLog(request, replica, config);
+  return { ...config, settings: { ...config.settings, deadLog } };
 }
 
 function checkSyncs(replica: LogReplica): void {
@@ -138,12 +148,13 @@ function isAskedFor(
   { fair, maxHeldPerKey }: Fairness,
 ): boolean {
   const keys = Object.keys(settings) as (keyof GroupSettings)[];
+  const keepsDefault = !asked.changes.deadLog && isDefaultDeadLog(settings.deadLog, asked.log, asked.group);
   const named = CONTROL_NAMES.filter((key) => key !== 'paused' && asked.changes[key] !== undefined);
   return (
     (asked.changes.resultsMs ?? resultsMs) === resultsMs &&
     (asked.changes.fair ?? fair) === fair &&
     (asked.changes.maxHeldPerKey ?? maxHeldPerKey) === maxHeldPerKey &&
-    keys.every((key) => settings[key] === config.settings[key]) &&
+    keys.every((key) => settings[key] === config.settings[key] || (key === 'deadLog' && keepsDefault)) &&
     named.every((key) => controls[key] === config.controls[key])
   );
 }

@@ -3,7 +3,7 @@
 import { GET_GROUP_CONFIG } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
 import type { GroupConfig } from '../../wire/group-settings.ts';
-import { defaultDeadLog, LEASE_MS_MIN } from '../../wire/groups.ts';
+import { isDefaultDeadLog, LEASE_MS_MIN } from '../../wire/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { isMissingQueue } from './errors.ts';
 import { MESSAGE_SIZE_MAX, integerOf } from './input.ts';
@@ -57,7 +57,7 @@ export class Queue {
   /** Null if the queue has no redrive policy. */
   get deadLetterQueue(): string | null {
     const { deadLog } = this.config.settings;
-    return deadLog === defaultDeadLog(this.name, GROUP) ? null : deadLog;
+    return isDefaultDeadLog(deadLog, this.name, GROUP) ? null : deadLog;
   }
 
   label(name: string): string | undefined {

@@ -101,9 +101,12 @@ export async function purgeQueue(call: Call, input: Input): Promise<object> {
 }
 
 export async function deleteQueue(call: Call, input: Input): Promise<object> {
-  const { ref } = await getQueue(call, logOf(input));
+  const { ref, config, deadLetterQueue } = await getQueue(call, logOf(input));
   await call.logs.delete(ref);
-  await deleteIfUnused(call, defaultDeadLog(ref.log, GROUP));
+  await deleteIfUnused(
+    call,
+    deadLetterQueue === null ? config.settings.deadLog : defaultDeadLog(ref.log, GROUP),
+  );
   return {};
 }
 

@@ -7,7 +7,7 @@ import { GROUPS } from '../../replica/modules/groups.ts';
 import { ORIGINS } from '../../replica/modules/origins.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { QUEUE_GROUP } from '../../wire/groups.ts';
-import { resultsLogOf } from '../../wire/job-outcomes.ts';
+import { resultsLogsOf } from '../../wire/job-outcomes.ts';
 import { isScheduleLog, targetOf } from '../../wire/schedule-log.ts';
 
 export interface Links {
@@ -81,7 +81,7 @@ function jobResults(log: string, { modules }: ReplicaState): Links {
   const groups = [...modules.of(GROUPS).groups()].filter(({ resultsMs }) => resultsMs > 0);
   return {
     ...NO_LINKS,
-    outgoing: groups.map(({ name }) => linkTo(resultsLogOf(log, name))),
+    outgoing: groups.flatMap(({ name }) => resultsLogsOf(log, name).map(linkTo)),
     progress: groups.reduce((sum, { totals, voids }) => sum + totals.done + (voids?.written ?? 0), 0),
   };
 }

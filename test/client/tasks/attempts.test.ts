@@ -145,6 +145,15 @@ test('a result that JSON would change is reported instead of being stored', asyn
   assert.match((await queue.status(id))!.resultError, 'it contains a Set');
 });
 
+test("a queue works without a warning when another log's group has taken its helper logs' names", async () => {
+  await app.client.logs.create('shop');
+  await app.client.groups.create('shop', 'eu.tasks', { resultsMs: 600_000 });
+  const queue = app.queue('shop.eu');
+  const { id } = await queue.task('t', () => 'value').enqueue();
+  assert.is(await warningsOf(() => drain(queue)), '');
+  assert.is(await queue.result(id), 'value');
+});
+
 test('work names each stored option that the code omits and that differs from its default', async () => {
   const newer = { timeoutMs: 5_000, fair: false, checkpointsMs: 60_000, maxAttempts: 10, paused: true };
   await app.queue('rollback', newer).setup();

@@ -8,10 +8,11 @@ import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
-import { ErrorCode, FieldError, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
+import { ErrorCode, FieldError, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/group-settings.ts';
-import { defaultDeadLog, GROUPS_MAX } from '../../../wire/groups.ts';
-import { NONE } from '../../../wire/limits.ts';
+import { alternateLogName, defaultDeadLog, GROUPS_MAX, isDefaultDeadLog } from '../../../wire/groups.ts';
+import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
 import { Durability } from '../../../wire/ops.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../../wire/origin.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
@@ -22,6 +23,52 @@ type Request = GroupRequest<{ log: string; group: string }>;
 /** The fraction of --max-logs that the admins of one log may create as dead-letter logs, and as results logs. */
 const LOGS_SHARE = 1 / 10;
 const NO_BYTES = Buffer.alloc(0);
+
+/**
+ * Like `prepareDeadLog`, for a request that names no dead-letter log. Resolves with the name that it has chosen.
+ */
+export function prepareDefaultDeadLog(
+  request: Request,
+  replica: LogReplica,
+  config: GroupConfig,
+): Promise<string> {
+  const { log, group } = request.fields;
+  return prepareFreeName(request, defaultDeadLog(log, group), (deadLog) =>
+    prepareDeadLog(request, replica, { ...config, settings: { ...config.settings, deadLog } }),
+  );
+}
+
+/**
+ * Calls `prepare` with the usual name of a group's log, or with the alternate name if the usual one belongs to another
+ * log. Resolves with the name.
+ */
+export async function prepareFreeName(
+  { service, fields }: Request,
+  usual: string,
+  prepare: (name: string) => Promise<void>,
+): Promise<string> {
+  const alternate = alternateLogName(usual, fields.group);
+  const logs = service.open(SERVER_IDENTITY);
+  const mustAvoid = async (): Promise<boolean> =>
+    alternate.length <= NAME_SIZE_MAX &&
+    service.find(usual, null) !== null &&
+    (await useOf(logs, usual, fields.log)) === 'foreign';
+  try {
+    if (!(await mustAvoid())) {
+      try {
+        await prepare(usual);
+        return usual;
+      } catch (error) {
+        // A concurrent request for another log may have taken the name.
+        if (!(error instanceof ProtocolError) || error.retriable || !(await mustAvoid())) throw error;
+      }
+    }
+    await prepare(alternate);
+    return alternate;
+  } finally {
+    logs.end();
+  }
+}
 
 /**
  * Checks the permission and creates the log. Calls for one log must be serialized: see `GroupService.inTurn`.
@@ -70,28 +117,42 @@ async function withLogs(
 }
 
 /**
- * Returns true if the client is an admin of the dead-letter log. Any other client may use only the default
+ * Returns true if the client is an admin of the dead-letter log. Any other client may use only a default
  * name, and only if that name is not used for something else. Throws FORBIDDEN otherwise.
  */
 async function checkPermission(request: Request, logs: Logs, deadLog: string): Promise<boolean> {
   const { service, client, fields } = request;
   if (service.parts.policy.allows(client.session.identity, 'manage', deadLog)) return true;
-  if (deadLog === defaultDeadLog(fields.log, fields.group)) {
+  if (isDefaultDeadLog(deadLog, fields.log, fields.group)) {
     // Before the active version supports groups, an existing log of this name cannot be a dead-letter log.
     const isFree = lacksVersion(service, GROUPS.activeVersion)
       ? service.find(deadLog, null) === null
-      : (await useOf(logs, deadLog, fields.log)) !== 'other';
+      : ['none', 'own'].includes(await useOf(logs, deadLog, fields.log));
     if (isFree) return false;
   }
   throw forbidden(request, deadLog, '');
 }
 
-/** Reports how `deadLog` is used. 'own' means that it holds the dead letters of `log`. */
-export async function useOf(logs: Logs, deadLog: string, log: string): Promise<'none' | 'own' | 'other'> {
-  const origin = SERVER_ORIGIN_PREFIX + log;
-  const question = { origin, expected: NONE, next: NONE, check: NO_BYTES, batch: NO_BYTES };
+/**
+ * Reports how `deadLog` is used. It is 'own' if it holds the dead letters or results of `log`, 'foreign' if it holds
+ * only those of other logs, and 'other' if it is an ordinary log.
+ */
+export async function useOf(
+  logs: Logs,
+  deadLog: string,
+  log: string,
+): Promise<'none' | 'own' | 'foreign' | 'other'> {
+  const question = { origin: SERVER_ORIGIN_PREFIX + log, expected: NONE, next: NONE, batch: NO_BYTES };
+  const ask = (check: Buffer) => logs.appendOrigin({ log: deadLog }, { ...question, check });
   try {
-    return (await logs.appendOrigin({ log: deadLog }, question)).cursor === NONE ? 'other' : 'own';
+    try {
+      return (await ask(NO_BYTES)).cursor === NONE ? 'other' : 'own';
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.INVALID_ARGUMENT)) throw error;
+    }
+    // Of the logs that refuse the first question, only one that is bound to other sources accepts this one.
+    await ask(SHARING_CHECK);
+    return 'foreign';
   } catch (error) {
     if (!(error instanceof ProtocolError) || error.retriable) throw error;
     return error.status === ErrorCode.LOG_NOT_FOUND ? 'none' : 'other';
@@ -109,10 +170,22 @@ export async function makeRoom(
   const { directory, context } = request.service.parts;
   const share = Math.max(1, Math.min(GROUPS_MAX, Math.floor(context.logsMax * LOGS_SHARE)));
   const names = directory.list(`${log}.`).map((place) => place.log.name);
-  const taken = names.filter((name) => name.slice(log.length + 1).endsWith(suffix));
-  if (taken.length < share) return;
-  for (const name of taken) {
-    if (inUse.has(name) || (await useOf(logs, name, log)) !== 'own') continue;
+  const taken = names.filter((name) =>
+    name
+      .slice(log.length + 1)
+      .replace(/-\d+$/, '')
+      .endsWith(suffix),
+  );
+  let count = taken.length;
+  if (count < share) return;
+  const unused: string[] = [];
+  for (const name of taken.filter((one) => !inUse.has(one))) {
+    const use = await useOf(logs, name, log);
+    if (use === 'own') unused.push(name);
+    // The groups of another log can have names with this prefix too, and use that log's share.
+    if (use === 'foreign' && --count < share) return;
+  }
+  for (const name of unused) {
     const { logUid, logStart, nextOffset } = await logs.confirmedState({ log: name });
     if (logStart === nextOffset) return logs.delete({ log: name, logUid });
   }

@@ -10,7 +10,7 @@ import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../se
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { ErrorCode, hasCode } from '../../../wire/errors.ts';
-import { contentOf, defaultDeadLog, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups.ts';
+import { contentOf, isDefaultDeadLog, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups.ts';
 import { JobAction, JobState } from '../../../wire/jobs.ts';
 import { NONE } from '../../../wire/limits.ts';
 import * as ops from '../../../wire/operations/groups.ts';
@@ -33,7 +33,7 @@ type MoveResult = 'moved' | 'in-flight' | 'gone';
 /** True for the group of an SQS queue whose dead-letter log is not the default one. */
 export function hasRedrivePolicy({ replica }: Leader, { group }: Dispatcher): boolean {
   if (group.name !== QUEUE_GROUP || !replica.modules.view(GROUPS).isUpgraded) return false;
-  return group.settings.deadLog !== defaultDeadLog(replica.name, QUEUE_GROUP);
+  return !isDefaultDeadLog(group.settings.deadLog, replica.name, QUEUE_GROUP);
 }
 
 /** Runs `work`, or resolves with null if the group's dead-letter log is not a queue. */

@@ -3,11 +3,12 @@ import type { GroupRows } from '../../../replica/modules/group-rows.ts';
 import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
-import { JobOutcome, type JobResult, missingResult, resultsLogOf } from '../../../wire/job-outcomes.ts';
+import { JobOutcome, type JobResult, missingResult } from '../../../wire/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/job-status.ts';
 import { readRetained } from '../../../wire/session/keyed-logs.ts';
 import type { Leader } from '../leader.ts';
 import { parseResult, resultKey, type StoredResult, selectResult, voidOf } from './result-records.ts';
+import { findResultsLog } from './results-name.ts';
 
 interface DoneResult extends JobResult {
   readonly completion?: JobCompletion | undefined;
@@ -26,7 +27,7 @@ export async function readResult(
   const { voids, series } = group;
   const isDone = outcome === JobOutcome.DONE;
   if (!isDone && !(outcome === JobOutcome.UNKNOWN && voids?.provesSuccess(offset))) return null;
-  const log = resultsLogOf(leader.replica.name, group.name);
+  const log = await findResultsLog(leader.service, leader.replica.name, group.name);
   const missing = (reason: string): JobResult | null => (isDone ? missingResult(reason) : null);
   if (voids?.isDoneResultValid(offset) === false) {
     return missing(`${log} was unavailable for too long, so the result may be that of an earlier attempt`);

@@ -14,6 +14,7 @@ import type { Logs } from '../../../wire/session/logs.ts';
 import { NO_NOTE, Outcome } from '../../../wire/stream.ts';
 import { useOf } from '../dead-letters/dead-log.ts';
 import type { Leader } from '../leader.ts';
+import { findResultsLog } from './results-name.ts';
 
 /** The time limit of a write. It is below the request timeout, so the worker still gets a response. */
 const WRITE_MS_MAX = 20_000;
@@ -28,7 +29,8 @@ interface Write {
 export class ResultWriter {
   readonly #leader: Leader;
   readonly #group: string;
-  readonly #log: string;
+  /** The name of the results log. It is looked up together with the uid. */
+  #log: string;
   /** The uid of the results log, once it is known to belong to this log. */
   #logUid: Buffer | null = null;
   #isFailing = false;
@@ -109,13 +111,14 @@ export class ResultWriter {
   }
 
   async #append(logs: Logs, batch: Buffer): Promise<HandoffTarget> {
+    const { service, replica } = this.#leader;
+    if (this.#logUid === null) this.#log = await findResultsLog(service, replica.name, this.#group);
     const log = this.#log;
     if (this.#logUid === null) {
       const { logUid } = await logs.confirmedState({ log });
       // Refuse an unrelated log that has the results log's name, because its consumers could read the
       // results.
-      if ((await useOf(logs, log, this.#leader.replica.name)) !== 'own')
-        throw unusable(`${log} is not a results log`);
+      if ((await useOf(logs, log, replica.name)) !== 'own') throw unusable(`${log} is not a results log`);
       this.#logUid = logUid;
     }
     const { outcome, logUid, nextOffset } = await logs.append(

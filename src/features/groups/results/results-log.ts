@@ -2,19 +2,25 @@
 // log, it is bound to its source, which restricts who may read it and orders backups.
 //
 // Invariant: the retention of a log that holds anything but this source's results is never changed.
+import { PARTIAL_FAILURES_VERSION } from '../../../node/active-version.ts';
 import { GROUPS } from '../../../replica/modules/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { lacksVersion } from '../../../serve/version.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
-import { resultsLogOf } from '../../../wire/job-outcomes.ts';
-import { NAME_SIZE_MAX } from '../../../wire/limits.ts';
+import { resultsLogOf, resultsLogsOf } from '../../../wire/job-outcomes.ts';
+import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
+import { SERVER_ORIGIN_PREFIX } from '../../../wire/origin.ts';
 import { ensureKeyedLog, UNCOMPRESSED_ONLY } from '../../../wire/session/keyed-logs.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
-import { makeRoom, useOf } from '../dead-letters/dead-log.ts';
+import { makeRoom, prepareFreeName, useOf } from '../dead-letters/dead-log.ts';
 import type { GroupRequest } from '../requests.ts';
+import { findResultsLog } from './results-name.ts';
 
 type Request = GroupRequest<{ log: string; group: string }>;
+
+const NO_BYTES = Buffer.alloc(0);
 
 interface ResultsPlan {
   readonly resultsMs: number;
@@ -29,13 +35,28 @@ export async function prepareResultsLog(
   plan: ResultsPlan,
 ): Promise<void> {
   const { service, fields } = request;
-  const name = resultsLogOf(fields.log, fields.group);
+  const name = await findResultsLog(service, fields.log, fields.group);
+  const prepare = (chosen: string): Promise<void> => prepareLog(request, replica, plan, chosen);
+  // A leader of an earlier release would not find a results log under its alternate name.
+  const isFixed =
+    name !== resultsLogOf(fields.log, fields.group) || lacksVersion(service, PARTIAL_FAILURES_VERSION);
+  await (isFixed ? prepare(name) : prepareFreeName(request, name, prepare));
+}
+
+async function prepareLog(
+  request: Request,
+  replica: LogReplica,
+  plan: ResultsPlan,
+  name: string,
+): Promise<void> {
+  const { service, fields } = request;
   const logs = service.open(SERVER_IDENTITY);
   try {
-    await checkName(request, replica, logs, plan);
+    await checkName(request, replica, logs, plan, name);
     await ensureKeyedLog(logs, name, { retainMs: plan.resultsMs });
     const source = { log: fields.log, kind: 'group', name: fields.group } as const;
     await new DeadLetterWriter(logs, name, source, service.parts.context.maxBatchBytes).prepare();
+    await endSharing(logs, name, fields.log);
     await logs.alter({ log: name }, { retainMs: plan.resultsMs, compressions: UNCOMPRESSED_ONLY });
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
@@ -46,14 +67,21 @@ export async function prepareResultsLog(
   }
 }
 
+/** The log may once have been a shared dead-letter log, whose source need not count for readers (serve/sources.ts). */
+async function endSharing(logs: Logs, log: string, source: string): Promise<void> {
+  const binding = { origin: SERVER_ORIGIN_PREFIX + source, check: NO_BYTES, batch: NO_BYTES };
+  const { check } = await logs.appendOrigin({ log }, { ...binding, expected: NONE, next: NONE });
+  if (check.length > 0) await logs.appendOrigin({ log }, { ...binding, expected: 0, next: 0 });
+}
+
 async function checkName(
   request: Request,
   replica: LogReplica,
   logs: Logs,
   plan: ResultsPlan,
+  name: string,
 ): Promise<void> {
   const { service, client, fields } = request;
-  const name = resultsLogOf(fields.log, fields.group);
   if (name.length > NAME_SIZE_MAX)
     throw invalid(`its name has over ${NAME_SIZE_MAX} characters: use a shorter group name`);
   const groups = [...replica.modules.view(GROUPS).groups()];
@@ -63,11 +91,12 @@ async function checkName(
   const isAdmin = service.parts.policy.allows(client.session.identity, 'manage', name);
   const use = await useOf(logs, name, fields.log);
   if (use === 'none' && !isAdmin) {
-    const inUse = groups.map((group) => resultsLogOf(fields.log, group.name));
+    const inUse = groups.flatMap((group) => resultsLogsOf(fields.log, group.name));
     await makeRoom(request, logs, '.results', new Set(inUse));
   }
   // An admin may adopt an empty log, such as one that an interrupted request has left.
-  if (use === 'other' && !(isAdmin && (await logs.confirmedState({ log: name })).nextOffset === 0)) {
+  const isTaken = use === 'other' || use === 'foreign';
+  if (isTaken && !(isAdmin && (await logs.confirmedState({ log: name })).nextOffset === 0)) {
     if (!isAdmin) service.parts.judged(client.session.identity, request.op, name, false);
     throw invalid('another log has that name: delete it, or use another group name');
   }

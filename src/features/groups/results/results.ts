@@ -7,7 +7,7 @@ import { GROUPS } from '../../../replica/modules/groups.ts';
 import type { PendingVoid } from '../../../replica/modules/result-voids.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';
 import type { TokenParts } from '../../../wire/groups.ts';
-import { type JobResult, limitedResult, missingResult, resultsLogOf } from '../../../wire/job-outcomes.ts';
+import { type JobResult, limitedResult, missingResult } from '../../../wire/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/job-status.ts';
 import type { RecordInput } from '../../../wire/record.ts';
 import type { Dispatcher } from '../dispatcher.ts';
@@ -16,6 +16,7 @@ import { LateResults } from './late-results.ts';
 import { checkVoids } from './needed-voids.ts';
 import { resultRecord, voidOf } from './result-records.ts';
 import { ResultWriter } from './result-writer.ts';
+import { findResultsLog } from './results-name.ts';
 
 const VOIDS_AT_ONCE = 1_000;
 const VOID_RETRY_MS = 1_000;
@@ -118,7 +119,7 @@ export class Results {
       // If the end of a job were not committed, the job could still succeed under the next leader.
       if (!letters.mayStage) throw this.#leader.refusal;
       await replica.modules.committed(service.deadline());
-      const log = resultsLogOf(replica.name, group.name);
+      const log = await findResultsLog(service, replica.name, group.name);
       const writing = new Set([...this.#writing].flat().map(({ row }) => row.offset));
       const mayArrive = (offset: number): boolean => writing.has(offset) || this.#late.has(offset);
       const { checked, needed } = await checkVoids(this.#leader, log, pending, mayArrive);

@@ -1,0 +1,20 @@
+// Finds the name of a group's results log, which is not stored with the group.
+import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import type { NodeService } from '../../../serve/service.ts';
+import { resultsLogsOf } from '../../../wire/job-outcomes.ts';
+import { useOf } from '../dead-letters/dead-log.ts';
+
+/**
+ * Returns the alternate name if a log of that name is bound to `log`, and otherwise the usual name. The result
+ * therefore stays the same if the usual name becomes free. Rejects with a retriable ProtocolError.
+ */
+export async function findResultsLog(service: NodeService, log: string, group: string): Promise<string> {
+  const [usual, alternate] = resultsLogsOf(log, group);
+  if (service.find(alternate, null) === null) return usual;
+  const logs = service.open(SERVER_IDENTITY);
+  try {
+    return (await useOf(logs, alternate, log)) === 'own' ? alternate : usual;
+  } finally {
+    logs.end();
+  }
+}
