@@ -24,6 +24,7 @@ import type { KeyIndexStats } from './stats.ts';
 /** The number of logs that are read from disk at once, and the bytes of one such read. */
 const SCANS_AT_ONCE = 2;
 const SCAN_SIZE = 1024 * 1024;
+const PAGES_AT_ONCE = 8;
 
 export class KeyIndexes implements SharedResources {
   readonly limits: IndexLimits;
@@ -33,6 +34,7 @@ export class KeyIndexes implements SharedResources {
   readonly openFiles: OpenFiles = new Set();
   readonly flushGate = new SyncGate(2);
   readonly mergeGate = new SyncGate(1);
+  readonly pageGate: SyncGate = new SyncGate(PAGES_AT_ONCE);
   readonly #node: Node;
   readonly #waits: WaitContext;
   readonly #remote: RemoteContext = { tails: new Map(), queue: new RemoteQueue() };

@@ -36,6 +36,8 @@ export interface SharedResources {
   readonly openFiles: OpenFiles;
   readonly flushGate: SyncGate;
   readonly mergeGate: SyncGate;
+  /** Limits the pages that are being collected, because no budget counts them until they are complete. */
+  readonly pageGate: SyncGate;
   /** Runs `work` with a read buffer. Only a few logs get one at a time. */
   withScratch(work: (scratch: Buffer) => Promise<void>): Promise<void>;
   /** Queues large in-memory tables to be written to disk if all tables together use too much memory. */
@@ -54,6 +56,7 @@ export class KeyIndex implements DerivedIndex {
   readonly changed = new Latch();
   readonly records: RecordCache;
   readonly watchers: KeyWatchers;
+  readonly pageGate: SyncGate;
   isClosed = false;
   readonly #shared: SharedResources;
   readonly #context: IndexContext;
@@ -75,6 +78,7 @@ export class KeyIndex implements DerivedIndex {
     this.#shared = shared;
     this.records = new RecordCache(shared.recordCache, replica.log);
     this.watchers = new KeyWatchers(replica);
+    this.pageGate = shared.pageGate;
     this.#context = {
       node: replica.context,
       limits,

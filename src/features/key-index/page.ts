@@ -10,6 +10,9 @@ import { KeySearch, NOT_IN_MEMORY } from './search.ts';
 /** A page ends early once this many bytes of batches were read for it. */
 const PAGE_READ_BYTES_MAX = 16 * 1024 * 1024;
 
+/** A page of more than this many bytes needs a turn at the node's page gate, even if its records are in memory. */
+const LARGE_PAGE_SIZE = 32 * 1024;
+
 export interface Page {
   readonly records: KeyedRecord[];
   readonly nextOffset: number;
@@ -24,7 +27,9 @@ export class PageSearch implements Page {
   readonly #generation: number;
   readonly #isLast: boolean;
   readonly #recordsMax: number;
-  #bytesLeft: number;
+  readonly #bytesMax: number;
+  #bytes = 0;
+  #hasTurn = false;
   /** The range whose candidates are not known yet. */
   #from: number;
   #end: number;
@@ -42,14 +47,14 @@ export class PageSearch implements Page {
     this.#generation = index.replica.log.generation;
     this.#isLast = isLast(request);
     this.#recordsMax = this.#isLast ? 1 : request.maxRecords || wire.KEY_PAGE_RECORDS_DEFAULT;
-    this.#bytesLeft = Math.min(request.maxBytes || Infinity, wire.KEY_PAGE_BYTES_MAX);
+    this.#bytesMax = Math.min(request.maxBytes || Infinity, wire.KEY_PAGE_BYTES_MAX);
     this.#from = from;
     this.#end = end;
   }
 
   /**
    * Returns null if the page is complete. Otherwise, call it again when the returned promise has resolved. It throws
-   * or rejects with the errors of KeySearch.
+   * or rejects with the errors of KeySearch. Call `release` afterwards in any case.
    */
   advance(): Promise<void> | null {
     const search = this.#search;
@@ -63,15 +68,40 @@ export class PageSearch implements Page {
           : search.stepForward(this.#from, this.#end);
         if (step instanceof Promise) return step.then((candidates) => this.#setRows(candidates));
         this.#setRows(step);
-      } else if (count === this.#recordsMax || (count > 0 && search.bytesRead >= PAGE_READ_BYTES_MAX)) {
+      } else if (count === this.#recordsMax || (count > 0 && this.#isFull)) {
         this.#endBefore(row.offset);
       } else {
+        const turn = this.#takeTurnIfLarge();
+        if (turn !== null) return turn;
         const record = search.recordInMemory(row);
-        if (record === NOT_IN_MEMORY) return this.#load(row);
+        if (record === NOT_IN_MEMORY) return this.#takeTurn() ?? this.#load(row);
         this.#add(record);
       }
     }
-    return null;
+    return this.#takeTurnIfLarge();
+  }
+
+  /** Gives up the page's turn. A large page keeps it for this turn of the event loop, in which it is sent. */
+  release(): void {
+    if (!this.#hasTurn) return;
+    const { pageGate, replica } = this.#index;
+    if (this.#bytes > LARGE_PAGE_SIZE) void replica.context.yieldTurn().then(() => pageGate.leave());
+    else pageGate.leave();
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes >= this.#bytesMax || this.#search.bytesRead >= PAGE_READ_BYTES_MAX;
+  }
+
+  #takeTurnIfLarge(): Promise<void> | null {
+    return this.#bytes > LARGE_PAGE_SIZE ? this.#takeTurn() : null;
+  }
+
+  /** Returns null if the page has its turn now. */
+  #takeTurn(): Promise<void> | null {
+    if (this.#hasTurn) return null;
+    this.#hasTurn = true;
+    return this.#index.pageGate.enter();
   }
 
   #setRows({ rows, reached }: Candidates): void {
@@ -97,8 +127,8 @@ export class PageSearch implements Page {
   #add(record: KeyedRecord | null): void {
     this.#nextRow++;
     if (record === null) return;
-    this.#bytesLeft -= wire.KEYED_RECORD_OVERHEAD_SIZE + record.record.length;
-    if (this.#bytesLeft < 0 && this.records.length > 0) this.#endBefore(record.offset);
+    this.#bytes += wire.KEYED_RECORD_OVERHEAD_SIZE + record.record.length;
+    if (this.#bytes > this.#bytesMax && this.records.length > 0) this.#endBefore(record.offset);
     else this.records.push(record);
     this.#isComplete ||= this.#isLast;
   }

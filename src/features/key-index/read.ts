@@ -136,8 +136,10 @@ export class KeyRead extends StartingRead implements Fetching {
     } catch (error) {
       reading = Promise.reject(error);
     }
-    if (reading === null) this.finish(page, index);
-    else this.#searchOnDisk(index, page, reading);
+    if (reading === null) {
+      page.release();
+      this.finish(page, index);
+    } else this.#searchOnDisk(index, page, reading);
   }
 
   #searchOnDisk(index: KeyIndex, page: PageSearch, first: Promise<void>): void {
@@ -152,6 +154,7 @@ export class KeyRead extends StartingRead implements Fetching {
     };
     this.#setReading(true);
     const onDone = (): void => {
+      page.release();
       this.#setReading(false);
       if (!this.done) finish();
     };
