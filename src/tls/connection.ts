@@ -9,6 +9,7 @@ import type { ConnectedSession, Identity, SessionHost } from '../wire/session/po
 import { isTls } from './node-tls.ts';
 import { shownBy } from './shown.ts';
 import type { Shown } from './shown.ts';
+import { SHUTDOWN_STALL_MS, StallTimer } from './stall-timer.ts';
 import type { Turn } from './turn.ts';
 
 /** Bytes per write to the socket. TLS encrypts on the main thread, so it writes less per turn. */
@@ -50,6 +51,7 @@ export class Connection implements SessionHost {
   #finSent = false;
   #writingBytes = 0;
   #receivedBytes = 0;
+  #stall: StallTimer | null = null;
 
   constructor(socket: Socket, encrypted: boolean, ports: ConnectionPorts) {
     this.#socket = socket;
@@ -105,6 +107,12 @@ export class Connection implements SessionHost {
   /** Checks deadlines. Called a few times a second, after the poll phase. */
   tick(nowMs: number): void {
     this.#session?.tick(nowMs, !this.#nodePaused);
+  }
+
+  /** Closes the connection if its client has stopped reading. Called in each tick of a shutdown. */
+  closeIfStalled(nowMs: number): void {
+    this.#stall ??= new StallTimer();
+    if (this.#stall.sample(this.#socket, nowMs) >= SHUTDOWN_STALL_MS) this.destroy();
   }
 
   /** The socket is gone. */

@@ -294,6 +294,7 @@ export class Listener {
   #tickDraining(nowMs: number): void {
     const draining = this.#draining;
     if (draining === null) return;
+    for (const connection of draining.left) connection.closeIfStalled(nowMs);
     for (const connection of draining.left) {
       if (connection.finished) continue;
       draining.doneSinceMs = Number.POSITIVE_INFINITY;
