@@ -296,11 +296,12 @@ export const AREAS = {
       'test/features/key-streams/',
       'test/durable-streams/',
       'test/http/streams',
+      'test/http/streams/',
       'test/http/many-streams',
       'test/http/event-source',
     ],
     slow: ['test/features/key-streams/cutoffs'],
-    long: ['test/features/key-streams/operating'],
+    long: ['test/features/key-streams/operating', 'test/http/streams/clients/clients'],
     simulations: ['key-streams'],
     steps: ['streams'],
   },
@@ -374,7 +375,7 @@ export const AREAS = {
   http: {
     sources: ['src/http/'],
     tests: ['test/http/', 'test/external/openapi/', 'test/external/codegen/'],
-    slow: ['test/http/cluster', 'test/http/deadlines', 'test/http/small-heap'],
+    slow: ['test/http/cluster', 'test/http/deadlines', 'test/http/readers/stalled', 'test/http/small-heap'],
     steps: ['openapi', 'codegen'],
   },
   links: {

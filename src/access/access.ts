@@ -10,6 +10,7 @@ import type { Settings } from '../start/config.ts';
 import { FILE_SIZE_MAX } from '../files/input-file.ts';
 import { decodeText } from '../text/lines.ts';
 import { printable } from '../text/printable.ts';
+import { withoutLink } from '../text/without-link.ts';
 import type { Logger } from '../text/logger.ts';
 import { FilePolicy, OPEN_POLICY } from '../serve/policy.ts';
 import type { Policy } from '../serve/policy.ts';
@@ -188,7 +189,7 @@ export class Access {
     const { identity, refusal } = this.identify(request, transport);
     if (refusal !== undefined) return { status: 401, message: refusal.message };
     const isAllowed = this.policy.allows(identity, action, EVERY_LOG);
-    const op = `${request.method} ${printable(request.url!.slice(0, NOTED_PATH_MAX).split('?')[0]!)}`;
+    const op = `${request.method} ${printable(withoutLink(request.url!.split('?')[0]!).slice(0, NOTED_PATH_MAX))}`;
     if (!isAllowed || request.method === 'POST') this.audit.note(identity, op, '', isAllowed);
     if (isAllowed) return null;
     this.countRefusal(ErrorCode.FORBIDDEN);

@@ -1,6 +1,13 @@
 // Writes the responses for paths under /v1/: the headers that every response carries, and error responses.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { errorEvent, eventHeaders, needsErrorEvent, RETRY_FIELD } from './event-source.ts';
+import {
+  endUnfinished,
+  errorEvent,
+  eventHeaders,
+  needsBrokenResponse,
+  needsErrorEvent,
+  RETRY_FIELD,
+} from './event-source.ts';
 import type { Headers, HttpError } from './http-error.ts';
 
 export const API_PATH = '/v1/';
@@ -61,7 +68,12 @@ export function answerJson(
  */
 export function refuse(request: IncomingMessage, response: ServerResponse, error: HttpError): void {
   if (error.status === 503 && needsErrorEvent(request)) {
-    refuseWith(request, response, 200, eventHeaders(), RETRY_FIELD + errorEvent(error));
+    const events = RETRY_FIELD + errorEvent(error);
+    if (needsBrokenResponse(request) && !response.headersSent) {
+      request.resume();
+      beginAnswer(response, 200, eventHeaders());
+      endUnfinished(response, events);
+    } else refuseWith(request, response, 200, eventHeaders(), events);
     return;
   }
   const { url = '' } = request;

@@ -4,6 +4,7 @@
 // Invariant: a handler runs to completion even if its client disconnects, so that a multi-step change is not
 // left half done. Only waits for records end early.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { withoutLink } from '../text/without-link.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
@@ -18,6 +19,7 @@ import { Encodings } from './encodings.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
+import { ReaderGate } from './readers/gate.ts';
 import type { SqsFront } from './sqs/port.ts';
 
 const INCOMING_SIZE_MAX = 32 * 1024 * 1024;
@@ -50,7 +52,7 @@ export class Api {
       ports,
       spool: this.spool,
       incoming: new Budget(4 * ports.maxBatch, INCOMING_SIZE_MAX, ports.memoryBudget),
-      outgoing,
+      gate: new ReaderGate(outgoing),
       encodings: new Encodings(outgoing),
       waiting: 0,
       waitingMax: Math.floor(this.#callsMax * WAITING_SHARE),
@@ -60,6 +62,10 @@ export class Api {
   /** The number of requests in progress. */
   get size(): number {
     return this.#calls.size;
+  }
+
+  tick(monotonicMs: number): void {
+    this.#shared.gate.tick(monotonicMs);
   }
 
   /** Handles a request for a path under /v1/. Its transport, Host and Origin have already been checked. */
@@ -150,7 +156,8 @@ export class Api {
     response: ServerResponse,
     { name }: Identity,
   ): void {
-    const path = url.slice(url.startsWith(STREAM_PATH) ? STREAM_PATH.length : API_PATH.length).split('?')[0];
+    const prefix = url.startsWith(STREAM_PATH) ? STREAM_PATH : API_PATH;
+    const path = withoutLink(url.slice(prefix.length).split('?')[0]!);
     const about = url.startsWith(API_PATH) ? path : String(headers['x-amz-target']).slice(0, 80);
     const traceparent = traceparentOf(headers[TRACE_HEADER]);
     const fields = { peer: peerOf(socket), identity: name, op: method, about, traceparent };
@@ -165,7 +172,11 @@ export class Api {
     const drained = new Promise<void>((resolve) => {
       this.#drained = resolve;
     });
-    for (const { logs } of [...this.#calls]) logs.goAway();
+    this.#shared.gate.isShuttingDown = true;
+    for (const call of [...this.#calls]) {
+      call.ticket.watch();
+      call.goAway();
+    }
     if (this.#calls.size > 0) await drained;
   }
 }

@@ -3,7 +3,10 @@ import { getHeapStatistics } from 'node:v8';
 import type { MemoryBudget } from '../node/memory-budget.ts';
 
 /** A holder of at most this many bytes is never refused, so large transfers cannot starve small ones. */
-const SMALL_SIZE = 16 * 1024;
+export const SMALL_SIZE = 16 * 1024;
+
+/** Something that bytes can be charged to: a budget, or one reader's part of it. */
+export type Account = Pick<Budget, 'take' | 'add' | 'release'>;
 
 /**
  * The size of V8's old space, in bytes. V8 only reports a limit that includes the young generation, which is
@@ -33,17 +36,23 @@ export class Budget {
     return this.#size;
   }
 
+  /** The bytes that this budget could have now, including those that are taken. */
+  get capacity(): number {
+    const fitInNode = this.#size + (this.#node?.availableBytes ?? Infinity);
+    return Math.max(this.#sizeMin, Math.min(this.#sizeMax, fitInNode));
+  }
+
   /**
    * Reserves `size` more bytes for a caller that already has `held`. Returns false and reserves nothing if
    * there is no room.
    */
   take(size: number, held = 0): boolean {
-    if (held + size > SMALL_SIZE && !this.#hasRoom(size)) return false;
+    if (held + size > SMALL_SIZE && !this.hasRoom(size)) return false;
     this.add(size);
     return true;
   }
 
-  #hasRoom(size: number): boolean {
+  hasRoom(size: number): boolean {
     const total = this.#size + size;
     if (total <= this.#sizeMin) return true;
     return total <= this.#sizeMax && size <= (this.#node?.availableBytes ?? Infinity);

@@ -6,16 +6,20 @@ import type { MemoryBudget } from '../node/memory-budget.ts';
 import type { Logger } from '../text/logger.ts';
 import { isTls } from '../tls/node-tls.ts';
 import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
-import type { Logs, LogService, ReadResult } from '../wire/session/logs.ts';
+import { From } from '../wire/ops.ts';
+import type { Logs, LogService, ReadResult, ReadStart } from '../wire/session/logs.ts';
 import type { Admission, Identity } from '../wire/session/ports.ts';
 import { answer, beginAnswer } from './answer.ts';
 import { readBody, TOO_MUCH_AT_ONCE } from './body.ts';
 import type { Receiver } from './body.ts';
-import type { Budget } from './budget.ts';
+import { type Budget, SMALL_SIZE } from './budget.ts';
+import { WORK_MS_MAX } from './deadlines.ts';
 import type { Encoded, Encoder, Encodings } from './encodings.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, notNow, quoted, unauthorized } from './http-error.ts';
 import type { Headers } from './http-error.ts';
+import type { ReaderGate } from './readers/gate.ts';
+import { Ticket } from './readers/ticket.ts';
 import type { SqsFront } from './sqs/port.ts';
 import { sizeOfParts, writeParts } from './write-parts.ts';
 
@@ -51,8 +55,8 @@ export interface Shared {
   readonly spool: SpoolWatch;
   /** The budget for request bodies and the batches built from them. */
   readonly incoming: Budget;
-  /** The budget for responses that their clients have not read yet. */
-  readonly outgoing: Budget;
+  /** Divides the budget for responses that their clients have not read yet. */
+  readonly gate: ReaderGate;
   readonly encodings: Encodings;
   /** The number of requests that are waiting for records, and its limit. */
   waiting: number;
@@ -80,10 +84,13 @@ export class Call implements Receiver {
   readonly names: Record<string, string> = {};
   /** The text matched by the template's trailing `{path}`, not decoded. It begins with a slash. */
   rest = '';
+  /** The signature of the request's link, or null on the main port. */
+  linkSignature: string | null = null;
   readonly #shared: Shared;
   #held = 0;
   #isWaiting = false;
   #encoded: Encoded | null = null;
+  #ticket: Ticket | null = null;
 
   constructor(
     shared: Shared,
@@ -104,6 +111,17 @@ export class Call implements Receiver {
   /** The log name in the path, or '' if the path has none. */
   get log(): string {
     return this.names.log ?? '';
+  }
+
+  /** Names what the request reads. The readers of one source share a part of the outgoing budget. */
+  get source(): string {
+    const { linkSignature, log, rest, query } = this;
+    return linkSignature ?? `${log}${rest} ${query.get('key') ?? query.get('keyBase64') ?? ''}`;
+  }
+
+  get ticket(): Ticket {
+    this.#ticket ??= new Ticket(this.#shared.gate, this);
+    return this.#ticket;
   }
 
   get spool(): SpoolWatch {
@@ -157,7 +175,13 @@ export class Call implements Receiver {
     this.#isWaiting = true;
     this.response.on('close', () => this.logs.end());
     // Wake the waiting read, which is then authorized again.
-    this.ports.whenWithdrawn?.(this.request, this.response, () => this.logs.goAway());
+    this.ports.whenWithdrawn?.(this.request, this.response, () => this.goAway());
+  }
+
+  /** Ends the request's waits for records and for room. */
+  goAway(): void {
+    this.logs.goAway();
+    this.#ticket?.interrupt();
   }
 
   /**
@@ -169,19 +193,45 @@ export class Call implements Receiver {
     if (refusal !== undefined) throw unauthorized(refusal.message, refusal.code);
   }
 
-  /** Encodes the records of a read, or resolves with null if the outgoing budget is exhausted. */
-  encodeIfRoom(read: ReadResult, encoder: Encoder): Promise<Encoded | null> {
-    return this.#shared.encodings.acquire(read, encoder);
+  /** Encodes the records of a read. Resolves with null if the reader must wait at the gate and read again. */
+  encodeIfRoom<Used extends Encoder>(read: ReadResult, encoder: Used): Promise<Encoded<Used> | null> {
+    const acquiring = this.#shared.encodings.acquire(read, encoder, this.ticket);
+    // A reader that shares another's encoding has not used its reservation.
+    this.ticket.commit(0);
+    return acquiring;
   }
 
   /**
-   * Encodes the records of the request's only read, and releases them when the request ends. Rejects with
-   * HttpError 503 if there is no room.
+   * Reads and encodes the records of the request's only response, and releases them when the request ends. Rejects
+   * with HttpError 503 if the gate has no room in time.
    */
-  async encode(read: ReadResult, encoder: Encoder): Promise<Omit<Encoded, 'release'>> {
-    this.#encoded = await this.encodeIfRoom(read, encoder);
-    if (this.#encoded === null) throw notNow(TOO_MUCH_TO_SEND);
+  async encode(
+    read: (start: ReadStart, waitMs: number) => Promise<ReadResult>,
+    { start, waitMs }: { start: ReadStart; waitMs: number },
+    encoder: Encoder,
+  ): Promise<Omit<Encoded, 'release'>> {
+    let from = start;
+    // The callback keeps the batches out of this function, which would hold them while it waits.
+    const encode = (found: ReadResult): Promise<Encoded | null> => {
+      if (this.#isWaiting) this.identifyAgain();
+      if (from.from === From.NEXT) from = { from: From.OFFSET, value: found.startOffset };
+      return this.encodeIfRoom(found, encoder);
+    };
+    this.#encoded = await read(from, waitMs).then(encode);
+    while (this.#encoded === null) {
+      await this.waitForRoom();
+      this.#encoded = await read(from, 0).then(encode);
+    }
     return this.#encoded;
+  }
+
+  /** Waits at the gate after a refused reservation. Rejects with HttpError 503 if that takes too long. */
+  async waitForRoom(): Promise<void> {
+    this.willWait(WORK_MS_MAX);
+    if (this.logs.draining || !(await this.ticket.wait())) {
+      this.identifyAgain();
+      throw notNow(TOO_MUCH_TO_SEND);
+    }
   }
 
   /** Call this before building a response of about `size` bytes. Throws HttpError 503. */
@@ -191,23 +241,25 @@ export class Call implements Receiver {
 
   /** Whether the outgoing budget has room for a response of this size. */
   hasRoomToSend(size: number): boolean {
-    const { outgoing } = this.#shared;
-    const hasRoom = outgoing.take(size);
-    if (hasRoom) outgoing.release(size);
+    const { gate } = this.#shared;
+    const hasRoom = size <= SMALL_SIZE || gate.budget.hasRoom(size);
+    gate.hasRefused ||= !hasRoom;
     return hasRoom;
   }
 
   /** Writes bytes that are already charged to the budget, and gives the client time to read them. */
   write(parts: readonly Buffer[], isLast = false): Promise<void> {
-    this.ports.allow(this.request.socket, sizeOfParts(parts) / ANSWER_BYTES_PER_MS);
+    const size = sizeOfParts(parts);
+    if (!isLast || size > SMALL_SIZE) this.ticket.watch();
+    this.ports.allow(this.request.socket, size / ANSWER_BYTES_PER_MS);
     return writeParts(this.response, parts, isLast);
   }
 
   /** Writes part of a response, and charges it to the outgoing budget until the connection has accepted it. */
   async writeRecords(bytes: Buffer): Promise<void> {
-    const { outgoing } = this.#shared;
-    outgoing.add(bytes.length);
-    await this.write([bytes]).finally(() => outgoing.release(bytes.length));
+    const { ticket } = this;
+    ticket.commit(bytes.length);
+    await this.write([bytes]).finally(() => ticket.release(bytes.length));
   }
 
   /** Sends a 200 response whose records come from `encode`. */
@@ -225,11 +277,12 @@ export class Call implements Receiver {
   /** Sends a 200 response with records, and charges it to the outgoing budget until it has been sent. */
   answerRecords(headers: Headers, body: Buffer): void {
     if (this.response.destroyed) return;
-    const { outgoing } = this.#shared;
+    const { ticket } = this;
     // TLS keeps an encrypted copy.
     const size = body.length * (isTls(this.request.socket) ? 2 : 1);
-    outgoing.add(size);
-    this.response.once('close', () => outgoing.release(size));
+    ticket.commit(size);
+    if (size > SMALL_SIZE) ticket.watch();
+    this.response.once('close', () => ticket.release(size));
     this.ports.allow(this.request.socket, body.length / ANSWER_BYTES_PER_MS);
     answer(this.response, 200, headers, body);
   }
@@ -239,6 +292,7 @@ export class Call implements Receiver {
     this.logs.end();
     this.#encoded?.release();
     this.#encoded = null;
+    this.#ticket?.cancel();
     this.#shared.incoming.release(this.#held);
     if (this.#isWaiting) this.#shared.waiting--;
   }

@@ -6,7 +6,7 @@
 import { baseOffset, batchSize, bodyCrc } from '../wire/batch.ts';
 import { Writer } from '../wire/bytes.ts';
 import type { ReadResult } from '../wire/session/logs.ts';
-import type { Budget } from './budget.ts';
+import type { Account } from './budget.ts';
 import { type Chunk, chunkOf, type ScannedRecord, scan, weightOf } from './chunk.ts';
 
 /** How the records of one log become the bytes of a response. */
@@ -18,9 +18,11 @@ export interface Encoder {
   finish(body: Writer, nextOffset: number): Buffer;
 }
 
-export interface Encoded {
+export interface Encoded<Used extends Encoder = Encoder> {
   readonly chunk: Chunk;
   readonly bytes: Buffer;
+  /** The encoder that produced the bytes. It may be that of another reader. */
+  readonly encoder: Used;
   /** Call this once, when the bytes have been sent or are not needed. */
   release(): void;
 }
@@ -31,38 +33,46 @@ interface Encoding {
 }
 
 interface Entry {
+  readonly encoder: Encoder;
+  /** The account of the first user. */
+  readonly account: Account;
   encoding: Promise<Encoding> | null;
   chargedBytes: number;
   users: number;
 }
 
 export class Encodings {
-  readonly #budget: Budget;
+  readonly #budget: Account;
   readonly #entries = new Map<string, Entry>();
 
-  constructor(budget: Budget) {
+  constructor(budget: Account) {
     this.#budget = budget;
   }
 
-  /** Resolves with null if the budget has no room. Rejects with ProtocolError if the records are unreadable. */
-  async acquire(read: ReadResult, encoder: Encoder): Promise<Encoded | null> {
+  /** Resolves with null if the account has no room. Rejects with ProtocolError if the records are unreadable. */
+  async acquire<Used extends Encoder>(
+    read: ReadResult,
+    encoder: Used,
+    account: Account = this.#budget,
+  ): Promise<Encoded<Used> | null> {
     const key = keyOf(read, encoder);
-    const entry = this.#entries.get(key) ?? this.#reserve(key, weightOf(read));
+    const entry = this.#entries.get(key) ?? this.#reserve(key, weightOf(read), encoder, account);
     if (entry === null) return null;
     entry.users++;
     try {
       entry.encoding ??= this.#encode(entry, read, encoder);
       const { bytes, nextOffset } = await entry.encoding;
-      return { chunk: chunkOf(read, nextOffset), bytes, release: () => this.#release(key, entry) };
+      const release = (): void => this.#release(key, entry);
+      return { chunk: chunkOf(read, nextOffset), bytes, encoder: entry.encoder as Used, release };
     } catch (error) {
       this.#release(key, entry);
       throw error;
     }
   }
 
-  #reserve(key: string, size: number): Entry | null {
-    if (!this.#budget.take(size)) return null;
-    const entry = { encoding: null, chargedBytes: size, users: 0 };
+  #reserve(key: string, size: number, encoder: Encoder, account: Account): Entry | null {
+    if (!account.take(size)) return null;
+    const entry = { encoder, account, encoding: null, chargedBytes: size, users: 0 };
     this.#entries.set(key, entry);
     return entry;
   }
@@ -80,14 +90,14 @@ export class Encodings {
   }
 
   #charge(entry: Entry, size: number): void {
-    this.#budget.add(size - entry.chargedBytes);
+    entry.account.add(size - entry.chargedBytes);
     entry.chargedBytes = size;
   }
 
   #release(key: string, entry: Entry): void {
     if (--entry.users > 0) return;
     this.#entries.delete(key);
-    this.#budget.release(entry.chargedBytes);
+    entry.account.release(entry.chargedBytes);
   }
 }
 

@@ -487,6 +487,7 @@ export class RunningSidecar implements Sidecar {
     }
     this.listener.tick(nowMs);
     this.#httpDeadlines.tick(nowMs);
+    this.#streams.tick(nowMs);
     this.#parts.trust.tls?.tick(nowMs);
     this.#parts.access.tick(nowMs);
     if (this.tls !== null) this.#expiry.tick(this.tls, this.#parts.logger);

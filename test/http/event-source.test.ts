@@ -8,11 +8,12 @@ test('only the first request to a stream that is a log keeps its 503', () => {
   const needsEvent = (path, headers) =>
     needsErrorEvent({
       method: 'GET',
-      url: `${path}?live=sse`,
+      url: `${path}${path.includes('?') ? '&' : '?'}live=sse`,
       headers: { accept: 'text/event-stream', ...headers },
     });
   assert.is(needsEvent('/v1/stream/chat'), false);
   assert.is(needsEvent('/v1/stream/chat', { 'last-event-id': '1' }), true);
+  assert.is(needsEvent('/v1/stream/chat?lastEventId=1'), true);
   assert.is(needsEvent('/v1/stream/chat/7'), true);
   assert.is(needsEvent('/v1/logs/chat/records'), true);
 });

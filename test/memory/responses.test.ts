@@ -96,6 +96,15 @@ const poll = (path) => async (get, api) => {
 testLoad('server-sent events', followEvents);
 testLoad('server-sent events over TLS', followEvents, https);
 testLoad('followers of one key', followKey);
+testLoad('readers that arrive together at a long key', async (get, api) => {
+  const records = Array(100).fill({ key: 'k', value: 'x'.repeat(1000) });
+  for (let i = 0; i < 5; i++) await api('POST', '/v1/logs/board/records', records);
+  const read = async (_, i) => {
+    const path = `/v1/logs/board/records?key=k${i % 2 === 0 ? '&live=sse' : ''}`;
+    await receive(await retrying(get, path), 500_000);
+  };
+  await times(READERS, read);
+});
 testLoad('long polls of one key', async (get, api) => {
   const path = '/v1/logs/board/records?key=k&wait=60s';
   await poll(path)(() => retrying(get, path), api);

@@ -19,9 +19,10 @@ import { journalLogOf, outputKeyOf, outputTypeOf, TASK_GROUP } from '../../wire/
 import type { Call } from '../call.ts';
 import { WORK_MS_MAX } from '../deadlines.ts';
 import { HttpError } from '../http-error.ts';
-import { COMMENT, isOpen, prepareToSend, respondWithEvents, waitForRoom } from '../logs/event-response.ts';
+import { prepareToSend, respondWithEvents, sendNextPage } from '../logs/event-response.ts';
 import { lastEventIdOf, openReader } from '../logs/key-events.ts';
-import { type KeyReader, type ReadQuery, sizeOfPage, visitPage } from '../logs/key-reader.ts';
+import { type KeyReader, type ReadQuery, visitPage } from '../logs/key-reader.ts';
+import { COMMENT, isOpen } from '../readers/event-wait.ts';
 import { formatOffset } from '../streams/stream-offset.ts';
 
 /** The outcome is checked after this long without output. The interval doubles while the job stays quiet. */
@@ -112,27 +113,19 @@ class JobEvents {
   async #sendNext(waitMs: number): Promise<boolean> {
     const call = this.#call;
     const reader = this.#reader;
+    if (reader !== null) {
+      this.#isAtEnd = false;
+      return sendNextPage(call, reader, waitMs, (page) => this.#encode(reader.state.logUid, page));
+    }
     call.willWait(waitMs + WORK_MS_MAX);
-    if (reader !== null) return reader.read(waitMs).then((page) => this.#sendPage(reader, page));
     // A shutdown cannot interrupt this wait, so it is short.
     await sleep(Math.min(waitMs, 2 * CHECK_MS_MIN));
     if (prepareToSend(call)) await call.write([COMMENT]);
     return false;
   }
 
-  /** This method is not async, so that it does not hold the page while a slow client reads. */
-  #sendPage(reader: KeyReader, page: FetchKeyResponse): Promise<boolean> | boolean {
-    const call = this.#call;
-    const size = sizeOfPage(page);
-    this.#isAtEnd = false;
-    if (!prepareToSend(call)) return false;
-    if (!call.hasRoomToSend(size)) return waitForRoom(call, size).then(() => true);
-    reader.advance(page.nextOffset);
-    this.#isAtEnd = page.nextOffset >= page.committedEnd;
-    return call.writeRecords(this.#encode(reader.state.logUid, page)).then(() => size > 0);
-  }
-
   #encode(logUid: Buffer, page: FetchKeyResponse): Buffer {
+    this.#isAtEnd = page.nextOffset >= page.committedEnd;
     const idField = (offset = page.nextOffset): string => `id:${formatOffset(logUid, offset)}\n\n`;
     let text = '';
     visitPage(page, (record, index) => {

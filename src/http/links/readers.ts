@@ -11,6 +11,7 @@ import { type ApiPorts, Call, type Shared } from '../call.ts';
 import { Encodings } from '../encodings.ts';
 import { SpoolWatch } from '../forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow } from '../http-error.ts';
+import { ReaderGate } from '../readers/gate.ts';
 import { refuseAndClose, UNAVAILABLE } from './port.ts';
 import { readLink } from './read.ts';
 
@@ -64,7 +65,7 @@ export class LinkReaders {
       ports: { ...ports, isAdmin: () => false, identify, whenWithdrawn: undefined, redact },
       spool: new SpoolWatch([], ports.logger),
       incoming: new Budget(0, 0),
-      outgoing,
+      gate: new ReaderGate(outgoing),
       encodings: new Encodings(outgoing),
       waiting: 0,
       // The port limits the connections, and each has one request at a time.
@@ -83,6 +84,7 @@ export class LinkReaders {
       const link = this.#admit(parseLink(path), secrets);
       call = new Call(this.#shared, request, response, LINK_IDENTITY, request.url!.slice(path.length + 1));
       call.names.log = link.log;
+      call.linkSignature = link.signature;
       this.#readers.set(request, { link, call, secrets, closeAtMs: Infinity });
       response.once('close', () => {
         this.#readers.delete(request);
@@ -98,8 +100,9 @@ export class LinkReaders {
     }
   }
 
-  /** Ends the responses whose links are no longer valid. */
+  /** Ends the responses whose links are no longer valid, and those that have stalled. */
   tick(monotonicMs: number): void {
+    this.#shared.gate.tick(monotonicMs);
     for (const reader of this.#readers.values()) {
       if (monotonicMs >= reader.closeAtMs) reader.call.response.destroy();
       if (reader.closeAtMs !== Infinity || this.#recheck(reader) === null) continue;
@@ -112,7 +115,11 @@ export class LinkReaders {
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#onDrained = resolve;
-      for (const reader of this.#readers.values()) wake(reader);
+      this.#shared.gate.isShuttingDown = true;
+      for (const reader of this.#readers.values()) {
+        reader.call.ticket.watch();
+        wake(reader);
+      }
       if (this.#readers.size === 0) resolve();
     });
   }
@@ -140,7 +147,7 @@ export class LinkReaders {
 
 /** Ends the reader's wait, after which its handler checks the link again. */
 function wake({ call }: Reader): void {
-  if (!call.response.writableEnded) call.logs.goAway();
+  if (!call.response.writableEnded) call.goAway();
 }
 
 function errorOf(refusal: Refusal): HttpError {

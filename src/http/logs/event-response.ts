@@ -1,16 +1,14 @@
 // The lifecycle of a response that sends the records of a key as server-sent events.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ProtocolError } from '../../wire/errors.ts';
+import { type FetchKeyResponse, KEY_PAGE_BYTES_MAX } from '../../wire/keys.ts';
 import { beginAnswer } from '../answer.ts';
 import type { Call } from '../call.ts';
+import { WORK_MS_MAX } from '../deadlines.ts';
 import { errorEvent, eventHeaders, RETRY_FIELD } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
-
-/** How long a reader pauses when the outgoing budget is exhausted. */
-const PAUSE_MS = 250;
-/** A paused reader gets comments, which keep its connection open. */
-const PAUSES_PER_COMMENT = 8;
-export const COMMENT = Buffer.from(':\n');
+import { waitAtGate } from '../readers/event-wait.ts';
+import { SHORT_PAGE_SIZE } from '../readers/ticket.ts';
+import { type KeyReader, sizeOfPage } from './key-reader.ts';
 
 /** Runs `send`, and ends the response. An error becomes an event if the headers have already been sent. */
 export async function respondWithEvents({ response, ports }: Call, send: () => Promise<void>): Promise<void> {
@@ -22,10 +20,6 @@ export async function respondWithEvents({ response, ports }: Call, send: () => P
     if (!response.writableEnded) response.write(errorEvent(ports.redact?.(refusal) ?? refusal));
   }
   response.end();
-}
-
-export function isOpen({ logs, response }: Call): boolean {
-  return !logs.draining && !response.destroyed && !response.writableEnded;
 }
 
 /** Checks the client's access after a read. Returns false if a connection timeout has ended the response. */
@@ -41,10 +35,35 @@ export function prepareToSend(call: Call): boolean {
   return true;
 }
 
-/** The caller drops its page and reads it again afterwards, so a paused reader uses no memory or disk. */
-export async function waitForRoom(call: Call, size: number): Promise<void> {
-  for (let pauses = 0; isOpen(call) && !call.hasRoomToSend(size); pauses++) {
-    if (pauses % PAUSES_PER_COMMENT === 0) await call.write([COMMENT]);
-    await sleep(PAUSE_MS * (1 + call.ports.random()));
+/**
+ * Reads the reader's next page, and sends it as `encode` formats it. Resolves with false if the key had no records
+ * within `waitMs`, or the response has ended.
+ *
+ * Each reader of a key has its own copy of a page. Only a reader that has reserved room therefore gets more than a
+ * short page.
+ */
+export async function sendNextPage(
+  call: Call,
+  reader: KeyReader,
+  waitMs: number,
+  encode: (page: FetchKeyResponse) => Buffer,
+): Promise<boolean> {
+  const { ticket } = call;
+  const expectedSize = reader.expectedRecordSize;
+  if (expectedSize !== null && !ticket.isRefused && !ticket.reserve(KEY_PAGE_BYTES_MAX)) {
+    ticket.reserve(Math.max(SHORT_PAGE_SIZE, expectedSize));
   }
+  if (ticket.isRefused && !(await waitAtGate(call))) return false;
+  // After its wait, a read may be queued behind those of the key's other followers.
+  call.willWait(waitMs + WORK_MS_MAX);
+  const { reservedBytes } = ticket;
+  const reading = reader.read(reservedBytes > 0 ? 0 : waitMs, Math.max(SHORT_PAGE_SIZE, reservedBytes));
+  // The callback keeps the records out of this function, which would hold them while a slow client reads.
+  return reading.then((page) => {
+    const size = sizeOfPage(page);
+    if (!prepareToSend(call)) return false;
+    if (!ticket.reserve(size)) return true;
+    reader.advance(page.nextOffset);
+    return call.writeRecords(encode(page)).then(() => size > 0);
+  });
 }

@@ -2,18 +2,17 @@
 //
 // Invariant: every id names the log_uid and the offset at which to continue. A client that reconnects therefore
 // gets each record once, or 410 if the log was trimmed past that offset or replaced.
-import { Writer } from '../../wire/bytes.ts';
 import type { FetchKeyResponse } from '../../wire/keys.ts';
 import { U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import { answer } from '../answer.ts';
 import type { Call } from '../call.ts';
-import { WORK_MS_MAX } from '../deadlines.ts';
 import { eventHeaders } from '../event-source.ts';
 import { HttpError } from '../http-error.ts';
+import { isOpen } from '../readers/event-wait.ts';
 import { formatOffset, formatUid } from '../streams/stream-offset.ts';
-import { isOpen, prepareToSend, respondWithEvents, waitForRoom } from './event-response.ts';
-import { KeyReader, type KeyTarget, type ReadQuery, sizeOfPage, stateFor, visitPage } from './key-reader.ts';
+import { respondWithEvents, sendNextPage } from './event-response.ts';
+import { KeyReader, type KeyTarget, type ReadQuery, stateFor, visitPage, writerFor } from './key-reader.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 
 /** A quiet response gets a new id this often. That keeps proxies from closing it, and the id inside the log. */
@@ -72,27 +71,16 @@ class KeyEvents {
   /** Resolves when the client disconnects, its access ends or the server shuts down. */
   async send(): Promise<void> {
     const call = this.#call;
+    const encode = (page: FetchKeyResponse): Buffer => this.#encode(page);
     do {
-      // After its wait, a read may be queued behind those of the key's other followers.
-      call.willWait(HEARTBEAT_MS + WORK_MS_MAX);
-      // The callback keeps the records out of this function, which would hold them while it waits.
-      await this.#reader.read(this.#hasCaughtUp ? HEARTBEAT_MS : 0).then((page) => this.#sendPage(page));
+      await sendNextPage(call, this.#reader, this.#hasCaughtUp ? HEARTBEAT_MS : 0, encode);
     } while (isOpen(call));
-  }
-
-  #sendPage(page: FetchKeyResponse): Promise<void> {
-    const call = this.#call;
-    if (!prepareToSend(call)) return Promise.resolve();
-    const size = sizeOfPage(page);
-    if (!call.hasRoomToSend(size)) return waitForRoom(call, size);
-    this.#reader.advance(page.nextOffset);
-    return call.writeRecords(this.#encode(page));
   }
 
   #encode(page: FetchKeyResponse): Buffer {
     const { logUid } = this.#reader.state;
     const { records, nextOffset, committedEnd } = page;
-    const body = new Writer();
+    const body = writerFor(page);
     visitPage(page, (record, index) => {
       writeAscii(body, 'data:');
       writeJsonRecord(body, record);

@@ -1,4 +1,5 @@
 // Reads pages of one key for an HTTP request.
+import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE, type FetchKeyResponse } from '../../wire/keys.ts';
 import { NONE, U16_MAX } from '../../wire/limits.ts';
@@ -13,6 +14,9 @@ import { HttpError } from '../http-error.ts';
 import { rangeError } from '../streams/stream-read.ts';
 import type { READ_QUERY } from './record-routes.ts';
 
+/** The usual size of a record's JSON fields and event id, apart from its key, headers and value. */
+const FRAMING_SIZE = 112;
+
 export type ReadQuery = Values<typeof READ_QUERY>;
 
 export interface KeyTarget {
@@ -23,6 +27,8 @@ export interface KeyTarget {
 
 export class KeyReader {
   readonly state: LogState;
+  /** The size of the last record of the latest page if more records follow it, and otherwise null. */
+  expectedRecordSize: number | null = null;
   readonly #call: Call;
   readonly #target: KeyTarget;
   readonly #maxRecords: number;
@@ -42,9 +48,11 @@ export class KeyReader {
     this.#flags = FETCH_KEY_LINEARIZABLE | (last === 'true' ? FETCH_KEY_LAST : 0);
   }
 
-  /** Reads from the current offset, which only `advance` moves. */
-  async read(waitMs: number): Promise<FetchKeyResponse> {
-    const page = await this.#fetch(waitMs);
+  /** Reads from the current offset, which only `advance` moves. A `maxBytes` of 0 asks for a full page. */
+  async read(waitMs: number, maxBytes = 0): Promise<FetchKeyResponse> {
+    const page = await this.#fetch(waitMs, maxBytes);
+    const isBehind = page.nextOffset < page.committedEnd;
+    this.expectedRecordSize = isBehind ? (page.records.at(-1)?.record.length ?? 0) : null;
     if (!this.#target.hidesStreams) return page;
     return { ...page, records: page.records.filter(({ record }) => !isStreamRecord(record)) };
   }
@@ -60,9 +68,9 @@ export class KeyReader {
     this.#flags |= FETCH_KEY_LINEARIZABLE;
   }
 
-  async #fetch(waitMs: number): Promise<FetchKeyResponse> {
+  async #fetch(waitMs: number, maxBytes: number): Promise<FetchKeyResponse> {
     const { log, logUid } = this.state;
-    const limits = { maxRecords: this.#maxRecords, maxBytes: 0, maxWaitMs: Math.ceil(waitMs) || undefined };
+    const limits = { maxRecords: this.#maxRecords, maxBytes, maxWaitMs: Math.ceil(waitMs) || undefined };
     const request = { log, logUid, key: this.#target.key, flags: this.#flags, from: this.#from, ...limits };
     try {
       return await this.#call.logs.invoke(FETCH_KEY, request);
@@ -71,7 +79,7 @@ export class KeyReader {
       if (!this.#isAtEarliest || logStart <= this.#from) throw rangeError(error, this.#from, 'from=earliest');
       // The log was trimmed after its start was looked up.
       this.#from = logStart;
-      return this.#fetch(waitMs);
+      return this.#fetch(waitMs, maxBytes);
     }
   }
 }
@@ -103,6 +111,11 @@ export function stateFor(
 
 export function sizeOfPage({ records }: FetchKeyResponse): number {
   return records.reduce((size, { record }) => size + record.length, 0);
+}
+
+/** Returns a writer that seldom has to grow for this page. */
+export function writerFor(page: FetchKeyResponse): Writer {
+  return new Writer(sizeOfPage(page) + FRAMING_SIZE * (page.records.length + 2));
 }
 
 export function visitPage(

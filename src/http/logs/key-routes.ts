@@ -1,12 +1,12 @@
 // Reads by key and conditional appends on /v1/logs/NAME/records. record-routes.ts has parsed the query.
 import { isUtf8 } from 'node:buffer';
-import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import type * as wire from '../../wire/keys.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { APPEND_IF } from '../../wire/operations/keys.ts';
 import { PRODUCE_DUPLICATE } from '../../wire/ops.ts';
 import { RecordReader } from '../../wire/record.ts';
+import type { LogState } from '../../wire/session/logs.ts';
 import { isNoted } from '../../wire/stream.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
@@ -22,6 +22,7 @@ import {
   sizeOfPage,
   stateFor,
   visitPage,
+  writerFor,
 } from './key-reader.ts';
 import type { APPEND_QUERY } from './record-routes.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
@@ -38,11 +39,23 @@ export async function readKey(call: Call, target: KeyTarget, query: ReadQuery): 
   if (query.live !== undefined) return sendKeyEvents(call, target, query);
   const { wait: waitMs = 0 } = query;
   if (waitMs > 0) call.willWait(waitMs);
-  const state = await stateFor(call, query);
-  const page = await new KeyReader(call, state, target, query).read(waitMs);
-  if (waitMs > 0) call.identifyAgain();
-  call.requireRoomToSend(sizeOfPage(page));
-  const body = new Writer();
+  const reader = new KeyReader(call, await stateFor(call, query), target, query);
+  let hasWaited = waitMs > 0;
+  // The callback keeps the records out of this function, which would hold them while it waits.
+  const respond = (page: wire.FetchKeyResponse): boolean => {
+    if (hasWaited) call.identifyAgain();
+    if (!call.ticket.reserve(sizeOfPage(page))) return false;
+    answerPage(call, reader.state, page);
+    return true;
+  };
+  for (let ms = waitMs; !(await reader.read(ms).then(respond)); ms = 0) {
+    hasWaited = true;
+    await call.waitForRoom();
+  }
+}
+
+function answerPage(call: Call, state: LogState, page: wire.FetchKeyResponse): void {
+  const body = writerFor(page);
   writeAscii(body, '{"records":[');
   visitPage(page, (record, index) => {
     if (index > 0) writeAscii(body, ',');

@@ -3,7 +3,7 @@
 // Invariant: a request reads a bounded part of the log. The client continues from `nextOffset`.
 import { randomUUID } from 'node:crypto';
 import { From } from '../../wire/ops.ts';
-import type { ReadStart } from '../../wire/session/logs.ts';
+import type { ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
@@ -28,12 +28,11 @@ export async function scanForKey(call: Call, query: ScanQuery): Promise<void> {
   const { from = { from: From.EARLIEST }, limit = LIMIT_DEFAULT, logUid } = query;
   const encoder = new MatchEncoder(keyOf(query), limit);
   const state = await call.logs.confirmedState({ log: call.log, logUid });
-  const { chunk, bytes } = await call.logs.read(state, from, { maxBytes: CHUNK_SIZE, waitMs: 0 }).then(
-    (read) => call.encode(read, encoder),
-    (error: unknown) => {
-      throw rangeError(error, from.value ?? 0, 'from=earliest');
-    },
-  );
+  const fetch = (start: ReadStart): Promise<ReadResult> =>
+    call.logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs: 0 }).catch((error: unknown) => {
+      throw rangeError(error, start.value ?? 0, 'from=earliest');
+    });
+  const { chunk, bytes } = await call.encode(fetch, { start: from, waitMs: 0 }, encoder);
   const nextOffset = encoder.firstOmitted ?? chunk.nextOffset;
   const committedEnd = Math.max(chunk.committedEnd, state.nextOffset);
   const upToDate = nextOffset >= committedEnd;

@@ -7,7 +7,7 @@ import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { RecordBytes } from '../../wire/record.ts';
-import type { LogRef, ReadStart } from '../../wire/session/logs.ts';
+import type { LogRef, ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { Outcome } from '../../wire/stream.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
@@ -106,15 +106,14 @@ async function read(call: Call): Promise<void> {
   // The offset is past this node's end of the log, but this node may lag, so confirm with the leader.
   if (from.from === From.OFFSET && from.value! > state.nextOffset)
     state = await call.logs.confirmedState(state);
-  // The callback keeps the batches out of this function, which would hold them while it waits below.
-  const { chunk, bytes } = await call.logs.read(state, from, { maxBytes: CHUNK_SIZE, waitMs }).then(
-    (found) => {
-      if (waitMs > 0) call.identifyAgain();
-      return call.encode(found, jsonEncoder(state.logUid, limit));
-    },
-    (error: unknown) => {
-      throw readError(error, from);
-    },
+  const fetch = (start: ReadStart, ms: number): Promise<ReadResult> =>
+    call.logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs: ms }).catch((error: unknown) => {
+      throw readError(error, start);
+    });
+  const { chunk, bytes } = await call.encode(
+    fetch,
+    { start: from, waitMs },
+    jsonEncoder(state.logUid, limit),
   );
   const { nextOffset, logStart, committedEnd, closed } = chunk;
   const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));

@@ -1,8 +1,11 @@
 // The two forms in which a stream's records are sent: as a response body, and as a server-sent event.
+import type { Writer } from '../../wire/bytes.ts';
 import { NO_BODY } from '../body.ts';
+import type { ScannedRecord } from '../chunk.ts';
 import type { Encoder } from '../encodings.ts';
-import { dataEvent, formatOf } from './stream-format.ts';
+import { dataEvent, type Format, formatOf } from './stream-format.ts';
 import { formatOffset, formatUid, type StreamInfo } from './stream-offset.ts';
+import { continueText, NO_TAIL, needsTail } from './text-boundary.ts';
 
 export function bodyEncoder({ logUid, contentType }: StreamInfo): Encoder {
   const { add, finish } = formatOf(contentType);
@@ -14,15 +17,38 @@ export function bodyEncoder({ logUid, contentType }: StreamInfo): Encoder {
   };
 }
 
-export function eventEncoder(state: StreamInfo): Encoder {
-  const encoder = bodyEncoder(state);
-  return {
-    ...encoder,
-    id: `event ${encoder.id}`,
-    finish(values, nextOffset) {
-      const body = encoder.finish(values, nextOffset);
-      const text = formatOf(state.contentType).base64 ? Buffer.from(body.toString('base64')) : body;
-      return dataEvent(text, formatOffset(state.logUid, nextOffset));
-    },
-  };
+/** Encodes one `data` event. The bytes are empty if the records contain only a part of a character. */
+export class EventEncoder implements Encoder {
+  readonly id: string;
+  readonly countMax = Infinity;
+  /** The tail of the text (text-boundary.ts), or null if it is unknown. `finish` advances it past the records. */
+  tail: Buffer | null;
+  /** Set by `finish` if its result is unusable, because the records depend on the unknown tail. */
+  lacksTail = false;
+  readonly #logUid: Buffer;
+  readonly #format: Format;
+
+  constructor({ logUid, contentType }: StreamInfo, tail: Buffer | null) {
+    this.#logUid = logUid;
+    this.#format = formatOf(contentType);
+    this.tail = this.#format.isText ? tail : NO_TAIL;
+    const tailId = this.tail?.length === 0 ? '' : (this.tail?.toString('hex') ?? 'unknown');
+    this.id = `event ${formatUid(logUid)} ${tailId} ${contentType}`;
+  }
+
+  add(body: Writer, record: ScannedRecord): void {
+    this.#format.add(body, record.value() ?? NO_BODY);
+  }
+
+  finish(values: Writer, nextOffset: number): Buffer {
+    const { base64, isText, finish } = this.#format;
+    const body = finish(values);
+    const id = formatOffset(this.#logUid, nextOffset);
+    if (base64) return dataEvent(Buffer.from(body.toString('base64')), id);
+    if (!isText || body.length === 0) return dataEvent(body, id);
+    this.lacksTail = this.tail === null && needsTail(body);
+    const { text, tail } = continueText(this.tail ?? NO_TAIL, body);
+    this.tail = tail;
+    return text.length === 0 || this.lacksTail ? NO_BODY : dataEvent(text, id);
+  }
 }

@@ -2,36 +2,40 @@
 //
 // Invariants: the response headers are written after the first read, so an error gets its proper status. The
 // id of every event is the offset that follows it, so a browser that reconnects sees no gaps or duplicates.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ProtocolError } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
 import type { ReadStart } from '../../wire/session/logs.ts';
 import { answer, beginAnswer } from '../answer.ts';
 import type { Call } from '../call.ts';
-import type { Chunk } from '../chunk.ts';
+import { CHUNK_SIZE, type Chunk } from '../chunk.ts';
 import { WORK_MS_MAX } from '../deadlines.ts';
-import { errorEvent } from '../event-source.ts';
+import type { Encoded } from '../encodings.ts';
+import { endUnfinished, errorEvent, RETRY_FIELD } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import type { Headers } from '../http-error.ts';
-import { eventEncoder } from './stream-encoders.ts';
-import { formatOf } from './stream-format.ts';
+import { isOpen, waitAtGate } from '../readers/event-wait.ts';
+import { SHORT_PAGE_SIZE } from '../readers/ticket.ts';
+import { EventEncoder } from './stream-encoders.ts';
+import { dataEvent, formatOf } from './stream-format.ts';
 import { formatOffset, nextCursor } from './stream-offset.ts';
 import { offsetAsked, type OpenStream, type StreamOpener } from './stream-read.ts';
+import { findTail } from './stream-tail.ts';
+import { NO_TAIL, unsentPart } from './text-boundary.ts';
 
 /** The response ends after this time, and the client reconnects. */
 const EVENTS_MS = 60_000;
+/** The server is known to be available at that time, so a browser need not wait as long as after an error. */
+const RETRY_SOON = 'retry: 250\n\n';
 /** A quiet stream sends a comment this often, because proxies close connections that are silent. */
 const HEARTBEAT_MS = 10_000;
 const HEARTBEAT = Buffer.from(':\n\n');
-/** How long a reader pauses when the outgoing budget is exhausted. */
-const PAUSE_MS = 250;
 /** The suffix of the id of the event that reports that the stream is closed. */
 const CLOSED_SUFFIX = ':closed';
 
 export async function sendEvents(call: Call, open: StreamOpener): Promise<void> {
   const { request, response, query } = call;
-  const asked = offsetAsked(query, true);
-  const lastId = String(request.headers['last-event-id'] ?? '');
+  const lastId = String(request.headers['last-event-id'] || query.get('lastEventId') || '');
+  const asked = offsetAsked(query, lastId === '');
   const hasSeenEnd = lastId.endsWith(CLOSED_SUFFIX);
   try {
     call.willWait(HEARTBEAT_MS);
@@ -39,75 +43,110 @@ export async function sendEvents(call: Call, open: StreamOpener): Promise<void> 
     const stream = await open(wanted);
     // 204 is the only response that stops an EventSource from reconnecting without being an error.
     if (hasSeenEnd && stream.state.closed) return answer(response, 204, { 'Stream-Closed': 'true' });
-    await follow(call, stream);
+    await new StreamEvents(call, stream, wanted === '-1' ? NO_TAIL : null).send();
   } catch (error) {
     const refusal = error instanceof ProtocolError ? httpErrorOf(error, true) : error;
     if (!(refusal instanceof HttpError)) throw error;
     // An EventSource stops permanently on any status other than 200, even on a temporary 503.
     if (!response.headersSent && lastId !== '' && refusal.status === 503) beginEvents(call, false);
     if (!response.headersSent) throw refusal;
-    response.write(errorEvent(call.ports.redact?.(refusal) ?? refusal));
+    endUnfinished(response, RETRY_FIELD + errorEvent(call.ports.redact?.(refusal) ?? refusal));
   }
-  response.end();
 }
 
-/**
- * Sends records, each chunk followed by the client's offset, until the stream is closed, EVENTS_MS has
- * passed, the client disconnects or the server shuts down.
- */
-async function follow(call: Call, stream: OpenStream): Promise<void> {
-  const { response, ports, logs } = call;
-  const untilMs = ports.nowMs() + EVENTS_MS;
-  let { start } = stream;
-  // The first read does not wait, so the client learns its offset immediately. It is also told when it has
-  // caught up.
-  let isAtEnd = false;
-  let isUpToDate = false;
-  do {
-    const waitMs = isAtEnd ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0;
+class StreamEvents {
+  readonly #call: Call;
+  readonly #stream: OpenStream;
+  #start: ReadStart;
+  /** The tail of the text before `#start`, or null if it is unknown. */
+  #tail: Buffer | null;
+  /** The range of the latest events. */
+  #sent: Chunk | null = null;
+
+  constructor(call: Call, stream: OpenStream, tail: Buffer | null) {
+    this.#call = call;
+    this.#stream = stream;
+    this.#start = stream.start;
+    this.#tail = tail;
+  }
+
+  /**
+   * Sends records, each chunk followed by the client's offset. Ends the response when the stream is closed,
+   * EVENTS_MS has passed, the client disconnects or the server shuts down.
+   */
+  async send(): Promise<void> {
+    const call = this.#call;
+    const { response, ports, ticket } = call;
+    const untilMs = ports.nowMs() + EVENTS_MS;
+    do {
+      if (ticket.isRefused) {
+        if (!response.headersSent) {
+          this.#begin();
+          response.flushHeaders();
+        }
+        if (!(await waitAtGate(call))) break;
+      }
+      // The first read does not wait, so the client learns its offset immediately. It is also told when it has
+      // caught up.
+      const isAtEnd = this.#sent !== null && this.#sent.nextOffset >= this.#sent.committedEnd;
+      const mayWait = isAtEnd && ticket.reservedBytes === 0;
+      await this.#sendNext(
+        mayWait ? Math.max(0, Math.min(HEARTBEAT_MS, untilMs - ports.nowMs())) : 0,
+        isAtEnd,
+      );
+      if (this.#sent?.closed) return void response.end();
+    } while (ports.nowMs() < untilMs && isOpen(call));
+    this.#begin();
+    if (isOpen(call)) response.end(RETRY_SOON);
+    else endUnfinished(response, `${RETRY_FIELD}\n`);
+  }
+
+  /** This is a separate function, so that a waiting reader holds no references to its previous records. */
+  async #sendNext(waitMs: number, isAtEnd: boolean): Promise<void> {
+    const call = this.#call;
+    const stream = this.#stream;
+    const isShort = call.ticket.reservedBytes > 0 || (!isAtEnd && !call.ticket.hasRoom(CHUNK_SIZE));
     // After its wait, a read may be queued behind those of the stream's other readers.
     call.willWait(HEARTBEAT_MS + WORK_MS_MAX);
-    const chunk: Chunk | null = await sendNext(call, stream, start, waitMs, isUpToDate);
-    if (chunk === null) {
-      await sleep(PAUSE_MS * (1 + ports.random()));
-      continue;
+    const encoded = await stream
+      .read(this.#start, waitMs, isShort ? SHORT_PAGE_SIZE : CHUNK_SIZE)
+      .then((read) => {
+        call.identifyAgain();
+        return call.encodeIfRoom(read, new EventEncoder(stream.state, this.#tail));
+      });
+    if (encoded === null) return;
+    try {
+      if (encoded.encoder.lacksTail)
+        this.#tail = await findTail(call.logs, stream, encoded.chunk.startOffset);
+      else await call.write(this.#advance(encoded, waitMs));
+    } finally {
+      encoded.release();
     }
-    if (chunk.closed) return;
-    isAtEnd = chunk.nextOffset >= chunk.committedEnd;
-    isUpToDate = chunk.upToDate;
-    start = { from: From.OFFSET, value: chunk.nextOffset };
-  } while (ports.nowMs() < untilMs && !logs.draining && !response.destroyed);
-  if (!response.headersSent) beginEvents(call, false);
-}
+  }
 
-/**
- * Performs one read and sends its events. Returns null if the outgoing budget has no room. This is a separate
- * function so that a waiting reader holds no references to its previous records.
- */
-async function sendNext(
-  call: Call,
-  stream: OpenStream,
-  start: ReadStart,
-  waitMs: number,
-  wasUpToDate: boolean,
-): Promise<Chunk | null> {
-  const { state } = stream;
-  const encoded = await stream.read(start, waitMs).then((read) => {
-    call.identifyAgain();
-    return call.encodeIfRoom(read, eventEncoder(state));
-  });
-  if (encoded === null) return null;
-  try {
-    const { chunk, bytes } = encoded;
-    if (!call.response.headersSent) beginEvents(call, formatOf(state.contentType).base64);
-    const control = Buffer.from(controlEvent(call, formatOffset(state.logUid, chunk.nextOffset), chunk));
-    const hasNews = waitMs === 0 || chunk.closed || chunk.upToDate !== wasUpToDate;
-    await call.write(
-      chunk.nextOffset > chunk.startOffset ? [bytes, control] : [hasNews ? control : HEARTBEAT],
-    );
-    return chunk;
-  } finally {
-    encoded.release();
+  /** Moves the reader past a chunk, and returns the events for it. */
+  #advance({ chunk, bytes, encoder }: Encoded<EventEncoder>, waitMs: number): Buffer[] {
+    const previous = this.#sent;
+    const hasRecords = chunk.nextOffset > chunk.startOffset;
+    this.#begin();
+    this.#sent = chunk;
+    this.#start = { from: From.OFFSET, value: chunk.nextOffset };
+    this.#tail = encoder.tail;
+    if (!hasRecords && waitMs > 0 && !chunk.closed && chunk.upToDate === previous?.upToDate)
+      return [HEARTBEAT];
+    const offset = formatOffset(this.#stream.state.logUid, chunk.nextOffset);
+    const parts = hasRecords ? [bytes] : [];
+    // The rest of the last character will never arrive, so the client decodes what there is.
+    const rest = chunk.closed ? unsentPart(this.#tail ?? NO_TAIL) : NO_TAIL;
+    if (rest.length > 0) parts.push(dataEvent(rest, offset));
+    const control = controlEvent(this.#call, offset, chunk);
+    parts.push(Buffer.from(previous === null ? `${control}${RETRY_FIELD}\n` : control));
+    return parts;
+  }
+
+  #begin(): void {
+    if (!this.#call.response.headersSent)
+      beginEvents(this.#call, formatOf(this.#stream.state.contentType).base64);
   }
 }
 

@@ -14,6 +14,8 @@ export interface Format {
   readonly type: string;
   /** Events carry text only: what may not be text is sent as base64. */
   readonly base64: boolean;
+  /** The values are parts of one text, so a character can span two of them. */
+  readonly isText?: boolean;
   /** The records in the body of an append. */
   split(body: Buffer): RecordSource;
   /** Adds a value to the body of an answer. */
@@ -53,7 +55,8 @@ export function formatOf(contentType: string): Format {
     return { type: contentType, base64: false, split: splitJson, add: addJson, finish: finishJson };
   }
   const { split, add, finish } = WHOLE;
-  return { type: contentType, base64: !media.startsWith('text/'), split, add, finish };
+  const isText = media.startsWith('text/');
+  return { type: contentType, base64: !isText, isText, split, add, finish };
 }
 
 /** The elements of an array, or the one value, each as it was written: 9007199254740993 keeps its digits. */

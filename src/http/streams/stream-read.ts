@@ -1,7 +1,7 @@
 // Where a read of a stream begins, and the read itself.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
-import type { LogState, ReadResult, ReadStart } from '../../wire/session/logs.ts';
+import type { LogRef, LogState, ReadLimits, ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { HttpError } from '../http-error.ts';
@@ -22,8 +22,12 @@ export interface OpenStream {
   readonly state: StreamInfo;
   /** The position that the request asked for. */
   readonly start: ReadStart;
-  /** At the end of the stream, waits up to `waitMs` for a record. */
-  read(start: ReadStart, waitMs: number): Promise<ReadResult>;
+  /** The log that has the stream's records. */
+  readonly log: LogRef;
+  /** At the end of the stream, waits up to `waitMs` for a record. A stream under a key ignores `maxBytes`. */
+  read(start: ReadStart, waitMs: number, maxBytes?: number): Promise<ReadResult>;
+  /** Returns where a text stream ended before it got the record at `end - 1`, which is in `batch`. */
+  endBefore(end: number, batch: Buffer): number;
 }
 
 /** Opens the request's stream at `wanted`, which is -1, now or an offset. */
@@ -32,7 +36,13 @@ export type StreamOpener = (wanted: string) => Promise<OpenStream>;
 export function logOpener(call: Call): StreamOpener {
   return async (wanted) => {
     const { state, start } = await findStart(call, wanted);
-    return { state, start, read: (from, waitMs) => readStream(call, state, from, waitMs) };
+    return {
+      state,
+      start,
+      log: state,
+      read: (from, waitMs, maxBytes = CHUNK_SIZE) => readStream(call, state, from, { maxBytes, waitMs }),
+      endBefore: (end) => end - 1,
+    };
   };
 }
 
@@ -51,8 +61,8 @@ async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: 
 }
 
 /** At the end it waits up to `waitMs` for a record. */
-function readStream({ logs }: Call, state: LogState, start: ReadStart, waitMs: number): Promise<ReadResult> {
-  return logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs }).catch((error: unknown) => {
+function readStream({ logs }: Call, state: LogState, start: ReadStart, limits: ReadLimits): Promise<ReadResult> {
+  return logs.read(state, start, limits).catch((error: unknown) => {
     throw rangeError(error, start.value ?? 0, 'offset=-1');
   });
 }

@@ -59,9 +59,8 @@ export async function getStream(call: Call, open: StreamOpener): Promise<void> {
   if (live !== null) call.willWait(LONG_POLL_MS);
   const stream = await open(wanted);
   const { state, start } = stream;
-  const read = await stream.read(start, live === null ? 0 : LONG_POLL_MS);
-  if (live !== null) call.identifyAgain();
-  const { chunk, bytes } = await call.encode(read, bodyEncoder(state));
+  const waitMs = live === null ? 0 : LONG_POLL_MS;
+  const { chunk, bytes } = await call.encode(stream.read.bind(stream), { start, waitMs }, bodyEncoder(state));
   const headers: Headers = { 'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset) };
   if (chunk.upToDate) headers['Stream-Up-To-Date'] = 'true';
   if (chunk.closed) headers['Stream-Closed'] = 'true';

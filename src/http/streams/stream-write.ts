@@ -98,10 +98,23 @@ export async function appendTo(write: Write, body: Buffer): Promise<Written> {
   } catch (error) {
     if (!mayRestOnOldState(error)) throw error;
     const state = await logs.confirmedState(ref);
-    append = appendFor(write, state, body, note);
+    try {
+      append = appendFor(write, state, body, note);
+    } catch (refusal) {
+      throw state.closed && isAboutBody(refusal, body) ? closedError(state) : refusal;
+    }
     answer = await appendOnce(logs, state, append, idempotency);
   }
   return writtenOf(answer, note, append.batch.length > 0, headers);
+}
+
+/** Whether the error refuses the content of an append. A closed stream reports that it is closed instead (§5.2). */
+export function isAboutBody(error: unknown, body: Buffer): boolean {
+  return body.length > 0 && error instanceof HttpError && (error.status === 400 || error.status === 409);
+}
+
+export function closedError(end: AppendStreamResponse | StreamInfo): HttpError {
+  return new HttpError(409, 'the stream is closed, and takes no more records', endOf(end), { code: 'LOG_STOPPED' });
 }
 
 /** Returns the response to a POST. Throws HttpError if the append was refused. */
@@ -109,13 +122,16 @@ export function writtenOf(answer: Appended, note: StreamNote, hasRecords: boolea
   if (answer.outcome === Outcome.OFFSET_MISMATCH && headers['stream-expected-offset'] === undefined) {
     throw preconditionFailed('the stream has grown since the ETag in If-Match');
   }
-  const isDone = answer.outcome <= Outcome.DUPLICATE || (answer.outcome === Outcome.CLOSED && !hasRecords);
-  if (!isDone) throw refusalOf(answer, note);
+  // A stale epoch is found first, but no epoch can append to a closed stream (§5.2.1).
+  const wasClosed = answer.outcome === Outcome.CLOSED || (answer.outcome === Outcome.STALE_EPOCH && answer.closed !== 0);
+  if (wasClosed && hasRecords) throw closedError(answer);
+  if (!wasClosed && answer.outcome > Outcome.DUPLICATE) throw refusalOf(answer, note);
   // A copy made by `...` would be slow to take the headers that follow.
   const answered = Object.assign(endOf(answer), keyHeaders(answer));
   if (note.producer === null) return { status: 204, headers: answered };
-  answered['Producer-Epoch'] = String(answer.epoch);
-  answered['Producer-Seq'] = String(answer.seq);
+  answered['Producer-Epoch'] = String(note.producer.epoch);
+  // A second close stores nothing, so its epoch may have no accepted request.
+  if (answer.epoch === note.producer.epoch) answered['Producer-Seq'] = String(answer.seq);
   return { status: answer.outcome === Outcome.APPENDED && hasRecords ? 200 : 204, headers: answered };
 }
 
@@ -166,7 +182,7 @@ export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote
   const { epoch, nextOffset } = answer;
   switch (answer.outcome) {
     case Outcome.CLOSED:
-      return new HttpError(409, 'the stream is closed, and takes no more records', end, { code: 'LOG_STOPPED' });
+      return closedError(answer);
     case Outcome.STALE_EPOCH: {
       const message = `the producer has begun epoch ${epoch}: a new start takes a higher one`;
       return new HttpError(403, message, { 'Producer-Epoch': String(epoch) }, { code: 'PRODUCER_FENCED' });

@@ -120,6 +120,12 @@ test('the debug log has no link, even one that was sent to the main port', async
   const misdirected = await send(link.replace(origin, `http://${server.address}`));
   assert.is(misdirected.status, 404);
   assert.match(misdirected.text, '--link-listen');
+  const path = link.slice(origin.length);
+  for (const misplaced of [path, `/${encodeURIComponent(path)}`, path.slice('/v1'.length)]) {
+    for (const base of ['/v1/stream', '/v1/stream/chat', '/v1/logs', '/proxy']) {
+      await send(`http://${server.address}${base}${misplaced}`);
+    }
+  }
   assert.is(await server.end(), 0);
   assert.match(server.output.stderr, 'logs/chat');
   assert.not.match(server.output.stderr, /link\/|first-secret/);

@@ -1,4 +1,5 @@
 // GET and HEAD of a stream under a key. The handlers are those of a stream that is a log, with another source.
+import { decodeChange } from '../../../features/key-streams/format.ts';
 import { KeyOutcome, type ReadResponse } from '../../../features/key-streams/operations.ts';
 import {
   STREAM_END,
@@ -27,7 +28,7 @@ export async function readKeyStream(call: Call, key: Buffer, options: { renews: 
     const first = await reader.open(positionOf(wanted)).catch((error: unknown) => {
       throw explainUnusableLog(error, log);
     });
-    return new OpenKeyStream(reader, first);
+    return new OpenKeyStream(log, reader, first);
   };
   if (isHead) answerHead(call, (await open('now')).state);
   else await getStream(call, open);
@@ -45,11 +46,13 @@ function positionOf(wanted: string): StreamPosition {
 class OpenKeyStream implements OpenStream {
   readonly state: StreamInfo;
   readonly start: ReadStart;
+  readonly log: { readonly log: string; readonly logUid: Buffer };
   readonly #reader: StreamReader;
   /** The page that was read together with the state, until the first `read` takes it. */
   #first: ReadResult | null;
 
-  constructor(reader: StreamReader, first: ReadResponse) {
+  constructor(log: string, reader: StreamReader, first: ReadResponse) {
+    this.log = { log, logUid: first.logUid };
     this.#reader = reader;
     this.#first = resultOf(first);
     this.state = infoOf(first.stream!);
@@ -62,6 +65,10 @@ class OpenKeyStream implements OpenStream {
     if (first !== null && (waitMs === 0 || first.closed || first.batches.length > 0))
       return Promise.resolve(first);
     return this.#reader.next(start.value!, waitMs).then(resultOf);
+  }
+
+  endBefore(_end: number, batch: Buffer): number {
+    return decodeChange(batch, this.log.logUid)!.previousEnd;
   }
 }
 

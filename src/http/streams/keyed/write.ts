@@ -22,7 +22,9 @@ import { tagsOf } from '../stream-offset.ts';
 import {
   asWished,
   checkType,
+  closedError,
   creationNoteOf,
+  isAboutBody,
   requireRecords,
   type Written,
   writtenOf,
@@ -69,7 +71,14 @@ export async function appendToKeyStream(call: Call, key: Buffer, body: Buffer): 
     request.expectedId = id;
     request.expectedEnd = offset;
   }
-  const { outcome, stream, epoch, seq } = await sendWithBody(call, request, body);
+  let response: ChangeResponse;
+  try {
+    response = await sendWithBody(call, request, body);
+  } catch (error) {
+    const current = isAboutBody(error, body) ? await describe(call, key).catch(() => null) : null;
+    throw current?.closed ? closedError(infoOf(current)) : error;
+  }
+  const { outcome, stream, epoch, seq } = response;
   if (outcome === KeyOutcome.REPLACED && expected === undefined) throw changedSinceTag();
   requireStream(outcome);
   const { properties, closed, end } = stream!;
