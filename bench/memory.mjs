@@ -3,13 +3,15 @@
 // /proc, so it needs Linux. The case `bucket` also needs the stores that .ci/long installs.
 //
 // --size scales the amount of data; at 1 the cases write about 7 GB. --minutes is the length of each mixed load.
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
 import { readOptions } from '../test/support/run-options.mjs';
-import { freeAddress, here, Processes, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, freeAddress, here, Processes, product, residentMiB } from './processes.mjs';
 import * as loads from './support/memory-loads.mjs';
+import * as readers from './support/memory-readers.mjs';
 import { startNode } from './support/nodes.mjs';
 
 const MIB = 1024 * 1024;
@@ -24,6 +26,8 @@ const CASES = {
   busy: () => peak('30 busy logs', 128, (node) => loads.busyLogs(node, 30, scaled(512 * MIB))),
   large: () => peak('500 KB records', 128, (node) => loads.largeRecords(node, scaled(1024 * MIB))),
   sse: () => peak('100 KB for 1,000 SSE readers', 256, (node) => loads.oneEventForMany(node, 1000, 100_000)),
+  together: () => forEachKindOfReader(together),
+  stalled: () => forEachKindOfReader(stalled),
   push: () => push('pushed jobs of 900 KB', { count: scaled(256), jobSize: 900_000, resultSize: 0 }),
   'push-results': () =>
     push('pushed results of 250 KB', { count: scaled(768), jobSize: 10, resultSize: 250_000 }),
@@ -67,7 +71,7 @@ function report(label, mebibytes, targetMiB, note) {
   const isMet = mebibytes < targetMiB;
   hasMissed ||= !isMet;
   const figure = `${mebibytes.toFixed(0).padStart(4)} MiB`;
-  console.log(`${label.padEnd(56)}${figure}  ${isMet ? 'under' : 'OVER '} ${targetMiB}  (${note})`);
+  console.log(`${label.padEnd(62)}${figure}  ${isMet ? 'under' : 'OVER '} ${targetMiB}  (${note})`);
 }
 
 function reportPeak(label, budgetMiB, node, seconds) {
@@ -101,6 +105,56 @@ async function reads() {
     await processes.client('load.mjs', { ...shape, ...run });
     await loads.scatteredReads(node, 'default', total, scaled(20_000));
   });
+}
+
+async function forEachKindOfReader(measure) {
+  for (const [name, kind] of Object.entries(readers.KINDS)) await measure(name, kind);
+}
+
+/** Stores the data and restarts the server, so that its caches are empty and its peak is that of the readers. */
+async function startForReaders(kind, size) {
+  const folder = processes.newFolder();
+  const [secrets, socketPath] = [join(folder, 'links.txt'), join(folder, 'socket')];
+  const linkAddress = await freeAddress();
+  writeFileSync(secrets, `${readers.LINK_SECRET} readers*\n`);
+  const flags = ['--link-listen', linkAddress, '--link-secret-file', secrets, '--unix-socket', socketPath];
+  const first = await start(256, { flags });
+  const jobId = await readers.storeData(first, kind, size);
+  await processes.stop(first);
+  const node = await start(256, { flags, data: first.data });
+  return { jobId, node: { ...node, socketPath, linkPort: Number(linkAddress.split(':')[1]) } };
+}
+
+async function together(name, kind) {
+  const [count, size] = [scaled(300), 900_000];
+  const { node, jobId } = await startForReaders(kind, size);
+  const beganMs = performance.now();
+  const disconnect = await readers.arriveTogether(node, kind, { count, size, jobId });
+  reportPeak(`${count} together, ${name}`, 256, node, (performance.now() - beganMs) / 1000);
+  await disconnect();
+  await node.end();
+}
+
+async function stalled(name, kind) {
+  const count = scaled(100);
+  const { node, jobId } = await startForReaders(kind, 8_000_000);
+  const disconnect = await readers.stall(node, kind, { count, jobId });
+  await untilIdle(node);
+  const peakMiB = residentMiB(node, 'VmHWM');
+  const beganMs = performance.now();
+  await node.end();
+  const note = `shutdown in ${((performance.now() - beganMs) / 1000).toFixed(1)} s`;
+  report(`peak with 256 MiB: ${count} stalled, ${name}`, peakMiB, TARGET_MIB[256], note);
+  await disconnect();
+}
+
+/** Resolves when the server has used less than a tenth of a core for half a second. */
+async function untilIdle(node) {
+  for (let usedUs = Infinity; usedUs > 50_000; ) {
+    const beforeUs = cpuMicroseconds(node);
+    await delay(500);
+    usedUs = cpuMicroseconds(node) - beforeUs;
+  }
 }
 
 async function push(label, jobs) {

@@ -1,7 +1,9 @@
 // Short streams, each under its own key of one log, beside Redis Streams. Both sync before they acknowledge, and
 // both are used through their Node.js library. Each of 128 writers has one append in flight.
 //
-//   node bench/streams.mjs [--case write,live] [--redis PATH]
+//   node bench/streams.mjs [--case write,live] [--redis PATH] [--baseline PATH]
+//
+// --baseline adds another build of sidelog, such as the sidelog.cjs of a release. The same library drives both.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { product } from './processes.mjs';
@@ -22,8 +24,12 @@ const CASES = {
   },
 };
 
-const { values, wanted, processes, rounds, runMs } = begin('streams', Object.keys(CASES), ['redis']);
-const systems = [await openSidelog()];
+const { values, wanted, processes, rounds, runMs } = begin('streams', Object.keys(CASES), [
+  'redis',
+  'baseline',
+]);
+const systems = [await openSidelog('sidelog', product)];
+if (values.baseline !== undefined) systems.push(await openSidelog('baseline', values.baseline));
 if (values.redis !== undefined) systems.push(await openRedis(values.redis));
 let streamCount = 0;
 for (const { title, run } of wanted.map((name) => CASES[name])) {
@@ -43,12 +49,12 @@ async function measure(system, run) {
 }
 
 /** A stream ends with one more record. */
-async function openSidelog() {
-  const node = await startNode(processes);
+async function openSidelog(label, build) {
+  const node = await startNode(processes, { build });
   const client = await createRequire(import.meta.url)(product).connect(node.address);
   await client.logs.create(LOG, { keyIndex: true });
   return {
-    label: 'sidelog',
+    label,
     async write(key) {
       for (let i = 0; i < STREAM_RECORDS; i++) await client.produce(LOG, { key, value: VALUE });
       await client.produce(LOG, { key, value: 'end' });
