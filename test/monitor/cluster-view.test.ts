@@ -26,6 +26,15 @@ test('a group disappears once the new leader reports that it was deleted', async
   assert.equal(await rowsAfterLosingLeadership(async () => ({ groups: [] })), []);
 });
 
+test("the end of another node's group is the end of its log, although the group has skipped jobs", async () => {
+  const group = { group: 'mail', nextOffset: 5, backlog: 2, waiting: 0, held: 0, delayed: 0, dying: 0 };
+  const logs = { invoke: async () => ({ groups: [group] }), confirmedState: async () => ({ nextOffset: 5 }) };
+  const service = { open: () => ({ ...logs, end() {} }) };
+  const view = GROUP_REPORT.clusterView();
+  await Promise.all(view.refresh({ facts: {}, service, userLogs: ['jobs'], scheduledLogs: [] }));
+  assert.is(view.merge({ groups: [] }).groups[0].end, 5);
+});
+
 /** Returns the rows of `field` after one query that finds no leader. `ledBefore` are this node's earlier rows. */
 async function rowsWithoutLeader(report, field, ledBefore) {
   const view = report.clusterView();

@@ -9,6 +9,7 @@ import { counted, printResult, printRows, wantsJson } from '../output.ts';
 import { printJson, writeStderr, writeStdout } from '../stdout.ts';
 import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup, YES_OPTION } from './arguments.ts';
 import { deadLetterCommands } from './dead-letters.ts';
+import { notesAfterDeletion } from './deletion-notes.ts';
 import { describeGroup, GROUP_COLUMNS } from './describe.ts';
 import { jobCommands } from './job.ts';
 import { CHANGE_OPTIONS, CREATE_OPTIONS, changesOf, settingsOf } from './settings.ts';
@@ -181,16 +182,16 @@ function purge(input: CommandInput): Promise<number> {
 function remove(input: CommandInput): Promise<number> {
   const { values } = input;
   return withGroup(input, async (client, log, group) => {
-    const { backlog, deadWaiting, lowestOffset } = await client.groups.describe(log, group);
-    const undone = `group "${group}" has ${counted(backlog, 'record')} left to do`;
-    if (backlog > 0) await confirm(values, `${undone}, and deleting it forgets which they are`);
-    const { logStart } = await client.logs.describe(log);
+    let description = await client.groups.describe(log, group);
+    if (description.backlog > 0) {
+      const undone = `group "${group}" has ${counted(description.backlog, 'record')} left to do`;
+      await confirm(values, `${undone}, and deleting it forgets which they are`);
+      // Workers may have finished more jobs while the user was deciding.
+      description = await client.groups.describe(log, group);
+    }
+    const range = await client.logs.describe(log);
     await client.groups.delete(log, group);
     printResult(values, { log, group, deleted: true }, `Deleted group ${group} of log ${log}.`);
-    if (deadWaiting > 0)
-      writeStderr(`sidelog: its ${counted(deadWaiting, 'dead letter')} can be read, but no longer retried\n`);
-    if (lowestOffset <= logStart) return;
-    const passed = `${counted(lowestOffset - logStart, 'record')} that this one had passed`;
-    writeStderr(`sidelog: a new group would run ${passed}, unless it is made with --from ${lowestOffset}\n`);
+    for (const note of notesAfterDeletion(description, range)) writeStderr(`sidelog: ${note}\n`);
   });
 }

@@ -96,8 +96,10 @@ export class Jobs {
     const offsets: number[] = [];
     schedule.noticeTrims();
     if (!filter.needsFailure) {
-      const first = filter.hasState(JobState.WAITING) ? from : Math.max(from, group.next);
-      const below = filter.hasState(JobState.NOT_REACHED) ? end : Math.min(end, group.next);
+      if (this.#leader.leads) this.#dispatcher.refreshLanes();
+      const reached = this.#reachedBelow;
+      const first = filter.hasState(JobState.WAITING) ? from : Math.max(from, reached);
+      const below = filter.hasState(JobState.NOT_REACHED) ? end : Math.min(end, reached);
       for (let at = group.nextUnopened(first); at < below && offsets.length < count; ) {
         offsets.push(at);
         at = group.nextUnopened(at + 1);
@@ -272,8 +274,15 @@ export class Jobs {
     const row = group.get(offset);
     if (row !== undefined) return this.#openJob(row);
     if (group.isFinished(offset)) return { ...BLANK, offset, state: JobState.FINISHED };
-    // Below `next`, this is a skipped job. Clients cannot tell it from a waiting job that has a row.
-    return { ...BLANK, offset, state: offset < group.next ? JobState.WAITING : JobState.NOT_REACHED };
+    // Clients cannot tell a job that is skipped or in a lane from a waiting job that has a row.
+    const state = offset < this.#reachedBelow ? JobState.WAITING : JobState.NOT_REACHED;
+    return { ...BLANK, offset, state };
+  }
+
+  /** The group has opened, skipped or read ahead all jobs below this offset. */
+  get #reachedBelow(): number {
+    const { group, schedule } = this.#dispatcher;
+    return Math.max(group.next, schedule.slots.lanes?.readTo ?? 0);
   }
 
   #openJob(row: Row): JobInfo {

@@ -23,6 +23,8 @@ import { UNKNOWN_WORKER } from './workers.ts';
 export interface LogGroupStats {
   readonly log: string;
   readonly logUid: Buffer;
+  /** The log's next offset, up to which the groups count their backlogs. */
+  readonly end: number;
   readonly groups: readonly GroupDetails[];
 }
 
@@ -120,7 +122,9 @@ export class GroupService implements LeaderService<LogGroups> {
     const stats: LogGroupStats[] = [];
     for (const slot of this.#node.replicas.slots()) {
       const groups = slot.replica === null ? this.#statsOfClosed(slot) : this.#statsOfOpen(slot);
-      if (groups.length > 0) stats.push({ log: slot.name, logUid: Buffer.from(slot.uid, 'hex'), groups });
+      if (groups.length === 0) continue;
+      const end = slot.replica?.overlay.nextOffset ?? slot.figures?.committedEnd ?? 0;
+      stats.push({ log: slot.name, logUid: Buffer.from(slot.uid, 'hex'), end, groups });
     }
     return stats.sort((a, b) => (a.log < b.log ? -1 : 1));
   }

@@ -45,7 +45,7 @@ const METRICS = metricsOf(({ work }: SidecarFacts) => busiest(localGroups(work),
   )
   .gauge(
     'sidelog_group_blocked',
-    '1 while the group cannot deliver new records.',
+    '1 while a failure or a built-in limit holds back jobs of the group.',
     ({ blockedReason }) => blockedReason !== '',
   )
   .gauge('sidelog_group_paused', '1 while the group is paused.', ({ paused }) => paused)
@@ -91,6 +91,8 @@ const WARNINGS: readonly Warning[] = [
       'dead letters cannot be written',
       'records cannot be read',
       'which is the limit',
+      'later jobs cannot be read',
+      'needs an idle worker',
       'deleted messages on disk',
     ],
     explanation:
@@ -166,10 +168,12 @@ function unknownGroup(log: string, group: string): GroupView {
 
 async function groupsOf(logs: Logs, log: string): Promise<GroupView[]> {
   const { groups } = await logs.invoke(INSPECT_GROUPS, { log, group: '' });
-  return groups.map((info) => groupViewOf(log, info));
+  if (groups.length === 0) return [];
+  const { nextOffset } = await logs.confirmedState({ log });
+  return groups.map((info) => groupViewOf(log, nextOffset, info));
 }
 
-function groupViewOf(log: string, info: GroupDetails): GroupStatus {
+function groupViewOf(log: string, end: number, info: GroupDetails): GroupStatus {
   const { group, backlog, held, blockedReason, laneCount = 0, readAheadPause = ReadAheadPause.NONE } = info;
   const failed = info.delayed + info.dying;
   const unread = backlog - info.waiting - held - failed;
@@ -177,7 +181,7 @@ function groupViewOf(log: string, info: GroupDetails): GroupStatus {
     log,
     group,
     deadLetterLog: info.deadLog,
-    end: info.nextOffset + unread,
+    end,
     ...monitored(GROUP_STATISTICS, { ...info, laneCount }),
     waiting: info.waiting + unread,
     inWork: held,
@@ -194,7 +198,7 @@ function groupViewOf(log: string, info: GroupDetails): GroupStatus {
 /** The groups of the logs that this node leads, by log and name. */
 function localGroups(work: GroupWork): GroupStatus[] {
   const stats = work.groups.stats();
-  return stats.flatMap(({ log, groups }) => groups.map((info) => groupViewOf(log, info)));
+  return stats.flatMap(({ log, end, groups }) => groups.map((info) => groupViewOf(log, end, info)));
 }
 
 /** The `most` groups with the largest backlogs, in the order in which they were given. */

@@ -1,10 +1,17 @@
 // `sidelog job list` and `job errors`.
-import type { CauseCount, Client, JobDescription, JobQuery, JobSearch } from '../../../client/client.ts';
+import type {
+  CauseCount,
+  Client,
+  JobDescription,
+  JobQuery,
+  JobSearch,
+  SearchedState,
+} from '../../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../../client/client.ts';
 import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../../wire/jobs.ts';
 import type { Command, CommandInput, ExitCode } from '../../command.ts';
 import { numberOption } from '../../connection.ts';
-import { type Columns, printRows } from '../../output.ts';
+import { type Columns, counted, printRows } from '../../output.ts';
 import { writeStderr } from '../../stdout.ts';
 import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup } from '../arguments.ts';
 import { JOB_COLUMNS, number, stateWord } from '../describe.ts';
@@ -43,7 +50,7 @@ export const listCommands: readonly Command[] = [
       limit: { type: 'string', hint: 'N', help: `maximum jobs per state (default ${JOBS_LISTED_DEFAULT})` },
       ...COMMON_OPTIONS,
     },
-    details: `Jobs that the group has not reached yet are listed only with --key, --task or --state not-reached.
+    details: `Waiting jobs that the group has not read yet are listed only with --state, --key or --task.
   sidelog job list jobs mail --state dead --newest
   sidelog job list jobs mail --key acme`,
     run: list,
@@ -66,18 +73,29 @@ function list(input: CommandInput): Promise<ExitCode> {
   const limit = numberOption(values, 'limit', 1, LIMIT_MAX) ?? JOBS_LISTED_DEFAULT;
   return withGroup(input, async (client, log, group) => {
     const listing = { client, log, group, count: limit + 1 };
-    const states = only === null ? STATES : [only];
+    const states: readonly SearchedState[] = only === null ? STATES : [only];
     const lists = await Promise.all(
       states.map((state) => {
         const order = state === 'dead' && values['newest'] === true ? 'newest' : 'oldest';
         const isPlain = conditions === null && order === 'oldest' && state !== 'not-reached';
-        return isPlain ? plainList(listing, state) : search(listing, { ...conditions, state, order });
+        return isPlain
+          ? plainList(listing, state, only !== null)
+          : search(listing, { ...conditions, state, order });
       }),
     );
     const rows = lists.flatMap((jobs) => jobs.slice(0, limit));
-    const none = `no ${only ?? 'open or dead'} jobs${conditions === null ? '' : ' that match the filter'}`;
+    const waiting = conditions === null ? lists[states.indexOf('waiting')] : undefined;
+    const unlisted = waiting === undefined ? 0 : await countUnlisted(listing, waiting);
+    const none =
+      unlisted > 0
+        ? 'not read its waiting jobs yet'
+        : `no ${only ?? 'open or dead'} jobs${conditions === null ? '' : ' that match the filter'}`;
     const advice = conditions?.error?.includes('#') ? ' For a line of job errors, use --cause.' : '';
     printRows(values, rows, JOB_COLUMNS, `Group ${group} has ${none}.${advice}`);
+    if (unlisted > 0) {
+      const hint = only === null ? '; see: --state waiting' : '';
+      writeStderr(`sidelog: the list omits ${counted(unlisted, 'waiting job')}${hint}\n`);
+    }
     const cut = states
       .filter((_, i) => lists[i]!.length > limit)
       .map(stateWord)
@@ -87,10 +105,24 @@ function list(input: CommandInput): Promise<ExitCode> {
   });
 }
 
-/** Omits keys and tasks if the server cannot search, or if the user may not read the records. */
-async function plainList(listing: Listing, state: JobQuery['state']): Promise<JobDescription[]> {
+/** Counts the waiting jobs that are missing from the list because the group has not read them. */
+async function countUnlisted(
+  { client, log, group, count }: Listing,
+  listed: readonly JobDescription[],
+): Promise<number> {
+  if (listed.length >= count) return 0;
+  const { backlog, held, delayed, dying } = await client.groups.describe(log, group);
+  return Math.max(0, backlog - held - delayed - dying - listed.length);
+}
+
+/** Omits keys, tasks and unread jobs if the server cannot search, or if the user may not read the records. */
+async function plainList(
+  listing: Listing,
+  state: JobQuery['state'],
+  withUnread: boolean,
+): Promise<JobDescription[]> {
   try {
-    return (await search(listing, { state })).filter((job) => job.state !== 'not-reached');
+    return (await search(listing, { state })).filter((job) => withUnread || job.state !== 'not-reached');
   } catch (error) {
     if (!(error instanceof SidelogError) || !SEARCH_UNAVAILABLE.has(error.code)) throw error;
   }

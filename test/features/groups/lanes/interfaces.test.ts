@@ -112,4 +112,35 @@ test('only an identity with consume sees the keys', async () => {
   }
 });
 
+test('/status and group delete account for jobs that finished out of order', async (context) => {
+  const { server, client, jobs } = context;
+  const log = await jobs(jobsOf('slow', 'slow', 'slow', 'a', 'b'), { fair: true, maxHeldPerKey: 1 });
+  await lanesKnown(client, log, 3);
+  const tokens = (await client.claim(log, 'g', { limit: 9 })).map(({ token }) => ({ token, action: 'done' }));
+  await client.settle(log, 'g', tokens);
+  await client.produce(log, jobsOf('c', 'd'));
+  await client.groups.cancelJob(log, 'g', 6);
+  const { groups } = await (await fetch(`http://${server.address}/status`)).json();
+  const { end, backlog } = groups.find((group) => group.log === log);
+  assert.equal({ end, backlog }, { end: 7, backlog: 3 });
+  const { stderr } = await run(['group', 'delete', log, 'g', '--yes', '--to', server.address]);
+  assert.match(stderr, 'would repeat 3 finished jobs even with --from 1');
+});
+
+test('job list shows the waiting jobs, or says how many it omits', async ({ server, jobs }) => {
+  const list = async (log, ...flags) => {
+    const { stdout, stderr } = await run(['job', 'list', log, 'g', ...flags, '--to', server.address]);
+    return [stdout.match(/"key":"acme"/g)?.length ?? 0, stderr];
+  };
+  const [fair, plain] = [
+    await jobs(jobsOf('acme', 'acme'), { fair: true }),
+    await jobs(jobsOf('acme', 'acme')),
+  ];
+  assert.equal(await Promise.all([list(fair), list(plain, '--state', 'waiting'), list(plain)]), [
+    [2, ''],
+    [2, ''],
+    [0, 'sidelog: the list omits 2 waiting jobs; see: --state waiting\n'],
+  ]);
+});
+
 test.run();
