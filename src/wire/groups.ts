@@ -224,6 +224,22 @@ const workerTlv = tlv(0x70, false, u64);
 /** Private: the claim is a ReceiveMessage of SQS, so it may get several records with the same key. */
 const receiveTlv = marker(0x71, false);
 
+export type KeyLimit = Values<typeof keyLimit>;
+const keyLimit = struct({ keyHash: u64, maxRecords: u16 });
+
+/**
+ * Private: a push that is backing off from some keys wants at most this many jobs of each. A group without lanes
+ * ignores the limits, and so does a leader of release 0.6.
+ */
+const keyLimitsTlv = tlv(0x72, false, list(keyLimit));
+
+/** Returns a 52-bit hash of a key, which is never 0. A collision only makes the two keys wait for each other. */
+export function hashOfKey(bytes: Buffer, start: number, end: number): number {
+  let mixed = 0x811c9dc5;
+  for (let at = start; at < end; at++) mixed = Math.imul(mixed ^ bytes[at]!, 0x01000193);
+  return 1 + (mixed >>> 12) * 0x1_0000_0000 + crc32(bytes, start, end);
+}
+
 // CREATE_GROUP, DELETE_GROUP
 
 /** Flag: among records with the same key, only the open record with the lowest offset can be claimed. */
@@ -287,6 +303,12 @@ export const Blocked = {
   DEAD_LETTERS: 3,
   /** The group's next records are currently unreadable. */
   UNREADABLE: 4,
+  /** Some keys of a fair group have reached their limit of retrying jobs. */
+  KEY_FULL: 5,
+  /** Reading ahead has paused, and none of the jobs that the group has read may start. */
+  READ_AHEAD: 6,
+  /** A worker is being drained for a job that must run alone. */
+  ISOLATION: 7,
 } as const;
 export type Blocked = (typeof Blocked)[keyof typeof Blocked];
 
@@ -371,7 +393,13 @@ export const claimRequest = layout(
     /** 0 selects the group's lease length. */
     leaseMs,
   },
-  { logUid: logUidTlv, workerName: workerNameTlv, worker: workerTlv, isReceive: receiveTlv },
+  {
+    logUid: logUidTlv,
+    workerName: workerNameTlv,
+    worker: workerTlv,
+    isReceive: receiveTlv,
+    keyLimits: keyLimitsTlv,
+  },
 );
 
 /**

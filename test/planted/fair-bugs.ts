@@ -61,4 +61,14 @@ export const fairBugs: readonly Patch[] = [
     find: 'lane.held * RANK_PER_HELD',
     replace: "(MUT('lanes-take-plain-turns') ? 0 : lane.held) * RANK_PER_HELD",
   },
+  {
+    file: 'src/features/groups/dispatcher.ts',
+    find: 'if (!group.fairness.fair ||',
+    replace: "if (MUT('suspects-go-first') || !group.fairness.fair ||",
+  },
+  {
+    file: 'src/features/groups/lanes/lane-picker.ts',
+    find: 'if (!mayOpen) {',
+    replace: "if (!mayOpen || (MUT('retries-go-first') && this.lanes.fairness.fair && schedule.nextReady)) {",
+  },
 ];

@@ -160,6 +160,7 @@ export class LocalClaim extends Claim implements Claimant {
   readonly worker = workerRef(this.connection, this.client.session.identity.name, this.request.workerName);
   readonly maxRecords = this.request.maxRecords || 1;
   readonly leaseMs = this.request.leaseMs;
+  readonly keyLimits = this.request.keyLimits;
   readonly isReceive = this.request.isReceive === true;
   /** Null once the claim has left the dispatcher's queue. */
   #dispatcher: Dispatcher | null = null;

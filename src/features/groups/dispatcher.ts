@@ -6,7 +6,7 @@ import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import type { ClaimedRecord, ClaimResponse, TokenParts } from '../../wire/groups.ts';
+import type { ClaimedRecord, ClaimResponse, KeyLimit, TokenParts } from '../../wire/groups.ts';
 import {
   CLAIM_BYTES_MAX,
   CLAIM_RECORDS_MAX,
@@ -47,6 +47,8 @@ export interface Claimant {
   readonly leaseMs: number;
   /** If set, the claim gets only records below this offset. */
   readonly below?: number;
+  /** If set, a group with lanes gives the claim at most this many jobs of these keys. */
+  readonly keyLimits?: readonly KeyLimit[] | undefined;
   /** True for a ReceiveMessage of SQS. */
   readonly isReceive: boolean;
   /** False while the claim's connection has too much unsent data. */
@@ -286,20 +288,22 @@ export class Dispatcher {
       const share = Math.max(1, Math.ceil(available / claimsLeft--));
       const worker = claim.worker.id;
       if (!claim.mayTake || !slots.holdings.admits(worker)) continue;
-      const picked = this.#pickSuspect(worker) ?? this.#pick(claim, Math.min(claim.maxRecords, room), share);
+      const picked = this.#pickSuspect(claim) ?? this.#pick(claim, Math.min(claim.maxRecords, room), share);
       if (picked.length > 0) {
         room -= picked.length;
         this.remove(claim);
         this.#answer(claim, picked);
-      } else if (this.#reading !== null || (slots.isolated.size === 0 && claim.below === undefined)) {
+      } else if (this.#reading !== null || (slots.isolated.size === 0 && !isRestricted(claim))) {
         // Later claims would get nothing either: only an isolated record can depend on which worker asks.
         return;
       }
     }
   }
 
-  #pickSuspect(worker: number): Picked[] | null {
-    for (let row = this.schedule.nextSuspect(worker); row !== undefined; ) {
+  /** Picks a suspect job that goes before all other jobs. Returns null if there is none. */
+  #pickSuspect(claim: Claimant): Picked[] | null {
+    const worker = claim.worker.id;
+    for (let row = this.schedule.nextSuspect(worker); row !== undefined && !this.#waitsInLane(row, claim); ) {
       const record = this.#recordOf(row);
       if (record === 'later') return [];
       if (record !== 'never') {
@@ -309,6 +313,18 @@ export class Dispatcher {
       row = this.schedule.nextSuspect(worker);
     }
     return null;
+  }
+
+  /**
+   * In a fair group, a suspect job waits for its key's turn, unless it has waited too long for an idle worker. The
+   * lanes do not take turns while the group can open no more rows.
+   */
+  #waitsInLane(row: Row, { worker, below }: Claimant): boolean {
+    const { group } = this;
+    const { slots } = this.schedule;
+    if (!group.fairness.fair || below !== undefined) return false;
+    if (roomUnder(this.#leader.inFlightLimit(group)) === 0) return false;
+    return !(row.offset === slots.isolated.first?.offset && slots.holdings.prefersIsolated(worker.id));
   }
 
   #pick(claim: Claimant, maxRecords: number, share: number): Picked[] {
@@ -498,6 +514,10 @@ export class Dispatcher {
     // Other claims on the same connection may have been waiting for this one.
     if (!isTaken || this.#claims.size > 0) this.#dispatchSoon();
   }
+}
+
+function isRestricted({ below, keyLimits }: Claimant): boolean {
+  return below !== undefined || keyLimits !== undefined;
 }
 
 function claimedRecord({ row, record }: Picked, token: Buffer, isolation: boolean): ClaimedRecord {

@@ -29,10 +29,29 @@ export class Holdings {
   #waitsSinceMs: number | null = null;
   #isOverdue = false;
   #drained = NONE;
+  /** The worker that was drained last, until it takes an ordinary job or loses a lease. */
+  #favored = NONE;
 
   /** True if a record has waited for an idle worker for DRAIN_AFTER_MS. */
   get isOverdue(): boolean {
     return this.#isOverdue;
+  }
+
+  /** True while a worker is denied records so that it becomes idle. */
+  get isDraining(): boolean {
+    return this.#drained !== NONE;
+  }
+
+  /**
+   * Whether this idle worker takes an isolated record out of turn in a fair group. A drained worker does so until
+   * it crashes, because each further record would otherwise need another minute and another drain.
+   */
+  prefersIsolated(worker: number): boolean {
+    return this.#isOverdue || worker === this.#favored;
+  }
+
+  leaseExpired(worker: number): void {
+    if (worker === this.#favored) this.#favored = NONE;
   }
 
   workers(): IterableIterator<number> {
@@ -50,7 +69,10 @@ export class Holdings {
       this.#held.set(worker, held);
     }
     held.all++;
-    if (!isIsolated) return;
+    if (!isIsolated) {
+      if (worker === this.#favored) this.#favored = NONE;
+      return;
+    }
     held.isolated++;
     this.#endWait();
   }
@@ -62,12 +84,15 @@ export class Holdings {
     this.#held.delete(worker);
     // The worker that was drained for a job that must run alone is now idle, so its next claim gets that job.
     // If it does not claim, another worker is drained after a minute.
-    if (worker === this.#drained) this.#endWait();
+    if (worker !== this.#drained) return;
+    this.#endWait();
+    this.#favored = worker;
   }
 
   /** `isWaiting` is true if a record needs an idle worker. */
   tick(isWaiting: boolean, nowMs: number): void {
     if (!isWaiting) {
+      this.#favored = NONE;
       this.#endWait();
       return;
     }

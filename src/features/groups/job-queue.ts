@@ -520,6 +520,7 @@ export class JobQueue {
 
   #failLease(slot: Slot, nowMs: number, isByWorker: boolean): void {
     const expiry = this.#isTimedOut(slot, nowMs) ? 'the attempt timed out' : 'the lease expired';
+    this.slots.holdings.leaseExpired(slot.worker);
     this.#unfinished.fail(slot, !isByWorker, isByWorker ? 'its worker ended the lease' : expiry, NONE, nowMs);
   }
 

@@ -2,8 +2,7 @@
 import { NO_KEY, type Row } from '../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { Writer } from '../../wire/bytes.ts';
-import { crc32 } from '../../wire/checksum.ts';
-import { CLAIMED_OVERHEAD_SIZE } from '../../wire/groups.ts';
+import { CLAIMED_OVERHEAD_SIZE, hashOfKey } from '../../wire/groups.ts';
 import type { RecordBytes } from '../../wire/record.ts';
 import { encodeRecord, RecordReader, recordSize } from '../../wire/record.ts';
 
@@ -29,12 +28,10 @@ export function keyOf({ body, start, end }: StoredRecord): Buffer | null {
   return body.subarray(reader.keyStart, reader.keyEnd);
 }
 
-/** Returns a 52-bit hash of the key. A collision only makes the two keys wait for each other. */
+/** Returns NO_KEY if the record has no key. */
 export function keyHashOf({ body, start, end }: StoredRecord): number {
   if (!reader.reset(body, start, end).next() || reader.keyStart < 0) return NO_KEY;
-  let mixed = 0x811c9dc5;
-  for (let at = reader.keyStart; at < reader.keyEnd; at++) mixed = Math.imul(mixed ^ body[at]!, 0x01000193);
-  return 1 + (mixed >>> 12) * 0x1_0000_0000 + crc32(body, reader.keyStart, reader.keyEnd);
+  return hashOfKey(body, reader.keyStart, reader.keyEnd);
 }
 
 /** Builds a record from `content` and `headers`, with the given append time and term. */

@@ -10,9 +10,10 @@ import type { GroupDetails, WorkerInfo } from '../../wire/jobs.ts';
 import { WORKERS_SHOWN_MAX } from '../../wire/jobs.ts';
 import type { LaneInfo } from '../../wire/lanes.ts';
 import { NONE, U32_MAX } from '../../wire/limits.ts';
+import { obstacleOf } from './blocked.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { LargestLanes } from './lanes/largest-lanes.ts';
-import { type Leader, roomUnder } from './leader.ts';
+import type { Leader } from './leader.ts';
 
 /** The delay before a failed read is retried. It is long because every read that finds damage is logged. */
 const READ_AGAIN_MS = 30_000;
@@ -122,7 +123,10 @@ export class GroupStats {
     const workerCount = this.#dispatcher.workerIds().size;
     const isUnattended =
       workerCount === 0 && !controls.paused && !this.#isDeadLetterQueue && backlog > delayed + dying;
-    const [blocked, blockedReason] = this.#blocked();
+    const [blocked, blockedReason] = obstacleOf(this.#leader, this.#dispatcher) ?? [
+      Blocked.NO,
+      this.#stuckMessage(),
+    ];
     return {
       group: group.name,
       flags: byKey ? GROUP_BY_KEY : 0,
@@ -218,33 +222,5 @@ export class GroupStats {
       };
     });
     return workers.sort((a, b) => b.held - a.held || (a.name < b.name ? -1 : 1)).slice(0, WORKERS_SHOWN_MAX);
-  }
-
-  #blocked(): [Blocked, string] {
-    const { group, letters, readFailures, schedule } = this.#dispatcher;
-    const leader = this.#leader;
-    if (letters.failure !== '' && group.deaths.length > 0) {
-      const reason = `dead letters cannot be written to ${group.settings.deadLog}: ${letters.failure}`;
-      return [Blocked.DEAD_LETTERS, reason];
-    }
-    const { nextOffset } = leader.replica.overlay;
-    if (readFailures.reason !== '' && group.backlog(nextOffset) > 0) {
-      return [Blocked.UNREADABLE, `records cannot be read: ${readFailures.reason}`];
-    }
-    const maySkip = schedule.slots.lanes !== null || (group.settings.byKey && leader.table.isV5);
-    const limit = maySkip ? leader.inFlightLimit(group) : leader.tightestLimit(group);
-    if (group.unopenedCount(nextOffset) === 0 || roomUnder(limit) > 0)
-      return [Blocked.NO, this.#stuckMessage()];
-    const kind = leader.table.isV4 && !limit.isOfInFlight ? 'waiting' : 'open';
-    if (limit.inGroup < limit.groupMax) {
-      const full = `the groups of this log have ${limit.logMax} ${kind} records, which is the limit`;
-      return [Blocked.LOG_FULL, `${full}: work them off, or delete a group that is not needed`];
-    }
-    const blocker = limit.isOfInFlight ? null : schedule.slots.worstBlocker();
-    const cause =
-      blocker === null
-        ? 'newer records wait until some of them are settled'
-        : `${blocker.blocks} of them wait for offset ${blocker.offset}, which has their key`;
-    return [Blocked.GROUP_FULL, `${limit.groupMax} records are ${kind}, which is the limit: ${cause}`];
   }
 }

@@ -66,7 +66,7 @@ export class Driver {
     this.#stage.say(`claimed: ${jobs}`);
     if (this.#term !== this.#servers.term) model.forgetReadAhead();
     this.#term = this.#servers.term;
-    model.claimed(jobs);
+    model.claimed(jobs, this.#stage.nowMs);
     for (const [i, { token, attempt, record }] of records.entries()) {
       const job = jobs[i]!;
       const { key, value } = contentOf(record)!;
@@ -98,6 +98,7 @@ export class Driver {
     const settlements = [{ token: job.token!, action, delayMs, error: '' }];
     await this.#servers.call((logs) => logs.invoke(ops.SETTLE, { ...this.names, settlements }));
     if (action === Settle.RELEASE || action === Settle.SNOOZE) job.attempts--;
+    else job.isSuspect = false;
     if (action === Settle.DEAD) {
       job.finish(job.ending || JobOutcome.DEAD);
       while ((await this.#inspect()).dying > 0) await this.#stage.sleep(20);

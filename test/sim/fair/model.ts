@@ -7,6 +7,9 @@ import { demand } from '../core/failure.ts';
 const PICKS_PER_EXCEPTION = 10;
 /** An SQS message lets others go first once it has been received this often. */
 const REPEATED_FROM_ATTEMPT = 3;
+/** A suspect job needs an idle worker from this attempt on. After this wait for one, it may go out of turn. */
+const ISOLATED_FROM_ATTEMPT = 3;
+const ISOLATED_WAIT_MS = 55_000;
 
 export interface Settings {
   fair: boolean;
@@ -31,7 +34,7 @@ export class Job {
   wasSkipped = false;
   /** True if the job was retried from the dead-letter log, so that trims do not affect it. */
   isRetried = false;
-  /** True if a lease of the job has expired. */
+  /** True if the job's last failure was an expired lease. */
   isSuspect = false;
 
   constructor(offset: number, key: string) {
@@ -70,6 +73,7 @@ export class GroupModel {
   /** The leader has had time to read the jobs below this offset. Only those jobs have a right to go first. */
   knownBelow = 0;
   #picksSinceException = Infinity;
+  #lastIsolatedMs = 0;
 
   constructor(firstOffset: number, kind: { byKey: boolean; isQueue: boolean }, settings: Settings) {
     this.firstOffset = firstOffset;
@@ -131,7 +135,7 @@ export class GroupModel {
   }
 
   /** Checks the jobs of one claim, in the order of the response, and marks them as running. */
-  claimed(jobs: readonly Job[]): void {
+  claimed(jobs: readonly Job[], nowMs: number): void {
     if (jobs.length === 0) {
       const [first] = this.eligible();
       demand(first === undefined, 'idle claim', () => `a claim got nothing, although ${first} may start`);
@@ -139,7 +143,9 @@ export class GroupModel {
     for (const job of jobs) {
       demand(job.state === 'waiting', 'done', () => `${job} was delivered`);
       this.#checkKey(job, this.isQueue ? jobs : []);
-      this.#checkTurn(job);
+      const isAlone = !job.isSuspect || this.isQueue || jobs.length === 1;
+      demand(isAlone, 'isolation', () => `${job} is suspect, but shares its claim`);
+      this.#checkTurn(job, this.#mayBeOverdue(job, nowMs));
       for (const other of this.unfinished)
         other.wasSkipped ||= other.offset < job.offset && !other.hasStarted;
       job.state = 'running';
@@ -167,14 +173,22 @@ export class GroupModel {
     demand(blocker === undefined, 'key order', () => `${job} overtakes ${blocker}`);
   }
 
-  #checkTurn(job: Job): void {
+  #mayBeOverdue({ isSuspect, attempts }: Job, nowMs: number): boolean {
+    if (!isSuspect || attempts + 1 < ISOLATED_FROM_ATTEMPT) return false;
+    const waitedMs = nowMs - this.#lastIsolatedMs;
+    this.#lastIsolatedMs = nowMs;
+    return waitedMs >= ISOLATED_WAIT_MS;
+  }
+
+  #checkTurn(job: Job, mayBeOverdue: boolean): void {
     this.#picksSinceException++;
+    if (mayBeOverdue) return;
     const running = countByKey(this.inState('running'));
     const runningOf = ({ key }: Job): number => running.get(key) ?? 0;
     const isInFifoBatch = this.byKey && job.key !== '' && runningOf(job) > 0;
     if (isInFifoBatch || this.#hasOwnRule(job) || this.unfinished.some(({ isCounted }) => !isCounted)) return;
     const rivals = this.eligible().filter(
-      (other) => other.offset < this.knownBelow && !this.#hasOwnRule(other),
+      (other) => other.offset < this.knownBelow && !other.isSuspect && !this.#hasOwnRule(other),
     );
     if (!this.settings.fair) {
       // A retry may go before an earlier job that has not started.
@@ -192,9 +206,9 @@ export class GroupModel {
     this.#picksSinceException = 0;
   }
 
-  /** Suspect jobs go first, and repeatedly received SQS messages go last. */
+  /** Suspect jobs go first unless the group is fair, and repeatedly received SQS messages go last. */
   #hasOwnRule({ isSuspect, attempts }: Job): boolean {
-    return isSuspect || (this.isQueue && attempts >= REPEATED_FROM_ATTEMPT);
+    return (isSuspect && !this.settings.fair) || (this.isQueue && attempts >= REPEATED_FROM_ATTEMPT);
   }
 }
 

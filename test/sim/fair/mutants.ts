@@ -11,4 +11,6 @@ export const FAIR_MUTANTS: readonly (readonly [name: string, what: string])[] = 
   ['job-overtakes-retry', 'a by-key job starts while an earlier job of its key waits for a retry'],
   ['freed-lane-not-listed', 'a lane stays blocked after its running job has ended'],
   ['lanes-take-plain-turns', 'a fair group ignores how many jobs of each key are running'],
+  ['suspects-go-first', "one tenant's crashing jobs go before the jobs of all others"],
+  ['retries-go-first', "one tenant's failing jobs go before the new jobs of all others"],
 ];

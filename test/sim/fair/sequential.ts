@@ -14,6 +14,7 @@ import { Stage } from '../delivery/stage.ts';
 import type { WorldResult } from '../world.ts';
 import { Driver, FOREVER_MS } from './driver.ts';
 import { GroupModel, type Job } from './model.ts';
+import { runNeighbors } from './neighbors.ts';
 import { LOG, Servers } from './servers.ts';
 
 const STEPS = 300;
@@ -61,6 +62,8 @@ export class SequentialRun {
     const take = (step: Step) => stage.finish(this.#takeAndCheck(step), () => 'a step did not end');
     const steps = this.#weightedSteps().flatMap(([weight, step]) => Array<Step>(weight).fill(step));
     for (let i = 0; i < STEPS; i++) await take(stage.prng.pick(steps));
+    while (model.unfinished.length > 0) await take(() => this.#drain());
+    await take(() => runNeighbors(stage, model, this.#driver));
     while (model.unfinished.length > 0) await take(() => this.#drain());
     await take(() => this.#servers.fail());
     for (const job of model.jobs)

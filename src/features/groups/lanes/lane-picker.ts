@@ -3,7 +3,9 @@
 import { type Row, usesFairness } from '../../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
+import type { KeyLimit } from '../../../wire/groups.ts';
 import type { Claimant } from '../dispatcher.ts';
+import { mayCrashWorker } from '../isolation.ts';
 import type { JobQueue } from '../job-queue.ts';
 import { type Leader, roomUnder } from '../leader.ts';
 import type { ReadFailures } from '../read-failures.ts';
@@ -71,14 +73,14 @@ export class LanePicker {
     this.#prefetcher.end();
   }
 
-  /** Picks up to `share` jobs. The further jobs of a key in a FIFO receive do not count against the share. */
-  pick(
-    { worker, maxBytes, isReceive, below = Infinity }: Claimant,
-    maxRecords: number,
-    share: number,
-  ): Picked[] {
+  /**
+   * Picks up to `share` jobs. The further jobs of a key in a FIFO receive do not count against the share. A suspect
+   * job is the only job of its claim.
+   */
+  pick(claim: Claimant, maxRecords: number, share: number): Picked[] {
+    const { worker, maxBytes, isReceive, keyLimits, below = Infinity } = claim;
     const { schedule } = this.#host;
-    const { group } = schedule;
+    const { group, slots } = schedule;
     // No lane has a canceled job, so no pick would move the group past the ones at the end of the log.
     schedule.skipCanceled();
     const picked: PickedJob[] = [];
@@ -86,12 +88,22 @@ export class LanePicker {
     let rowsLeft = roomUnder(this.#leader.inFlightLimit(group));
     let shareLeft = share;
     let bytes = 0;
+    const isIdle = slots.isolated.size > 0 && slots.holdings.isIdle(worker.id);
     while (picked.length < maxRecords) {
       const last = isReceive && group.settings.byKey ? picked.at(-1) : undefined;
       const follower = last === undefined ? undefined : this.#follower(last, below, rowsLeft > 0);
-      const candidate = follower ?? (shareLeft > 0 ? this.#next(below, rowsLeft > 0) : undefined);
+      const mayIsolate = isIdle && picked.length === 0;
+      const candidate = follower ?? (shareLeft > 0 ? this.#next(below, rowsLeft > 0, mayIsolate) : undefined);
       if (candidate === undefined) break;
+      if (keyLimits !== undefined && isAtLimit(candidate.key, keyLimits, picked)) {
+        if (follower !== undefined) break;
+        this.lanes.hide(candidate.key);
+        continue;
+      }
       const isUnopened = candidate instanceof JobLane;
+      const isAlone =
+        follower === undefined && !isUnopened && mayCrashWorker(candidate) && group.config.controls.isolation;
+      if (isAlone && picked.length > 0) break;
       const record = isUnopened ? this.#firstRecordOf(candidate) : this.#host.recordOf(candidate);
       if (isUnopened) rowsLeft--;
       if (record === 'later') break;
@@ -107,13 +119,15 @@ export class LanePicker {
         this.#prefetcher.countJob(record);
       } else {
         schedule.pick(candidate, worker.id);
+        if (isAlone) break;
       }
     }
+    if (keyLimits !== undefined) this.lanes.showHidden();
     if (unopened.length > 0) schedule.openPicked(unopened, worker.id);
     return picked.map(({ offset, record }) => ({ row: group.get(offset)!, record }));
   }
 
-  #next(below: number, mayOpen: boolean): Candidate | undefined {
+  #next(below: number, mayOpen: boolean, isWorkerIdle: boolean): Candidate | undefined {
     const { schedule } = this.#host;
     const repeated = schedule.isTurnOfRepeated ? schedule.nextRepeated(below) : undefined;
     if (repeated !== undefined) return repeated;
@@ -123,7 +137,7 @@ export class LanePicker {
     }
     let candidate: Candidate | undefined;
     do {
-      candidate = this.lanes.next(below);
+      candidate = this.lanes.next(below, isWorkerIdle);
       if (candidate !== undefined && !this.#overtakesUnread(candidate)) return candidate;
       if (this.lanes.readTo >= below) return schedule.nextRepeated(below);
     } while (this.readAhead.advance());
@@ -170,4 +184,9 @@ export class LanePicker {
     }
     return record;
   }
+}
+
+function isAtLimit(key: number, limits: readonly KeyLimit[], picked: readonly PickedJob[]): boolean {
+  const limit = limits.find(({ keyHash }) => keyHash === key);
+  return limit !== undefined && picked.filter((job) => job.key === key).length >= limit.maxRecords;
 }

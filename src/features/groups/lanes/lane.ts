@@ -1,5 +1,6 @@
 // The unfinished jobs of one key, as far as the leader knows them.
 import type { HeapItem } from '../heap.ts';
+import type { LaneList } from './lane-order.ts';
 import type { OffsetRanges } from './offset-ranges.ts';
 
 export class JobLane implements HeapItem {
@@ -12,6 +13,7 @@ export class JobLane implements HeapItem {
   unopened: OffsetRanges | null = null;
 
   // These fields belong to LaneOrder.
+  list: LaneList | null = null;
   rank = 0;
   place = 0;
   /** 0 while the lane is not listed. */

@@ -2,7 +2,7 @@
 // reports the rows, and ReadAhead adds the jobs that have no row.
 //
 // Invariants: the lanes contain exactly the unopened jobs below `readTo`. A lane is listed in the order whenever
-// it has a ready or unopened job that may start.
+// it has a ready or unopened job that may start. In a fair group, suspect jobs count too.
 import type { Fairness } from '../../../replica/modules/group-changes.ts';
 import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/group-rows.ts';
 import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups.ts';
@@ -17,7 +17,7 @@ export const WAITING_LANES_MAX = 10_000;
 export const WAITING_JOBS_MAX = 10_000_000;
 /** The limit on the pages of skipped jobs. A few jobs reach it if they are spread over a long log. */
 export const SKIPPED_PAGES_MAX = 10_000;
-/** Once half of a fair group's rows are used, a key with this many delayed jobs opens no more. */
+/** Once half of a fair group's rows are used, a key with this many delayed jobs opens no more. Jobs without a key are exempt. */
 export const DELAYED_PER_KEY_MAX = 1_000;
 /** The approximate heap size of a lane that has unopened jobs. */
 const LANE_OVERHEAD_SIZE = 400;
@@ -49,6 +49,8 @@ export class Lanes {
   readonly #postponed = new Map<JobLane, number>();
   /** The lanes that open no jobs because of DELAYED_PER_KEY_MAX. */
   readonly #throttled = new Set<JobLane>();
+  /** The keys that the current claim must not get. */
+  readonly #hidden = new Set<number>();
   #reservesForIsolated = false;
   #clearedBelow = 0;
   /** The keys of the unopened jobs near the last canceled one, by offset. */
@@ -62,6 +64,20 @@ export class Lanes {
 
   get size(): number {
     return this.#byKey.size;
+  }
+
+  /** True if the lanes have unopened jobs, but no job may start. */
+  get isStalled(): boolean {
+    const hasRow = (this.repeated.first ?? this.suspects.first ?? this.isolated.first) !== undefined;
+    return this.waitingJobs > 0 && this.#order.isEmpty && !hasRow;
+  }
+
+  /** Counts the keys whose unopened jobs wait because of DELAYED_PER_KEY_MAX. */
+  countThrottled(): number {
+    if (!this.#isCrowded || this.#group.settings.byKey) return 0;
+    let count = 0;
+    for (const lane of this.all()) if (lane.unopened !== null && this.#isThrottled(lane)) count++;
+    return count;
   }
 
   get(key: number): JobLane | undefined {
@@ -120,11 +136,17 @@ export class Lanes {
     for (const lane of this.all()) if (lane.unopened !== null) this.#deleteBelow(lane, clearedBelow);
   }
 
-  /** Returns the next job below `below`, excluding jobs that must run alone and repeatedly received messages. */
-  next(below: number): Candidate | undefined {
+  /**
+   * Returns the job that should start next, among the offsets under `below`. Repeatedly received SQS messages are
+   * not candidates: they wait in `repeated`. Suspect jobs are candidates only in a fair group, where they go first
+   * within their lane. The caller must take them from `suspects` and `isolated` before it passes a finite `below`.
+   */
+  next(below: number, isWorkerIdle = false): Candidate | undefined {
     const isWanted = (lane: JobLane): boolean => this.#lowestOf(lane) < below;
     for (;;) {
-      let lane = this.#order.first;
+      let lane = this.#order.first(isWorkerIdle);
+      const suspect = lane && ((isWorkerIdle ? this.#isolatedOf(lane) : undefined) ?? this.#suspectOf(lane));
+      if (suspect !== undefined) return suspect;
       // A lane stays listed when the rows of other lanes make the group crowded.
       if (lane !== undefined && this.#isThrottled(lane) && this.#lowestOf(lane) === Infinity) {
         this.#update(lane);
@@ -162,6 +184,19 @@ export class Lanes {
     const lane = this.get(key)!;
     this.#order.endTurn(lane);
     this.#update(lane);
+  }
+
+  /** Excludes a key's jobs from all queues until `showHidden` is called. The key loses its turn. */
+  hide(key: number): void {
+    this.#hidden.add(key);
+    this.#update(this.get(key)!);
+  }
+
+  showHidden(): void {
+    for (const key of this.#hidden) {
+      this.#hidden.delete(key);
+      this.#update(this.get(key)!);
+    }
   }
 
   postpone(key: number, untilMs: number): void {
@@ -243,9 +278,20 @@ export class Lanes {
     return key === NO_KEY || maxHeldPerKey === 0 ? Infinity : maxHeldPerKey - held;
   }
 
-  #isThrottled({ rows, held }: JobLane): boolean {
-    if (rows - held < DELAYED_PER_KEY_MAX) return false;
+  get #isCrowded(): boolean {
     return this.fairness.fair && this.#group.size >= IN_FLIGHT_PER_GROUP_MAX / 2;
+  }
+
+  #isThrottled({ key, rows, held }: JobLane): boolean {
+    return rows - held >= DELAYED_PER_KEY_MAX && key !== NO_KEY && this.#isCrowded;
+  }
+
+  #suspectOf({ key }: JobLane): Row | undefined {
+    return this.suspects.size > 0 && this.fairness.fair ? this.suspects.firstOf(key)?.row : undefined;
+  }
+
+  #isolatedOf({ key }: JobLane): Row | undefined {
+    return this.isolated.size > 0 && this.fairness.fair ? this.isolated.firstOf(key)?.row : undefined;
   }
 
   #mayOpen(lane: JobLane): boolean {
@@ -264,7 +310,7 @@ export class Lanes {
   #update(lane: JobLane): void {
     const { key } = lane;
     if (this.isolated.size === 0) this.#reservesForIsolated = false;
-    const room = this.#roomOf(lane);
+    const room = this.#hidden.size > 0 && this.#hidden.has(key) ? 0 : this.#roomOf(lane);
     const isReserved = this.#reservesForIsolated && this.isolated.firstOf(key) !== undefined;
     const hasRoom = room > (isReserved ? 1 : 0);
     this.isolated.setVisible(key, room > 0);
@@ -273,9 +319,10 @@ export class Lanes {
     this.ready.setVisible(key, hasRoom);
     if (this.#isThrottled(lane)) this.#throttled.add(lane);
     else if (this.#throttled.size > 0) this.#throttled.delete(lane);
-    const offset = hasRoom ? this.#lowestOf(lane) : Infinity;
-    if (offset === Infinity) this.#order.unlist(lane);
-    else this.#order.list(lane, offset);
+    const offset = hasRoom ? (this.#suspectOf(lane)?.offset ?? this.#lowestOf(lane)) : Infinity;
+    if (offset !== Infinity) this.#order.list(lane, offset);
+    else if (room > 0 && this.#isolatedOf(lane) !== undefined) this.#order.list(lane, offset, true);
+    else this.#order.unlist(lane);
     if (lane.size > 0) return;
     this.#byKey.delete(key);
     this.#postponed.delete(lane);
