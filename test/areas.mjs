@@ -194,6 +194,7 @@ export const AREAS = {
   'fair-groups': {
     sources: ['src/features/groups/lanes/', 'src/wire/lanes.ts'],
     tests: ['test/features/groups/lanes/'],
+    slow: ['test/features/groups/lanes/neighbors'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
     simulations: ['fair'],
   },
@@ -207,7 +208,12 @@ export const AREAS = {
     sources: ['src/features/push/', 'src/start/push/', 'src/wiring/push/'],
     tests: ['test/features/push/'],
     slow: ['test/features/push/failures', 'test/features/push/serve'],
-    long: ['test/features/push/cluster', 'test/features/push/web-servers', 'test/sim/push'],
+    long: [
+      'test/features/push/cluster',
+      'test/features/push/web-servers',
+      'test/sim/push',
+      'test/sim/push-tenants',
+    ],
   },
   forwards: {
     sources: [

@@ -55,7 +55,7 @@ export class GroupRequests {
   }
 
   /** Resolves with null if `signal` has ended the wait. */
-  async claim(options: ClaimOptions): Promise<ClaimAnswer | null> {
+  async claim(options: ClaimOptions, keyLimits?: wire.KeyLimit[]): Promise<ClaimAnswer | null> {
     const {
       limit = 1,
       maxBytes = 0,
@@ -66,7 +66,7 @@ export class GroupRequests {
     } = options;
     const timeoutMs = this.#context.requestTimeoutMs + maxWaitMs;
     const how = { map: claimAnswerOf, timeoutMs, signal, withJobs: { workerName } };
-    const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs });
+    const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, keyLimits });
     try {
       return await invoke(this.#context, CLAIM, request, how);
     } catch (error) {

@@ -4,13 +4,16 @@ import type { ClientContext } from '../../client/call.ts';
 import { GroupAdmin } from '../../client/groups/admin.ts';
 import { type ClaimAnswer, type Claimed, GroupRequests } from '../../client/groups/requests.ts';
 import type { ClaimOptions, TokenOutcome } from '../../client/groups/types.ts';
+import type { LogRecord } from '../../client/types.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { fenceOf, Settle, type Settlement } from '../../wire/groups.ts';
+import { fenceOf, hashOfKey, type KeyLimit, Settle, type Settlement } from '../../wire/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Admission } from './admission.ts';
 import type { Breaker } from './breaker.ts';
 import type { Concurrency } from './concurrency.ts';
+import { NO_KEY } from './failing-keys.ts';
+import { FairnessCheck } from './fairness-check.ts';
 import type { ClaimPlan, JobMemory } from './memory.ts';
 
 /** How often a blocked claim checks whether a pause has ended or memory has become free. */
@@ -28,8 +31,11 @@ export interface Gates {
 
 interface AdmittedJob {
   readonly offset: number;
+  readonly keyHash: number;
   readonly attempt: number;
   readonly size: number;
+  /** The group's mark from an earlier attempt. `isInterrupted` concerns this attempt. */
+  readonly wasInterrupted: boolean;
   isInterrupted: boolean;
   isRunning: boolean;
 }
@@ -38,12 +44,15 @@ export class GatedRequests extends GroupRequests {
   /** The group's timeout according to the last claim; 0 = none. */
   timeoutMs = 0;
   keepsResults = false;
+  readonly fairness: FairnessCheck;
   readonly #gates: Gates;
   readonly #groups: GroupAdmin;
   readonly #admission: Admission;
   /** The jobs that are not settled yet, by fence. */
   readonly #jobs = new Map<number, AdmittedJob>();
   readonly #blocked = new Set<() => void>();
+  /** The claims that found no job while a failing key was at its limit. A settlement wakes them. */
+  readonly #waitingForKey = new Set<() => void>();
   /** The number of jobs that the claims in flight have asked for. */
   #asked = 0;
   /** Cached, because combining signals costs more than the rest of a claim. */
@@ -53,6 +62,7 @@ export class GatedRequests extends GroupRequests {
     super(context, log, group, workerName);
     this.#gates = gates;
     this.#groups = new GroupAdmin(context);
+    this.fairness = new FairnessCheck(this.#groups, log, group);
     this.#admission = new Admission(gates.concurrency);
   }
 
@@ -63,13 +73,20 @@ export class GatedRequests extends GroupRequests {
     while (!signal?.aborted && !stopping.aborted) {
       const plan = this.#plan(limit);
       if (plan === null) {
-        await (breaker.untilTripped === null ? breaker.reset(signal) : this.#nextChange());
+        // A claim in flight wakes this one when it ends, so an idle push needs no timer.
+        if (breaker.untilTripped === null) await breaker.reset(signal);
+        else await waitIn(this.#blocked, this.#asked === 0);
         continue;
       }
       const answer = await this.#claimOnce(options, plan);
       if (answer === null || answer.claimed.length > 0 || !answer.mayRepeat) return answer;
     }
     return null;
+  }
+
+  /** The job must not be settled yet. */
+  factsOf(fence: number): Pick<AdmittedJob, 'keyHash' | 'wasInterrupted'> {
+    return this.#jobs.get(fence) ?? { keyHash: NO_KEY, wasInterrupted: false };
   }
 
   /** Makes the job's failure ask the group to mark the job and to give its attempt back. */
@@ -81,6 +98,7 @@ export class GatedRequests extends GroupRequests {
   override async settle(all: readonly Settlement[]): Promise<TokenOutcome[]> {
     for (const { token } of all) this.#finish(fenceOf(token));
     this.#wake();
+    for (const done of this.#waitingForKey) done();
     const settlements = all.some(hasOwnDelay) ? await this.#withLongerDelays(all) : all;
     const outcomes = await this.#settleByKind(settlements);
     for (const { token } of all) this.#forget(fenceOf(token));
@@ -107,11 +125,12 @@ export class GatedRequests extends GroupRequests {
   ): Promise<(ClaimAnswer & { mayRepeat: boolean }) | null> {
     const { breaker, memory, emptied } = this.#gates;
     const signal = this.#either(options.signal, breaker.untilTripped!);
-    const maxWaitMs = reservedBytes > 0 ? 0 : options.maxWaitMs;
+    const keys = this.#admission.planKeys(performance.now());
+    const maxWaitMs = reservedBytes > 0 ? 0 : Math.min(options.maxWaitMs ?? 0, keys?.validMs ?? Infinity);
     let answer: ClaimAnswer | null;
     this.#asked += limit;
     try {
-      answer = await super.claim({ limit, maxBytes, maxWaitMs, signal });
+      answer = await super.claim({ limit, maxBytes, maxWaitMs, signal }, keys?.limits);
     } finally {
       this.#asked -= limit;
       memory.release(reservedBytes);
@@ -121,12 +140,23 @@ export class GatedRequests extends GroupRequests {
     this.timeoutMs = answer.timeoutMs;
     this.keepsResults = answer.keepsResults;
     if (answer.backlog === 0 && answer.claimed.length === 0) emptied();
+    if (keys !== null) this.#checkKeyLimits(answer, keys.limits);
     const { claimed, returned } = this.#admit(answer);
     if (returned.length > 0) {
       const returning = this.#giveBack(returned);
       if (claimed.length === 0) await returning;
     }
-    return { mayRepeat: returned.length > 0 || reservedBytes > 0, ...answer, claimed };
+    if (keys?.validMs === 0 && answer.claimed.length === 0) await waitIn(this.#waitingForKey, true);
+    const isCutShort = reservedBytes > 0 || (keys !== null && keys.validMs !== Infinity);
+    return { mayRepeat: returned.length > 0 || isCutShort, ...answer, claimed };
+  }
+
+  /** If the leader ignores the limits, the push would claim and release the same jobs in a loop. */
+  #checkKeyLimits({ claimed }: ClaimAnswer, limits: readonly KeyLimit[]): void {
+    const hashes = claimed.map(({ record }) => keyHashOf(record));
+    if (!limits.some(({ keyHash, maxRecords }) => maxRecords === 0 && hashes.includes(keyHash))) return;
+    this.fairness.limitsWereIgnored(performance.now());
+    this.#gates.concurrency.keys.byHash.clear();
   }
 
   #admit({ claimed: all, maxAttempts }: ClaimAnswer): { claimed: Claimed[]; returned: Settlement[] } {
@@ -137,13 +167,22 @@ export class GatedRequests extends GroupRequests {
     for (const job of memory.received(all, this.keepsResults)) {
       const { token, attempt, wasInterrupted } = job;
       const { offset } = job.record;
+      const keyHash = keyHashOf(job.record);
       const size = memory.sizeOf(job);
       const fits = memory.take(size);
       const verdict = fits
-        ? this.#admission.admit({ offset, attempt, maxAttempts, wasInterrupted }, nowMs)
+        ? this.#admission.admit({ offset, keyHash, attempt, maxAttempts, wasInterrupted }, nowMs)
         : 0;
       if (verdict === 'send') {
-        this.#jobs.set(fenceOf(token), { offset, attempt, size, isInterrupted: false, isRunning: true });
+        this.#jobs.set(fenceOf(token), {
+          offset,
+          keyHash,
+          attempt,
+          size,
+          wasInterrupted,
+          isInterrupted: false,
+          isRunning: true,
+        });
         claimed.push(job);
       } else {
         if (fits) memory.release(size);
@@ -168,7 +207,7 @@ export class GatedRequests extends GroupRequests {
     const job = this.#jobs.get(fence);
     if (!job?.isRunning) return;
     job.isRunning = false;
-    this.#admission.finished(job.offset);
+    this.#admission.finished(job.offset, job.keyHash);
   }
 
   /** Interrupted attempts need a request of their own. */
@@ -200,19 +239,6 @@ export class GatedRequests extends GroupRequests {
     this.#jobs.delete(fence);
   }
 
-  #nextChange(): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        clearTimeout(timer);
-        this.#blocked.delete(done);
-        resolve();
-      };
-      // A claim in flight wakes this one when it ends, so an idle push needs no timer.
-      const timer = this.#asked > 0 ? undefined : setTimeout(done, POLL_MS);
-      this.#blocked.add(done);
-    });
-  }
-
   #wake(): void {
     for (const done of this.#blocked) done();
   }
@@ -224,6 +250,23 @@ export class GatedRequests extends GroupRequests {
     }
     return this.#combined.either;
   }
+}
+
+/** Resolves when the callback that it adds to `waiters` is called or, with `polls`, after POLL_MS. */
+function waitIn(waiters: Set<() => void>, polls: boolean): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      clearTimeout(timer);
+      waiters.delete(done);
+      resolve();
+    };
+    const timer = polls ? setTimeout(done, POLL_MS) : undefined;
+    waiters.add(done);
+  });
+}
+
+function keyHashOf({ key }: LogRecord): number {
+  return key === null ? NO_KEY : hashOfKey(key, 0, key.length);
 }
 
 function hasOwnDelay({ action, delayMs }: Settlement): boolean {

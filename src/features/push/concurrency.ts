@@ -1,14 +1,11 @@
 // Adapts a push's concurrency to its application. Pure; times are monotonic. docs/internals/groups.md gives the
 // reasons for these rules.
 //
-// Invariant: a job halves the limit at most once, so a few bad jobs cannot keep the others slow.
-import { exponentialDelayMs } from '../../wire/backoff.ts';
+// Invariant: a job halves a limit at most once, so a few bad jobs cannot keep the others slow.
+import { Backoff } from './backoff.ts';
+import { CrashSuspects } from './crash-suspects.ts';
+import { FailingKeys, NO_KEY } from './failing-keys.ts';
 
-const JOBS_BEFORE_BACKOFF = 5;
-const PAUSE_MS_FIRST = 1_000;
-export const PAUSE_MS_MAX = 30_000;
-/** The limit rises by one after this many successes at most. */
-const SUCCESSES_PER_STEP_MAX = 8;
 /** A response within this share of the timeout leaves enough time to double the concurrency. */
 const FAST_SHARE = 1 / 4;
 /** Requests that start within this time of each other may reach the application in either order. */
@@ -18,8 +15,16 @@ const FAILED_JOBS_MAX = 4_096;
 /** Proxies report an application that has crashed or is down as a bad gateway (nginx) or unavailable (Envoy). */
 export type Overload = 'timeout' | 'bad-gateway' | 'unavailable' | 'rejected';
 
+export function mayReportCrash(kind: Overload): boolean {
+  return kind === 'bad-gateway' || kind === 'unavailable';
+}
+
 export interface EndedRequest {
   readonly offset: number;
+  /** The hash of the job's key. With NO_KEY, an overload concerns the whole push. */
+  readonly keyHash?: number;
+  /** True if the group had marked the job before this request. */
+  readonly wasInterrupted?: boolean;
   readonly startedMs: number;
   readonly timeoutMs: number;
   /** True if another request was open when this one started or ended. */
@@ -28,21 +33,16 @@ export interface EndedRequest {
 
 export class Concurrency {
   readonly ceiling: number;
-  /** During a backoff, no job may start before this time. */
-  pausedUntilMs = 0;
+  /** The limit and the pauses of the whole push. */
+  readonly backoff: Backoff;
+  readonly keys: FailingKeys;
+  readonly suspects = new CrashSuspects();
   /** An application that serves one request at a time may be working on timed-out requests until this time. */
   busyUntilMs = 0;
   /** How long the last successful request took; null before the first. */
   latencyMs: number | null = null;
-  #limit: number;
-  /** The offsets of the jobs that have lowered the limit, each with the result of `wasCrowdedOut`. */
+  /** The offsets of the jobs that have lowered a limit, each with the result of `wasCrowdedOut`. */
   readonly #failed = new Map<number, boolean>();
-  #failedInARow = 0;
-  #pauses = 0;
-  /** The offset of the job that caused the last pause of this backoff. */
-  #pausedBy: number | null = null;
-  /** True from the end of a backoff until the next overload. */
-  #isRecovering = false;
   #respondedMs = 0;
   /** The latest start times of a request that the application has handled, and of one that timed out. */
   #handledStartMs = 0;
@@ -50,15 +50,17 @@ export class Concurrency {
 
   constructor(ceiling: number) {
     this.ceiling = ceiling;
-    this.#limit = ceiling;
+    this.backoff = new Backoff(ceiling);
+    this.keys = new FailingKeys(ceiling);
   }
 
   get limit(): number {
-    return Math.floor(this.#limit);
+    return this.backoff.limit;
   }
 
+  /** True if the whole push or one of its keys is backing off. */
   get isBackingOff(): boolean {
-    return this.#failedInARow >= JOBS_BEFORE_BACKOFF;
+    return this.backoff.isActive || this.keys.isBackingOff;
   }
 
   /** True if the job may have failed only because the application was busy with other requests. */
@@ -67,56 +69,49 @@ export class Concurrency {
   }
 
   /** Records a response that does not indicate an overload. */
-  handled({ offset, startedMs, timeoutMs }: EndedRequest, isSuccess: boolean, nowMs: number): void {
-    this.endBackoff();
+  handled(request: EndedRequest, isSuccess: boolean, nowMs: number): void {
+    const { offset, keyHash = NO_KEY, startedMs, timeoutMs } = request;
+    const isFast = nowMs - startedMs < timeoutMs * FAST_SHARE;
+    this.backoff.end();
+    this.keys.handled(keyHash, isSuccess, isFast);
+    this.suspects.handled(startedMs, nowMs);
     this.#respondedMs = nowMs;
     this.#handledStartMs = Math.max(this.#handledStartMs, startedMs);
     if (startedMs > this.#timedOutStartMs) this.busyUntilMs = 0;
     if (!isSuccess) return;
     this.#failed.delete(offset);
     this.latencyMs = nowMs - startedMs;
-    const isFast = this.#isRecovering && this.latencyMs < timeoutMs * FAST_SHARE;
-    const step = isFast ? 1 : 1 / Math.min(this.limit + 1, SUCCESSES_PER_STEP_MAX);
-    this.#limit = Math.min(this.ceiling, this.#limit + step);
+    this.backoff.succeeded(isFast);
   }
 
-  /** Records a timeout, or a status that indicates an overload. */
-  overloaded(request: EndedRequest, kind: Overload, nowMs: number): void {
-    const { offset, startedMs, timeoutMs, isConcurrent } = request;
+  /** Records a timeout, or a status that indicates an overload. Returns true if the request was a probe. */
+  overloaded(request: EndedRequest, kind: Overload, nowMs: number): boolean {
+    const { offset, keyHash = NO_KEY, wasInterrupted = false, startedMs, timeoutMs, isConcurrent } = request;
+    const { backoff, keys } = this;
+    const isFirst = !this.#failed.has(offset);
     // If the application has handled a later request, this one was not waiting in a queue.
     const wasOvertaken = this.#handledStartMs > startedMs + REORDER_MS;
-    if (!this.#failed.has(offset)) this.#lower();
-    else if ((kind === 'bad-gateway' || kind === 'unavailable') && !isConcurrent) this.#beginBackoff();
     this.#failed.set(offset, !wasOvertaken && (isConcurrent || startedMs < this.busyUntilMs));
     if (this.#failed.size > FAILED_JOBS_MAX) this.#failed.delete(this.#failed.keys().next().value!);
     if (kind === 'timeout' && !wasOvertaken) {
       this.busyUntilMs = Math.max(this.busyUntilMs, startedMs, this.#respondedMs) + timeoutMs;
       this.#timedOutStartMs = Math.max(this.#timedOutStartMs, startedMs);
     }
-    // Requests that were already open when a pause began do not lengthen it.
-    if (!this.isBackingOff || startedMs < this.pausedUntilMs) return;
-    if (offset !== this.#pausedBy) this.#pauses++;
-    this.#pausedBy = offset;
-    const pauseMs = exponentialDelayMs(PAUSE_MS_FIRST, PAUSE_MS_MAX, this.#pauses - 1);
-    this.pausedUntilMs = Math.min(nowMs + pauseMs, Math.max(nowMs, startedMs + PAUSE_MS_MAX));
+    if (kind === 'unavailable') this.suspects.unavailable(offset, nowMs);
+    const overload = { offset, startedMs, isFirst, isOutage: mayReportCrash(kind) && !isConcurrent };
+    // While the whole push is backing off, an overload says nothing new about its key.
+    const concernsKey = keyHash !== NO_KEY && (!backoff.isActive || keys.byHash.has(keyHash));
+    const mayHaveCrashed = wasInterrupted && mayReportCrash(kind) && !this.suspects.isCleared(offset);
+    const probedKey = concernsKey && keys.failed(keyHash, mayHaveCrashed, nowMs).overloaded(overload, nowMs);
+    const concernsAll =
+      keyHash === NO_KEY || backoff.isActive || keys.isWidespread(keyHash, startedMs, this.#respondedMs);
+    const probedAll = concernsAll && backoff.overloaded(overload, nowMs);
+    return probedKey || probedAll;
   }
 
+  /** Call this when the group has no unfinished job. */
   endBackoff(): void {
-    this.#isRecovering ||= this.isBackingOff;
-    this.#failedInARow = 0;
-    this.#pauses = 0;
-    this.#pausedBy = null;
-    this.pausedUntilMs = 0;
-  }
-
-  #beginBackoff(): void {
-    this.#failedInARow = JOBS_BEFORE_BACKOFF;
-    this.#limit = 1;
-  }
-
-  #lower(): void {
-    this.#failedInARow++;
-    this.#isRecovering = false;
-    this.#limit = this.isBackingOff ? 1 : Math.max(1, Math.floor(this.#limit / 2));
+    this.backoff.end();
+    for (const { backoff } of this.keys.byHash.values()) backoff.end();
   }
 }

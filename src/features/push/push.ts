@@ -44,7 +44,7 @@ const WARNINGS = {
   'backing-off': {
     event: 'push is backing off',
     effect:
-      'writes continue; the push sends single jobs, up to 30 s apart, until the application handles one',
+      'writes continue; the push sends single jobs, up to 30 s apart, until the application handles one; a fair push slows only the failing keys if it can',
     remedy:
       "check the application; if it is only slow, lower the push's parallel or raise the group's timeout",
   },

@@ -10,16 +10,16 @@ import type { LogRecord } from '../../client/types.ts';
 import { UpstreamTimeout } from '../../outbound/timeout.ts';
 import { CONNECT_MS_MAX } from './breaker.ts';
 import type { GatedRequests, Gates } from './claims.ts';
-import type { EndedRequest, Overload } from './concurrency.ts';
+import { type EndedRequest, mayReportCrash, type Overload } from './concurrency.ts';
+import { TOGETHER_MS } from './crash-suspects.ts';
 import { type Endpoint, NotSent, type PushResponse } from './endpoint.ts';
+import { NO_KEY } from './failing-keys.ts';
 import type { FailedAttempt } from './failure-log.ts';
 import { jobErrorOf, overloadOf, summaryOf } from './response.ts';
 import type { PushResult } from './status.ts';
 
 /** The time that a request may take if the group has no timeout. */
 const TIMEOUT_MS_DEFAULT = 600_000;
-/** Concurrent requests that break within this time of each other are assumed to have one cause. */
-const TOGETHER_MS = 250;
 const RESULTS = { again: 'failed', snooze: 'snoozed', dead: 'dead', release: 'released' } as const;
 
 interface SenderEvents {
@@ -29,6 +29,7 @@ interface SenderEvents {
 }
 
 interface Delivery extends EndedRequest {
+  readonly keyHash: number;
   readonly job: Job;
   readonly requests: GatedRequests;
 }
@@ -58,6 +59,7 @@ export class Sender {
     const timeoutMs = requests.timeoutMs || TIMEOUT_MS_DEFAULT;
     // The job must be released before the group's timeout, which would use up the attempt.
     const connectMs = Math.min(CONNECT_MS_MAX, Math.floor(timeoutMs / 2));
+    const { keyHash, wasInterrupted } = requests.factsOf(job.fence);
     const startedMs = performance.now();
     const openBefore = this.openRequests++;
     const response = await this.#endpoint
@@ -65,7 +67,16 @@ export class Sender {
       .catch((error: Error) => error);
     this.openRequests--;
     const isConcurrent = openBefore > 0 || this.openRequests > 0;
-    const delivery = { offset: record.offset, startedMs, timeoutMs, isConcurrent, job, requests };
+    const delivery = {
+      offset: record.offset,
+      keyHash,
+      wasInterrupted,
+      startedMs,
+      timeoutMs,
+      isConcurrent,
+      job,
+      requests,
+    };
     if (response instanceof Error) throw await this.#withoutResponse(delivery, response);
     this.#gates.breaker.responded();
     const failure = jobErrorOf(response);
@@ -90,7 +101,7 @@ export class Sender {
       return this.#counted(delivery, new JobError(error.message, { action: 'snooze', delayMs: 0 }));
     }
     const failure = this.#counted(delivery, new JobError((signal.reason ?? error).message));
-    if (isTimeout) this.#overloaded(delivery, 'timeout');
+    if (isTimeout) await this.#overloaded(delivery, 'timeout');
     else if (!signal.aborted) await this.#broke(delivery);
     return failure;
   }
@@ -102,9 +113,11 @@ export class Sender {
       this.#handled(delivery, false);
       return failure;
     }
-    this.#overloaded(delivery, overload);
-    // A proxy responds with 502 when its own connection to the application breaks.
-    if (overload === 'bad-gateway') await this.#broke(delivery);
+    // A proxy responds with 502 or 503 when its own connection to the application breaks.
+    await Promise.all([
+      this.#overloaded(delivery, overload),
+      mayReportCrash(overload) && this.#broke(delivery),
+    ]);
     return failure;
   }
 
@@ -112,7 +125,10 @@ export class Sender {
   async #broke(delivery: Delivery): Promise<void> {
     for (const other of this.#broken) {
       if (other.atMs < delivery.startedMs) continue;
-      for (const { requests, job } of [delivery, other.delivery]) requests.markInterrupted(job.fence);
+      for (const { offset, requests, job } of [delivery, other.delivery]) {
+        requests.markInterrupted(job.fence);
+        this.#gates.concurrency.suspects.brokeWithOthers(offset);
+      }
     }
     if (this.openRequests === 0) return;
     const entry = { delivery, atMs: performance.now() };
@@ -129,8 +145,20 @@ export class Sender {
     if (isBackingOff) this.#events.changed();
   }
 
-  #overloaded(delivery: Delivery, kind: Overload): void {
-    this.#gates.concurrency.overloaded(delivery, kind, performance.now());
+  async #overloaded(delivery: Delivery, kind: Overload): Promise<void> {
+    const { concurrency } = this.#gates;
+    const { job, requests } = delivery;
+    const nowMs = performance.now();
+    const hasKey = delivery.keyHash !== NO_KEY;
+    const isFair = hasKey && (await requests.fairness.isFair(nowMs));
+    if (hasKey && !isFair) concurrency.keys.byHash.clear();
+    const wasProbe = concurrency.overloaded(
+      isFair ? delivery : { ...delivery, keyHash: NO_KEY },
+      kind,
+      nowMs,
+    );
+    // A probe is expected to fail, so it must not cost a job its last attempt.
+    if (wasProbe && job.attempt >= job.maxAttempts) requests.markInterrupted(job.fence);
     this.#events.changed();
   }
 

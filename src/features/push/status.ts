@@ -5,7 +5,8 @@
  * - `active`: it claims and sends jobs.
  * - `unreachable`: it cannot connect to the endpoint, and claims no jobs.
  * - `blocked`: it cannot claim jobs, for example because the group was deleted.
- * - `backing-off`: the application is down or overloaded, so the push sends single jobs with pauses.
+ * - `backing-off`: the application is down or overloaded, so the push sends single jobs with pauses. In a fair
+ *   push, this may concern only some keys.
  */
 export const PUSH_STATES = ['starting', 'active', 'unreachable', 'blocked', 'backing-off'] as const;
 export type PushState = (typeof PUSH_STATES)[number];

@@ -83,8 +83,15 @@ test('an outage of an hour behind a proxy loses none of 1,000 jobs, and the conc
     ok: atMs > HOUR_MS,
     kind: 'bad-gateway',
   }));
-  assert.equal([dead, longestGap(starts), concurrency.limit], [[], 30_000, 8]);
-  assert.ok(starts.filter((ms) => ms <= HOUR_MS).length < 140);
+  assert.equal([dead, longestGap(starts), concurrency.limit], [[], 5_000 + STEP_MS, 8]);
+  assert.ok(starts.filter((ms) => ms <= HOUR_MS).length < 740);
+});
+
+test('the pauses of an outage grow to 30 s once every job has been tried', () => {
+  const { dead, starts } = simulate({ count: 20 }, (_, atMs) => ({ atMs, ok: atMs > 600_000 }));
+  assert.equal(dead, []);
+  assert.ok(longestGap(starts) >= 30_000 && longestGap(starts) <= 32_000, `${longestGap(starts)}`);
+  assert.ok(starts.filter((ms) => ms <= 600_000).length < 45);
 });
 
 for (const status of [502, 503]) {
@@ -111,7 +118,7 @@ test('a job that always gets 502 pauses the push for 1 s per retry, and not at a
     for (let ms = 0; ms <= HOUR_MS; ms += 60_000) {
       concurrency.overloaded({ offset: 7, startedMs: ms, isConcurrent }, 'bad-gateway', ms);
     }
-    assert.is(concurrency.pausedUntilMs, isConcurrent ? 0 : HOUR_MS + 1000);
+    assert.is(concurrency.backoff.pausedUntilMs, isConcurrent ? 0 : HOUR_MS + 1000);
   }
 });
 
@@ -139,6 +146,32 @@ test('a marked job runs alone; if it hangs, only unmarked jobs start beside it',
   admission.finished(0);
   assert.equal([sends(1, true, 0), sends(2, false, 29_999)], [true, false]);
   assert.equal([sends(3, true, 30_000), sends(2, false, 30_000)], [false, true]);
+});
+
+test('a job that got 503 need not run alone if the application survived, except on its last attempt', () => {
+  for (const [startedMs, attempt, expected] of [
+    [900, 1, 'send'],
+    [900, 3, 0],
+    [5_000, 1, 0],
+  ]) {
+    const concurrency = new Concurrency(8);
+    const admission = new Admission(concurrency);
+    concurrency.overloaded({ offset: 7, startedMs: 990, isConcurrent: true }, 'unavailable', 1_000);
+    concurrency.handled({ offset: 8, startedMs }, true, 6_000);
+    admission.admit({ offset: 9, attempt: 1, maxAttempts: 3, wasInterrupted: false }, 6_000);
+    assert.is(admission.admit({ offset: 7, attempt, maxAttempts: 3, wasInterrupted: true }, 6_000), expected);
+  }
+});
+
+test('a claim lists at most 64 failing keys, and none that has been idle for minutes', () => {
+  const concurrency = new Concurrency(8);
+  const admission = new Admission(concurrency);
+  for (let offset = 1; offset <= 1_000; offset++) {
+    concurrency.overloaded({ offset, keyHash: offset, startedMs: offset }, 'rejected', offset);
+    concurrency.handled({ offset: 0, startedMs: offset }, true, offset);
+  }
+  assert.is(admission.planKeys(1_000).limits.length, 64);
+  assert.equal([admission.planKeys(300_000).limits, admission.planKeys(300_000)], [[], null]);
 });
 
 test.run();

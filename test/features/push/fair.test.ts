@@ -29,4 +29,15 @@ test('a tenant whose requests hang stays within its limit, and a restart applies
   assert.equal({ fair, maxHeldPerKey }, { fair: true, maxHeldPerKey: 0 });
 });
 
+test("one tenant's 503 responses slow only that tenant", async () => {
+  const app = await App.start(({ body }, response) =>
+    response.writeHead(body === 'broken' ? 503 : 200).end(),
+  );
+  const { client, statusWhen } = await pushing(app.url, ['fair=true']);
+  await client.produce('jobs', jobsOf('broken', 100));
+  assert.is((await statusWhen(({ state }) => state === 'backing-off')).concurrency, 8);
+  await client.produce('jobs', jobsOf('other', 50));
+  assert.ok((await statusWhen(({ done }) => done === 50)).failed < 50);
+});
+
 test.run();

@@ -24,11 +24,11 @@ const simulated: Plugin = {
   },
 };
 
-/** Resolves with a function that runs one simulation, with the named bug or with none. */
-export async function buildWorlds(): Promise<(seed: number, bug?: string) => Promise<string | null>> {
-  const outfile = resolve('build/sim/push.mjs');
+/** Builds a file of this folder, and resolves with its exports. */
+export async function buildModule(name: string) {
+  const outfile = resolve(`build/sim/push-${name}.mjs`);
   await build({
-    entryPoints: ['test/sim/push/world.ts'],
+    entryPoints: [`test/sim/push/${name}.ts`],
     outfile,
     bundle: true,
     platform: 'node',
@@ -38,7 +38,12 @@ export async function buildWorlds(): Promise<(seed: number, bug?: string) => Pro
     banner: { js: PRELUDE },
     plugins: [simulated],
   });
-  const { runWorld } = await import(pathToFileURL(outfile).href);
+  return import(pathToFileURL(outfile).href);
+}
+
+/** Resolves with a function that runs one simulation, with the named bug or with none. */
+export async function buildWorlds(): Promise<(seed: number, bug?: string) => Promise<string | null>> {
+  const { runWorld } = await buildModule('world');
   return (seed, bug) => {
     Object.assign(globalThis, { sidelogMutant: bug });
     return runWorld(seed);
