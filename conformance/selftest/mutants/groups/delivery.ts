@@ -132,7 +132,7 @@ export const deliveryMutants = [
     {
       name: 'group-empty-key-is-none',
       bug: 'an empty key counts as no key',
-      at: '«»let mixed =',
+      at: '«»return hashOfKey(',
       code: 'if (reader.keyStart === reader.keyEnd) return NO_KEY',
     },
     {
