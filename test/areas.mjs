@@ -194,6 +194,7 @@ export const AREAS = {
   'fair-groups': {
     sources: ['src/features/groups/lanes/', 'src/wire/lanes.ts'],
     tests: ['test/features/groups/lanes/'],
+    slow: ['test/features/groups/lanes/neighbors'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
     simulations: ['fair'],
   },
@@ -207,7 +208,12 @@ export const AREAS = {
     sources: ['src/features/push/', 'src/start/push/', 'src/wiring/push/'],
     tests: ['test/features/push/'],
     slow: ['test/features/push/failures', 'test/features/push/serve'],
-    long: ['test/features/push/cluster', 'test/features/push/web-servers', 'test/sim/push'],
+    long: [
+      'test/features/push/cluster',
+      'test/features/push/web-servers',
+      'test/sim/push',
+      'test/sim/push-tenants',
+    ],
   },
   forwards: {
     sources: [
@@ -309,10 +315,12 @@ export const AREAS = {
       'test/features/key-streams/',
       'test/durable-streams/',
       'test/http/streams',
+      'test/http/streams/',
       'test/http/many-streams',
       'test/http/event-source',
     ],
-    long: ['test/features/key-streams/operating'],
+    slow: ['test/features/key-streams/cutoffs'],
+    long: ['test/features/key-streams/operating', 'test/http/streams/clients/clients'],
     simulations: ['key-streams'],
     steps: ['streams'],
   },
@@ -363,6 +371,7 @@ export const AREAS = {
       'test/cli/habits',
       'test/cli/interrupted-creation',
       'test/cli/life',
+      'test/cli/orphans',
       'test/cli/package',
       'test/cli/pipes',
       'test/cli/reader-position',
@@ -386,7 +395,7 @@ export const AREAS = {
   http: {
     sources: ['src/http/'],
     tests: ['test/http/', 'test/external/openapi/', 'test/external/codegen/'],
-    slow: ['test/http/cluster', 'test/http/compaction', 'test/http/deadlines', 'test/http/small-heap'],
+    slow: ['test/http/cluster', 'test/http/compaction', 'test/http/deadlines', 'test/http/readers/stalled', 'test/http/small-heap'],
     steps: ['openapi', 'codegen'],
   },
   links: {
