@@ -288,7 +288,8 @@ export const AREAS = {
       'src/replica/modules/compaction.ts',
       'src/wire/operations/compaction.ts',
     ],
-    tests: ['test/features/compaction/'],
+    tests: ['test/features/compaction/', 'test/sim/compaction/'],
+    simulations: ['compaction', 'mix'],
     steps: ['conformance', 'extension-mutants'],
   },
   'key-index': {

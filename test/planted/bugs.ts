@@ -2,6 +2,7 @@
 // no longer fits fails the build of the simulator, which names it: adapt `find`, so that the bug is still the same.
 import { backupBugs } from './backup-bugs.ts';
 import { bucketBugs } from './bucket-bugs.ts';
+import { compactionBugs } from './compaction-bugs.ts';
 import { corruptionBugs } from './corruption-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
@@ -31,6 +32,7 @@ export const bugs: readonly Patch[] = [
   ...keyBugs,
   ...keyIndexBugs,
   ...keyStreamBugs,
+  ...compactionBugs,
   ...bucketBugs,
   ...forwardBugs,
   ...backupBugs,

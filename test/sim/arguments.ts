@@ -30,6 +30,7 @@ which worlds
   --keys             apps repeat appends with idempotency keys, under faults
   --key-index        apps read by key and append conditionally, under faults
   --key-streams      apps write, follow, close and delete streams under a key, under faults and trims
+  --compaction       apps write, delete and read the keys of a compacted log, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
   --bucket           three machines start, pause and die on one bucket, which fails
   --rollouts         a supervisor runs five good or failed rollouts on one bucket, whose objects expire

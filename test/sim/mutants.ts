@@ -2,6 +2,7 @@
 
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
+import { COMPACTION_MUTANTS } from './compaction/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import type { FaultKind, WorldKind } from './options.ts';
@@ -150,6 +151,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PARTIAL_MUTANTS.map(([name, what]) => among('partial', name, what)),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
+  ...COMPACTION_MUTANTS.map(([name, what]) => among('compaction', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),
 ];

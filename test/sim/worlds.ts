@@ -1,6 +1,7 @@
 // The world of a seed: one with faults and plain clients, or one of the kind that was asked for.
 import { RolloutWorld } from './bucket/rollouts/world.ts';
 import { BucketWorld } from './bucket/world.ts';
+import { CompactionWorld } from './compaction/world.ts';
 import { CronWorld } from './cron/world.ts';
 import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
@@ -28,6 +29,7 @@ const KINDS = {
   keys: KeyWorld,
   'key-index': KeyIndexWorld,
   'key-streams': KeyStreamWorld,
+  compaction: CompactionWorld,
   bucket: BucketWorld,
   rollouts: RolloutWorld,
   mix: MixWorld,

@@ -9,10 +9,10 @@ import * as messages from '../../../src/wire/messages.ts';
 import { APPEND_IF, FETCH_KEY, SET_KEY_INDEX } from '../../../src/wire/operations/keys.ts';
 import { Op, PRODUCE_DUPLICATE } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
 import { App } from './app.ts';
 import { type Append, checkHistory, type KeyHistory, describeRecord } from './key-index-checks.ts';
+import { damageIndexFile } from './key-index-damage.ts';
 import { Follower } from './key-index-follower.ts';
 import { Installation, Stage } from './stage.ts';
 
@@ -223,23 +223,7 @@ export class KeyIndexWorld {
     const pauseMsMax = prng.pick([1_000, 20_000]);
     while (!this.#isStopping) {
       await this.#stage.sleep(prng.next(pauseMsMax));
-      const node = prng.pick(this.#site.nodes);
-      const paths = runsOn(node, prng.pick(this.#logs).log);
-      if (paths.length === 0) continue;
-      const path = prng.pick(paths);
-      const kind = prng.pick(['file', 'folder', 'byte'] as const);
-      this.#stage.say(`${node.name} loses a ${kind} at ${path}`);
-      if (kind === 'byte') node.disk.corrupt(path, prng.next(node.disk.contents(path).length));
-      else node.disk.vanish(kind === 'file' ? path : path.slice(0, path.lastIndexOf('/')));
+      damageIndexFile(this.#stage, prng.pick(this.#site.nodes), prng.pick(this.#logs).log);
     }
   }
-}
-
-/** Returns the paths of the runs of a log that a node uses and that still exist. */
-function runsOn(node: SimNode, log: string): string[] {
-  const replica = node.service?.find(log, null)?.here?.replica;
-  const index = replica?.derived == null ? null : node.features?.keyIndex.indexes?.indexOf(replica);
-  return (index?.parts?.runs ?? [])
-    .map(({ path }) => path)
-    .filter((path) => node.disk.media.find(path) !== null);
 }

@@ -1,0 +1,20 @@
+// The names and descriptions of the bugs in test/planted/compaction-bugs.ts.
+export const COMPACTION_MUTANTS: readonly (readonly [name: string, what: string])[] = [
+  ['retention-trims-compacted-log', 'retention trims a compacted log without a pass'],
+  ['hash-supersedes-key', "a pass treats a record with the same hash as the key's successor"],
+  ['trim-before-copies', 'a pass appends its trim before the last copies'],
+  [
+    'trim-announced-before-copies',
+    'a leader trims what an interrupted pass of an earlier term has not copied',
+  ],
+  ['lost-trim-not-repeated', 'a new leader does not repeat a trim that a crash has lost'],
+  ['no-check-before-copy', 'a pass does not check the uncommitted records before it appends a copy'],
+  ['copy-not-marked', 'a copy is stored like any other record'],
+  ['key-read-hides-copy', 'a read by key does not mark a copy'],
+  ['copy-changes-key', 'a copy causes KEY_CHANGED'],
+  ['copied-key-looks-new', 'a condition with the offset 0 ignores copies'],
+  ['key-read-races-trim', 'a read by key misses a copy that was appended while it waited'],
+  ['copies-cause-copies', 'expired copies count as garbage, so a quiet log keeps copying'],
+  ['erasure-ignores-neighbors', 'passes stop while a live record shares a segment with an erased value'],
+  ['stopped-node-not-overdue', 'an erasure counts as complete although a replica lacks its trim'],
+];
