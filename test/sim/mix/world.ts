@@ -6,6 +6,7 @@ import { useScheduler } from '../push/timers.ts';
 import type { WorldResult } from '../world.ts';
 import { BucketDeployment } from './bucket-deployment.ts';
 import { DiskDeployment } from './disk-deployment.ts';
+import { Compaction } from './features/compaction.ts';
 import { Crons } from './features/crons.ts';
 import { Forwarding } from './features/forwards.ts';
 import { IdempotentAppends } from './features/idempotency.ts';
@@ -22,6 +23,8 @@ type FeatureClass = new (mix: Mix, log: JobLog) => Feature;
 /** The features that append to the job log. They finish before the others. */
 const PRODUCERS: FeatureClass[] = [Crons, Schedules, IdempotentAppends, KeyIndex];
 const CONSUMERS: FeatureClass[] = [Queues, Workers, Pushes, Forwarding];
+/** The features that do not use the job log. */
+const OTHERS: FeatureClass[] = [Compaction];
 
 /** Consecutive seeds take turns, so that a short batch covers every deployment. */
 const DEPLOYMENTS: ((mix: Mix) => Deployment)[] = [
@@ -53,7 +56,7 @@ export class MixWorld {
     this.#deployment = DEPLOYMENTS[seed % DEPLOYMENTS.length]!(mix);
     this.#log = new JobLog(mix);
     const create = (Class: FeatureClass): Feature => new Class(mix, this.#log);
-    this.#features = [...PRODUCERS.map(create), this.#log, ...CONSUMERS.map(create)];
+    this.#features = [...PRODUCERS.map(create), this.#log, ...[...CONSUMERS, ...OTHERS].map(create)];
     for (const log of this.#features.flatMap(({ logs = [] }) => logs)) mix.targetLogs.add(log);
     mix.onServer = (server) => {
       for (const feature of this.#features) feature.attach?.(server);
