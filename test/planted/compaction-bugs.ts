@@ -53,8 +53,8 @@ export const compactionBugs: readonly Patch[] = [
   },
   {
     file: `${KEY_INDEX}/append.ts`,
-    find: 'while (ignoresCopies &&',
-    replace: "while ((ignoresCopies || MUT('copied-key-looks-new')) && !MUT('copy-changes-key') &&",
+    find: 'const ignoresCopies =',
+    replace: "const ignoresCopies = MUT('copied-key-looks-new') || !MUT('copy-causes-conflict') &&",
   },
   {
     file: `${KEY_INDEX}/read.ts`,

@@ -11,7 +11,7 @@ export const COMPACTION_MUTANTS: readonly (readonly [name: string, what: string]
   ['no-check-before-copy', 'a pass does not check the uncommitted records before it appends a copy'],
   ['copy-not-marked', 'a copy is stored like any other record'],
   ['key-read-hides-copy', 'a read by key does not mark a copy'],
-  ['copy-changes-key', 'a copy causes KEY_CHANGED'],
+  ['copy-causes-conflict', 'a copy causes KEY_CHANGED'],
   ['copied-key-looks-new', 'a condition with the offset 0 ignores copies'],
   ['key-read-races-trim', 'a read by key misses a copy that was appended while it waited'],
   ['copies-cause-copies', 'expired copies count as garbage, so a quiet log keeps copying'],
