@@ -102,8 +102,9 @@ export class Copier {
     const records = this.#records.view();
     const candidates: Candidate[] = [];
     for (let start = 0; start < records.length; start = recordEnd(records, start)) {
-      const key = keyedRecordAt(records, start)!;
-      if (!survey.table.has(survey.hashOf(key), key)) candidates.push({ start, searchedTo: this.#knownEnd });
+      const key = survey.table.isEmpty ? null : keyedRecordAt(records, start);
+      const hasChanged = key !== null && survey.table.has(survey.hashOf(key), key);
+      if (!hasChanged) candidates.push({ start, searchedTo: this.#knownEnd });
     }
     return candidates;
   }

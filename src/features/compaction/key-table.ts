@@ -44,6 +44,10 @@ export class KeyTable {
     return 4 * this.#touchedWords + this.#slots.byteLength;
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
   get isHalfEmpty(): boolean {
     return 2 * 4 * this.#usedWords + this.#slots.byteLength <= this.#limitBytes;
   }

@@ -14,7 +14,7 @@ import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
 import { type AppendIfRequest, type KeyCondition, quoteKey } from '../../wire/keys.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
 import { Compression, PRODUCE_DUPLICATE } from '../../wire/ops.ts';
-import { indexNotReady, noKeyIndex, searchFailure } from './errors.ts';
+import { COMPACTED_READ_ADVICE, indexNotReady, noKeyIndex, searchFailure } from './errors.ts';
 import type { KeyIndex } from './key-index.ts';
 import { INDEX_WAIT_MS } from './limits.ts';
 import { keyedRecordAt } from './records.ts';
@@ -101,9 +101,10 @@ export class ConditionalAppend {
       since < logStart && !(since === 0 && modules.has(COMPACTION));
     const outside = this.#request.conditions.find(({ since }) => isTrimmed(since) || since > nextOffset);
     if (outside === undefined) return null;
+    const advice = modules.has(COMPACTION) ? COMPACTED_READ_ADVICE : 'read the key again from there';
     const problem =
       outside.since < logStart
-        ? `the records before offset ${logStart} were trimmed: read the key again from there`
+        ? `the records before offset ${logStart} were trimmed: ${advice}`
         : `the log ends at offset ${nextOffset}: use the nextOffset of a read or an append`;
     const message = `the condition on key ${quoteKey(outside.key)} names offset ${outside.since}, but ${problem}`;
     const range = { logStart, committedEnd: nextOffset };

@@ -5,6 +5,9 @@ import { messageOf } from '../../segment/damage.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndex } from './key-index.ts';
 
+/** A read from the start offset of a compacted log skips copies, so advice must never name that offset. */
+export const COMPACTED_READ_ADVICE = 'read the last record of the key, or read it from "earliest"';
+
 export function noKeyIndex({ name }: LogReplica): ProtocolError {
   const message =
     `the log has no key index. To search without one, run "sidelog consume ${name} --key KEY --scan", or ` +

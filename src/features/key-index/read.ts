@@ -17,7 +17,7 @@ import * as wire from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FetchRequest } from '../../wire/messages.ts';
 import { From, Op } from '../../wire/ops.ts';
-import { indexNotReady, noKeyIndex, searchFailure } from './errors.ts';
+import { COMPACTED_READ_ADVICE, indexNotReady, noKeyIndex, searchFailure } from './errors.ts';
 import type { KeyIndex } from './key-index.ts';
 import { INDEX_WAIT_MS } from './limits.ts';
 import { isLast, type Page, PageSearch } from './page.ts';
@@ -49,7 +49,7 @@ export class KeyRead extends StartingRead implements Fetching {
   ) {
     super(client, replica, id, asFetch(request), (request.flags & wire.FETCH_KEY_LINEARIZABLE) !== 0);
     const nowMs = replica.context.clock.monotonicMs();
-    this.#request = request;
+    this.#request = meansEarliest(client, replica, request) ? { ...request, from: 0 } : request;
     this.indexOf = indexOf;
     this.offset = Math.max(0, request.from);
     this.#deadlineMs = nowMs + CONFIRM_MS;
@@ -236,13 +236,30 @@ export class KeyRead extends StartingRead implements Fetching {
   override fail(code: ErrorCode, options = {}): void {
     const { logStart } = this.replica;
     const isTrimmed = code === ErrorCode.OFFSET_OUT_OF_RANGE && Math.max(0, this.#request.from) < logStart;
-    const message = `the records before offset ${logStart} were trimmed: read the key from that offset, or from "earliest"`;
+    const advice = this.replica.state.modules.has(COMPACTION)
+      ? COMPACTED_READ_ADVICE
+      : 'read the key from that offset, or from "earliest"';
+    const message = `the records before offset ${logStart} were trimmed: ${advice}`;
     super.fail(code, isTrimmed ? { message, ...options } : options);
   }
 
   #refuse(error: ProtocolError): void {
     this.fail(error.status as ErrorCode, optionsOf(error));
   }
+}
+
+/**
+ * A client that does not know compaction may implement "earliest" by retrying at the log's start. If that read skipped
+ * copies, a key with a value would look absent.
+ */
+function meansEarliest(
+  { session }: Client,
+  { logStart, state }: LogReplica,
+  { from }: FetchKeyRequest,
+): boolean {
+  return (
+    from === logStart && state.modules.has(COMPACTION) && session.lacksFeature?.(FEATURE.compaction) === true
+  );
 }
 
 /**

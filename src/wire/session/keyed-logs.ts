@@ -61,7 +61,8 @@ export async function readRetained(
 ): Promise<KeyedRecord[]> {
   const flags = FETCH_KEY_LINEARIZABLE | (last ? FETCH_KEY_LAST : 0);
   const records: KeyedRecord[] = [];
-  for (let from = NONE; ; ) {
+  // In a compacted log, only a read from the offset 0 or of the last record returns a copy.
+  for (let from = last ? NONE : 0; ; ) {
     try {
       const request = { log, logUid, key, flags, from, maxRecords: 0, maxBytes: 0 };
       const page = await logs.invoke(FETCH_KEY, request);

@@ -1,9 +1,13 @@
 // Reads by key and conditional appends on a log that has copies.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { buildBatch } from '../../../src/wire/batch.ts';
+import { FEATURE } from '../../../src/wire/features.ts';
 import { FETCH_KEY_LAST } from '../../../src/wire/keys.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { FETCH_KEY } from '../../../src/wire/operations/keys.ts';
+import { APPEND_IF, FETCH_KEY } from '../../../src/wire/operations/keys.ts';
+import { Exchange } from '../../../src/wire/session/exchange.ts';
+import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS } from './support.ts';
 
@@ -36,6 +40,26 @@ test('a read returns a copy only from the start or as the last record, and marks
     marks.push(page.firstIsCopy);
   }
   assert.equal(marks, [true, true, undefined, undefined]);
+});
+
+test('an older client that retries at the start of the log gets the copy', async () => {
+  const { keyed, world } = await compacted();
+  const identity = { name: 'app', mechanism: 'local', admin: true } as const;
+  const older = new Exchange(world.service, identity, false, FEATURE.compaction);
+  const request = { log: LOG, key: Buffer.from('a'), flags: 0, from: 5, maxRecords: 0, maxBytes: 0 };
+  const { records, firstIsCopy } = await keyed.use(() => older.invoke(FETCH_KEY, request));
+  assert.equal([records.map(({ offset }) => offset), firstIsCopy], [[5], undefined]);
+});
+
+test('the server reads a copy as a retained record, and never advises a read that skips it', async () => {
+  const node = await compacted();
+  const key = Buffer.from('a');
+  assert.is((await node.keyed.use((logs) => readRetained(logs, { log: LOG }, key))).length, 1);
+  const read = { log: LOG, key, flags: 0, from: 1, maxRecords: 0, maxBytes: 0 };
+  const batch = buildBatch([{ key, value: '3' }]);
+  const append = { log: LOG, appendId: 0, fence: 0, conditions: [{ key, since: 1 }], batch };
+  assert.match(await node.attempt((logs) => logs.invoke(FETCH_KEY, read)), /trimmed: read the last record/);
+  assert.match(await node.attempt((logs) => logs.invoke(APPEND_IF, append)), /trimmed: read the last record/);
 });
 
 test('a following read from the start gets the copy', async () => {
