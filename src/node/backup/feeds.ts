@@ -31,7 +31,7 @@ const linkFrom = (source: string): string => `from ${source}`;
 const ANY_QUEUE = 'queues';
 
 /** One function for each way in which a log can move records to another log. */
-const FEEDS: readonly Feed[] = [deadLetters, redrives, jobResults, scheduledRecords];
+const FEEDS: readonly Feed[] = [deadLetters, redrives, jobResults, scheduledRecords, forwardedRecords];
 
 export function linksOf(log: string, state: ReplicaState): Links {
   const all = FEEDS.map((feed) => feed(log, state));
@@ -83,6 +83,18 @@ function jobResults(log: string, { modules }: ReplicaState): Links {
     ...NO_LINKS,
     outgoing: groups.flatMap(({ name }) => resultsLogsOf(log, name).map(linkTo)),
     progress: groups.reduce((sum, { totals, voids }) => sum + totals.done + (voids?.written ?? 0), 0),
+  };
+}
+
+/** The target of a forward within this cluster has a cursor for the forward's origin, from its first record on. */
+function forwardedRecords(_log: string, { modules }: ReplicaState): Links {
+  if (modules.isEmpty) return NO_LINKS;
+  const forwards = modules.of(FORWARDS).list();
+  const linkOf = ({ origin }: { readonly origin: string }): string => `origin ${origin}`;
+  return {
+    outgoing: forwards.flatMap((row) => [row, ...row.formerOrigins].map(linkOf)),
+    incoming: [...modules.of(ORIGINS).clients()].map(linkOf),
+    progress: forwards.reduce((sum, { sent }) => sum + sent, 0),
   };
 }
 

@@ -2,6 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LocalUpstream } from '../../../../src/features/forwards/sidelog-target/local-upstream.ts';
+import { CopyOrder } from '../../../../src/node/backup/copy-order.ts';
+import { linksOf } from '../../../../src/node/backup/feeds.ts';
 import { buildBatch } from '../../../../src/wire/batch.ts';
 import { compactedTargetAlert } from '../../../../src/wire/forward-states.ts';
 import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
@@ -210,6 +212,20 @@ test('a source cannot become compacted, even before the forward has a position i
   await edge.run(createSource(edge.logs));
   const refusal = await edge.refusal(edge.logs.alter({ log: 'orders' }, { compact: true, compressions: 1 }));
   assert.match(refusal.message, 'has groups or forwards');
+});
+
+test('a backup copies the target after the source, although its name sorts first', async () => {
+  const edge = await startFeed();
+  await edge.produceBatch(changes('a=1'));
+  await edge.advance(2_000);
+  const order = new CopyOrder();
+  order.add(['customers', 'orders'].map((name) => ({ uid: name, name })));
+  const copies: string[] = [];
+  for (let log = order.next(); log !== null; log = order.next()) {
+    copies.push(log.name);
+    order.copied(log, linksOf(log.name, edge.world.node.directory.find(log.name)!.here!.replica!.state));
+  }
+  assert.equal(copies, ['customers', 'orders', 'customers']);
 });
 
 test.run();
