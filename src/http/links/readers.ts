@@ -16,6 +16,8 @@ import { refuseAndClose, UNAVAILABLE } from './port.ts';
 import { readLink } from './read.ts';
 
 const OUTGOING_SIZE_MAX = 64 * 1024 * 1024;
+/** Links get at most this share of the node's buffers. */
+const BUFFER_SHARE = 0.5;
 /** How long a response may take to end after its link has expired, before its connection is closed. */
 const END_MS = 2_000;
 /** The secret file, and not the policy, decides which logs a link may read. */
@@ -54,7 +56,9 @@ export class LinkReaders {
 
   constructor(ports: LinkPorts) {
     this.#ports = ports;
-    const outgoing = new Budget(4 * ports.maxBatch, OUTGOING_SIZE_MAX, ports.memoryBudget);
+    const { maxBatch, memoryBudget } = ports;
+    const sizeMax = Math.min(OUTGOING_SIZE_MAX, BUFFER_SHARE * (memoryBudget?.plan.bufferBytes ?? Infinity));
+    const outgoing = new Budget(4 * maxBatch, sizeMax, memoryBudget);
     const identify: ApiPorts['identify'] = (request) => {
       const reader = this.#readers.get(request);
       const refusal = reader === undefined ? 'invalid' : this.#recheck(reader);

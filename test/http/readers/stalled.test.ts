@@ -59,10 +59,10 @@ test('stalled links leave room for another link, and are closed once they fill t
   for (let i = 0; i < 12; i++) stall(links[0]!);
   await until(async () => (await unsentBytes()) > VALUE.length, TIMEOUT_MS);
   await readOther();
-  assert.ok((await unsentBytes()) < 4 * VALUE.length);
+  assert.ok((await unsentBytes()) < 3 * VALUE.length);
   for (const link of links) stall(link);
-  for (let i = 1; i <= 8; i++) stall(`${chat.link('long', { validForMs: i * 600_000 })}?live=sse`);
-  await until(async () => (await unsentBytes()) > 7 * VALUE.length, TIMEOUT_MS);
+  for (let i = 1; i <= 3; i++) stall(`${chat.link('long', { validForMs: i * 600_000 })}?live=sse`);
+  await until(async () => (await unsentBytes()) > 4 * VALUE.length, TIMEOUT_MS);
   await readOther();
 });
 
