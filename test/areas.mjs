@@ -307,7 +307,7 @@ export const AREAS = {
       'test/http/event-source',
     ],
     slow: ['test/features/key-streams/cutoffs'],
-    long: ['test/features/key-streams/operating', 'test/http/streams/clients/clients'],
+    long: ['test/features/key-streams/operating', 'test/http/streams/clients'],
     simulations: ['key-streams'],
     steps: ['streams'],
   },

@@ -1,4 +1,4 @@
-# The clients that test/http/streams/clients/ runs: the official Durable Streams libraries, and an EventSource
+# The clients that test/http/streams/clients.test.ts runs: the official Durable Streams libraries, and an EventSource
 # polyfill.
 fetch_stream_clients() {
   local folder=$cache/stream-clients

@@ -70,7 +70,7 @@ const CONSTANTS = [
   ['Logs in a page', 'http/logs/log-routes.ts', 'PAGE_LENGTH'],
   ['Wait of a read of records', 'http/logs/record-routes.ts', 'WAIT_MS_MAX'],
   ['Wait of a long poll', 'http/streams/stream-routes.ts', 'LONG_POLL_MS'],
-  ['Duration of an event stream', 'http/streams/stream-events.ts', 'EVENTS_MS'],
+  ["Duration of a stream's server-sent events", 'http/streams/stream-events.ts', 'EVENTS_MS'],
   ['Content type', 'wire/stream.ts', 'STREAM_TEXT_SIZE_MAX'],
   ['Key of a stream under a key', 'http/streams/keyed/request.ts', 'STREAM_KEY_SIZE_MAX'],
   ['Viewers of the dashboard', 'http/live.ts', 'VIEWERS_MAX'],

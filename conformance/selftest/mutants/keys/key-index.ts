@@ -53,8 +53,8 @@ export const keyIndexMutants: readonly Fault[] = [
   {
     faults: { 'key-page-empty': 'a record above max_bytes is never returned' },
     file: 'src/features/key-index/page.ts',
-    find: 'this.#bytesLeft < 0 && this.records.length > 0',
-    replace: "this.#bytesLeft < 0 && (this.records.length > 0 || MUT('key-page-empty'))",
+    find: 'this.#bytes > this.#bytesMax && this.records.length > 0',
+    replace: "this.#bytes > this.#bytesMax && (this.records.length > 0 || MUT('key-page-empty'))",
   },
   {
     faults: { 'trimmed-key-is-absent': 'LAST reports a trimmed key as absent' },

@@ -8,9 +8,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CACHE } from '../../../../.ci/cache.mjs';
-import { signLink } from '../../../../src/client/sign-link.ts';
-import { Browser, hasBrowser } from '../../../page/browser.ts';
+import { CACHE } from '../../../.ci/cache.mjs';
+import { signLink } from '../../../src/client/sign-link.ts';
+import { Browser, hasBrowser } from '../../page/browser.ts';
 import {
   endAll,
   freeAddress,
@@ -19,9 +19,9 @@ import {
   spawnSidelog,
   temporaryFolder,
   until,
-} from '../../../support/sidecar.ts';
-import { createLog, linkFlags, SECRET, secretFile, TIMEOUT_MS } from '../../links/support.ts';
-import { send } from '../../support.ts';
+} from '../../support/sidecar.ts';
+import { createLog, linkFlags, SECRET, secretFile, TIMEOUT_MS } from '../links/support.ts';
+import { send } from '../support.ts';
 
 const test = suite('http/streams/clients');
 const FOLDER = join(CACHE, 'stream-clients');
@@ -99,7 +99,7 @@ function followWithTypeScript(url: string, options = {}) {
 function followWithPython(url: string) {
   const reader = { text: '', error: null, hasEnded: false };
   const env = { NO_PROXY: '*' };
-  const child = execFile(join(FOLDER, 'python/bin/python'), ['test/http/streams/clients/reader.py', url], {
+  const child = execFile(join(FOLDER, 'python/bin/python'), ['test/http/streams/reader.py', url], {
     env,
   });
   let output = '';
