@@ -493,6 +493,7 @@ export const AREAS = {
       'test/apps/fastapi-guide',
       'test/apps/fastapi-jobs',
       'test/apps/http-push',
+      'test/apps/orders',
       'test/apps/shared-queue',
       'test/clients/java',
     ],
