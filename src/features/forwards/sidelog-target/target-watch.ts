@@ -49,16 +49,21 @@ export class TargetWatch {
     return (this.#uid === '' ? this.#find(targetLog) : this.#localTarget) !== null;
   }
 
-  /** Names the logs that would keep erased values forever. It is '' if there are none. */
+  /** Names the logs that keep erased values longer than the target does. It is '' if there are none. */
   get warning(): string {
     const target = this.#kind === 'compacted' ? this.#localTarget?.log : undefined;
     if (target === undefined || target.settings.retainMs === 0) return '';
     const { log, deadLetterLog } = this.#settings;
     const logs = this.#replica.state.stream.rules.dropRead ? [deadLetterLog] : [log, deadLetterLog];
-    const unlimited = logs.find((name) => this.#find(name)?.log.settings.retainMs === 0);
-    if (unlimited === undefined) return '';
-    const command = `sidelog log alter ${unlimited} --retain-time ${exactDuration(target.settings.retainMs)}`;
-    return `${unlimited} has no retention time, so it keeps the values that ${target.name} erases: run "${command}"`;
+    const { retainMs } = target.settings;
+    for (const name of logs) {
+      const ownMs = this.#find(name)?.log.settings.retainMs ?? retainMs;
+      if (ownMs !== 0 && ownMs <= retainMs) continue;
+      const retention = ownMs === 0 ? 'no retention time' : 'a longer retention time';
+      const command = `sidelog log alter ${name} --retain-time ${exactDuration(retainMs)}`;
+      return `${name} has ${retention}, so it keeps the values that ${target.name} erases: run "${command}"`;
+    }
+    return '';
   }
 
   /** The sender calls this before it sends to a target, and at each later check of that target. */

@@ -194,6 +194,14 @@ test('dead letters from before compaction get a warning instead of a retention t
   assert.match((await edge.status()).lastError, 'orders.dead has no retention time');
 });
 
+test('status warns while the source keeps records longer than the target', async () => {
+  const edge = await startFeed();
+  await edge.advance(2_000);
+  assert.is((await edge.status()).lastError, '');
+  await edge.run(edge.logs.alter({ log: 'orders' }, { retainMs: 10 * RETAIN_MS }));
+  assert.match((await edge.status()).lastError, 'orders has a longer retention time');
+});
+
 test('moving the forward back revives a value that was erased only in the target', async () => {
   const edge = await startFeed();
   await edge.produceBatch(changes('ada=1', 'bob=1', 'bob'));
