@@ -143,19 +143,21 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     const flags = given.map((name) => `--${name}`).join(' and ');
     throw new CliError(`${flags} do not go together: each says how records are printed`, Exit.usage);
   }
+  // A copy of a key's last record is simply its current value.
+  const unmarked = values['key'] !== undefined && values['last'] !== undefined ? (format: ConsumePlan['format']) => format : warningOfCopies;
   // Other programs take a template as --format.
   const isTemplate = /[{%]/.test(String(values['format']));
   const template = isTemplate ? values['format'] : values['template'];
   if (typeof template === 'string') {
     const line = compileTemplate(template);
     const format: ConsumePlan['format'] = isForPerson ? (record) => forTerminal(line(record)) : line;
-    return /\{copy[:}]/.test(template) ? format : warningOfCopies(format);
+    return /\{copy[:}]/.test(template) ? format : unmarked(format);
   }
   if (values['json'] === true || choiceOption(values, 'format', FORMATS, 'value') === 'json') {
     if (!isForPerson) return jsonLine;
     return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
   }
-  return warningOfCopies(isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE);
+  return unmarked(isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE);
 }
 
 function parseUntil(text: string): Until {
