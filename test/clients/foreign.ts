@@ -96,7 +96,9 @@ function expected({ fields, expect }: Row, hasGzip: boolean): string {
 }
 
 /** Whether the clients can write it: they know no headers and do not compress. */
-function canWrite({ fields, expect }: Row): boolean {
+function canWrite({ id, fields, expect }: Row): boolean {
+  // Only a server writes copies.
+  if (id === 'copies') return false;
   const { attributes, records } = (fields ?? {}) as { attributes: number; records: { headers: unknown }[] };
   return expect?.reader === 'OK' && attributes === 0 && records.every(({ headers }) => headers === null);
 }
