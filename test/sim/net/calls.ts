@@ -41,8 +41,11 @@ export function ask(network: Network, from: SimProcess, asker: Asker, to: Asked,
     from.later(timeoutMs * 1000, fail('no answer in time', true));
     const back = network.route(to.name, from.name);
     const lost = (): void => from.later(0, fail('the connection broke', true));
+    const recipient = to.process;
     travel(network, network.route(from.name, to.name), lost, () => {
       const { process } = to;
+      // A connection needs a handshake, so a process that has ended cannot reach one that has started since.
+      if (!from.alive && process !== recipient) return;
       const reply = (then: () => void): void => travel(network, back, lost, () => from.later(0, then));
       if (process === null) return reply(fail('refused', false));
       process.later(0, () => {
