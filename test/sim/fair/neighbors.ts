@@ -21,6 +21,8 @@ export async function runNeighbors(stage: Stage, model: GroupModel, driver: Driv
     else await driver.complete([job]);
     return job;
   };
+  // In an SQS queue, every tenth delivery goes to a message that was received repeatedly, whatever its key.
+  const turnsMax = TURNS_MAX + (model.isQueue ? 1 : 0);
   await driver.alter({ fair: true });
   await driver.append(['crashing', 'failing'].flatMap((key) => Array(JOBS_PER_TENANT).fill(key)));
   for (let round = 0; round < ROUNDS; round++) {
@@ -29,7 +31,7 @@ export async function runNeighbors(stage: Stage, model: GroupModel, driver: Driv
     // The leader needs time to read ahead.
     await stage.sleep(1_000);
     for (let turns = 1; (await work()).key !== 'healthy'; turns++) {
-      demand(turns <= TURNS_MAX, 'neighbors', () => `${turns} failing attempts went before a healthy job`);
+      demand(turns <= turnsMax, 'neighbors', () => `${turns} failing attempts went before a healthy job`);
     }
   }
 }
