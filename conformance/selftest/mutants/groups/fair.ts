@@ -57,13 +57,13 @@ export const fairMutants = [
       name: 'group-lanes-starve',
       bug: 'the lane with the fewest held jobs always goes first',
       at: '«»const isTurnOfEarliest =',
-      code: 'return this.#heap.first',
+      code: 'return this.#shared.heap.first',
     },
     {
       name: 'group-lanes-tie-by-offset',
       bug: 'the lowest offset wins every tie between lanes',
       at: '«»const isTurnOfEarliest =',
-      code: 'return [this.#earliest, this.#latest].sort((a, b) => a?.unopened?.first - b?.unopened?.first)[0] ?? undefined',
+      code: 'return [this.#shared.earliest, this.#shared.latest].sort((a, b) => a?.unopened?.first - b?.unopened?.first)[0] ?? undefined',
     },
   ]),
   ...mutantsIn('src/features/groups/lanes/lane-picker.ts', [
