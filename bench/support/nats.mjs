@@ -31,6 +31,11 @@ export class NatsConnection {
     this.#send(greeting(`${this.inbox}.*`));
   }
 
+  /** A push consumer starts only when its subject has a subscription without wildcards. */
+  subscribe(subject) {
+    this.#send(`SUB ${subject} ${subject}\r\n`);
+  }
+
   publish(subject, body, reply = '') {
     this.#send(publication(subject, reply, body));
   }

@@ -41,7 +41,8 @@ export class LatestMessages {
         if (--left === 0) resolve();
       };
     });
-    const deliver_subject = `${connection.inbox}.table${++this.#consumers}`;
+    const deliver_subject = `table${++this.#consumers}`;
+    connection.subscribe(deliver_subject);
     const config = { deliver_subject, ack_policy: 'none', mem_storage: true, num_replicas: 1 };
     await this.#request('$JS.API.CONSUMER.CREATE.s', JSON.stringify({ stream_name: 's', config }));
     await delivered;
