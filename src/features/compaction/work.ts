@@ -11,8 +11,8 @@ import type { CompactionLimits } from './limits.ts';
 import { LogScan, type ScannedBatch } from './scan.ts';
 
 /** While clients append, compaction runs for this long and then waits for the next tick. */
-const SLICE_MS = 8;
-/** It stops yielding to clients once they have appended this much and a quarter of the log, or it might never finish. */
+const SLICE_MS = 12;
+/** It stops yielding to clients once they have appended this much and doubled the log, or it might never finish. */
 const BACKLOG_BYTES_MIN = 64 * 1024 * 1024;
 const COMMIT_WAIT_MS = 30_000;
 
@@ -44,7 +44,7 @@ export class Work {
     this.#term = replica.group.term;
     this.#generation = replica.log.generation;
     this.#appendedBytes = replica.appendedBytes;
-    this.#backlogBytesMax = Math.max(BACKLOG_BYTES_MIN, replica.log.sizeBytes / 4);
+    this.#backlogBytesMax = Math.max(BACKLOG_BYTES_MIN, replica.log.sizeBytes);
     this.#sliceStartMs = replica.context.clock.monotonicMs();
     this.#recordsProduced = replica.context.counters.recordsProduced;
   }
