@@ -396,7 +396,13 @@ export const AREAS = {
   http: {
     sources: ['src/http/'],
     tests: ['test/http/', 'test/external/openapi/', 'test/external/codegen/'],
-    slow: ['test/http/cluster', 'test/http/compaction', 'test/http/deadlines', 'test/http/readers/stalled', 'test/http/small-heap'],
+    slow: [
+      'test/http/cluster',
+      'test/http/compaction',
+      'test/http/deadlines',
+      'test/http/readers/stalled',
+      'test/http/small-heap',
+    ],
     steps: ['openapi', 'codegen'],
   },
   links: {
