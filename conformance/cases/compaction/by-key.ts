@@ -17,6 +17,10 @@ function recordsOfKey({ records }: Snapshot, key: string): Retained[] {
   return records.filter((record) => record.key?.toString() === key);
 }
 
+function isBitActive({ client }: Requests): boolean {
+  return (client.hello.features & FEATURE_BITS.compaction) !== 0n;
+}
+
 /** Reads all pages, and compares them with the records that FETCH has returned. */
 async function expectRead(
   t: Context,
@@ -27,7 +31,7 @@ async function expectRead(
   const flags = (request.flags ?? 0) | READ_FLAGS.linearizable;
   const start = request.from === NONE ? 'NONE' : request.from;
   const what = `the key "${request.key}" from ${start}${flags & READ_FLAGS.last ? ' with LAST' : ''}`;
-  const hasBit = (requests.client.hello.features & FEATURE_BITS.compaction) !== 0n;
+  const hasBit = isBitActive(requests);
   const found: object[] = [];
   for (let from = request.from; ; ) {
     const page = await requests.ok('FETCH_KEY', { ...request, flags, from });
@@ -52,7 +56,9 @@ async function expectReads(t: Context, requests: Requests, log: string, snapshot
     const fromZero = all.filter(({ isCopy }, i) => i === 0 || !isCopy);
     await expectRead(t, requests, byKey(log, key, { from: 0n }), fromZero);
     await expectRead(t, requests, byKey(log, key, { from: 0n, max_records: 1 }), fromZero);
-    await expectRead(t, requests, byKey(log, key, { from: snapshot.start }), originals);
+    // Without the bit, SL-COMPACT-22 lets the server choose whether this read returns a copy.
+    if (isBitActive(requests))
+      await expectRead(t, requests, byKey(log, key, { from: snapshot.start }), originals);
     for (const from of [NONE, 0n, snapshot.start])
       await expectRead(t, requests, byKey(log, key, { from, flags: READ_FLAGS.last }), all.slice(-1));
     if (t.has('follow-key') && all.length > 0)
