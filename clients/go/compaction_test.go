@@ -108,7 +108,7 @@ func TestEveryAppendKeepsATombstoneApartFromAnEmptyValue(t *testing.T) {
 		}))
 		wantEqual(t, len(records), 12)
 		for _, record := range records {
-			wantEqual(t, []any{record.Value, record.Copy}, []any{value, false})
+			wantEqual(t, []any{record.Value, record.IsCopy()}, []any{value, false})
 		}
 	}
 }

@@ -200,14 +200,14 @@ func TestAfterAPassCopiesAreMarkedAndAnOvertakenTableResets(t *testing.T) {
 	}
 	wantEqual(t, len(copies), 7)
 	for _, record := range copies {
-		wantEqual(t, []any{string(record.Value), record.Copy}, []any{"new", true})
+		wantEqual(t, []any{string(record.Value), record.IsCopy()}, []any{"new", true})
 		wantEqual(t, record.AppendTime.String(), record.AppendTime.Local().String())
 	}
 
 	must(t, errorOf(client.Append(ctx, "table", copies[0])))
 	history, err := client.FetchKey(ctx, "table", "kept", sidelog.FetchKeyOptions{From: sidelog.Earliest})
 	must(t, err)
-	wantEqual(t, []bool{history.Records[0].Copy, history.Records[1].Copy}, []bool{true, false})
+	wantEqual(t, []bool{history.Records[0].IsCopy(), history.Records[1].IsCopy()}, []bool{true, false})
 	wantError(t, errorOf(client.FetchKey(ctx, "table", "kept", sidelog.FetchKeyOptions{})), sidelog.OffsetOutOfRange)
 	wantError(t, errorOf(client.FollowKey(ctx, "table", "kept", 0, takeOne)), sidelog.OffsetOutOfRange)
 }

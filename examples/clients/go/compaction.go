@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 )
 
@@ -87,6 +88,20 @@ func (c *Client) DescribeCompaction(ctx context.Context, log string) (status Com
 	}
 	return status, nil
 }
+
+// IsCopy reports whether compaction has appended this unchanged record again. Time then has the original's time.
+// The mark is lost if you replace AppendTime or serialize the record.
+func (r Record) IsCopy() bool { return r.AppendTime.Location() == copyLocation() }
+
+func (r *Record) markAsCopy() { r.AppendTime = r.AppendTime.In(copyLocation()) }
+
+// copyLocation returns a clone of time.Local, whose address marks the AppendTime of a copy. The mark is not a field
+// of Record, because programs with unkeyed Record literals would no longer compile.
+var copyLocation = sync.OnceValue(func() *time.Location {
+	_ = time.Local.String() // The time package loads the local zone at its first use.
+	location := *time.Local
+	return &location
+})
 
 // isCopy reports whether the batch with this sequence holds copies. No client can store such a batch.
 func (s sequence) isCopy() bool { return s.producer == 1<<53-3 && s.epoch == 2 }

@@ -50,7 +50,7 @@ func (f *keyFollower) run(ctx context.Context, each func(Record) error) error {
 			return err
 		}
 		for _, record := range page.Records {
-			if !record.Copy { // Only a read from Earliest returns a copy again.
+			if !record.IsCopy() { // Only a read from Earliest returns a copy again.
 				f.next = record.Offset
 			}
 			if err := ctx.Err(); err != nil {

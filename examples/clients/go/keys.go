@@ -125,7 +125,7 @@ func readKeyPage(r *reader, pin message) (page KeyHistory, seen message) {
 	}
 	ext := r.end()
 	if _, isCopy := ext[tlvFirstIsCopy]; isCopy && len(page.Records) > 0 {
-		page.Records[0].Copy = true
+		page.Records[0].markAsCopy()
 	}
 	return page, sameLog(ext, pin)
 }

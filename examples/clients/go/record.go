@@ -23,9 +23,6 @@ type Record struct {
 	Headers    []Header
 	// AppendTime is when the server appended the record. Reads and workers set it, and appends ignore it.
 	AppendTime time.Time
-	// Copy is true if compaction has appended this unchanged record again. Time then has the original's time.
-	// Reads set it, and appends ignore it.
-	Copy bool
 }
 
 // A Header is a named value beside a record's own. Names may repeat, and their order is kept.
@@ -122,7 +119,7 @@ func (b storedBatch) record(data []byte, index int) (Record, error) {
 	record, err := decodeRecord(data, b.first+uint64(index))
 	record.AppendTime = b.appendTime
 	if b.isCopy {
-		record.Copy = true
+		record.markAsCopy()
 	}
 	return record, err
 }

@@ -135,7 +135,7 @@ func recordFields(r sidelog.Record) fields {
 	}
 	return fields{
 		"offset": r.Offset, "value": text(r.Value), "key": text(r.Key), "headers": headers,
-		"append_time": r.AppendTime.UnixMilli(), "copy": r.Copy,
+		"append_time": r.AppendTime.UnixMilli(), "copy": r.IsCopy(),
 	}
 }
 
