@@ -432,7 +432,7 @@ export function writeErrorOptions(replica: LogReplica, code: number, detail: num
     case ErrorCode.UNSUPPORTED_COMPRESSION:
       return { supported: detail };
     case ErrorCode.STORAGE_FULL:
-      return { retryAfterMs: 1000, message: replica.context.space.reason || (replica.state.stream.rules.budgetBytes > 0 ? (isCompacted(replica) ? COMPACTED_AT_BUDGET : AT_BUDGET) : 'the disk was full a moment ago') };
+      return { retryAfterMs: 1000, message: reasonForNoRoom(replica) };
     case ErrorCode.OVERLOADED:
       // Of a client that takes too much, with the message in the place of the field.
       if (field !== null) return { retryAfterMs: detail || 1000, message: field };
@@ -468,4 +468,11 @@ function opOf(ring: PendingRing<Session>, slot: number): Op {
     default:
       return Op.PRODUCE;
   }
+}
+
+function reasonForNoRoom(replica: LogReplica): string {
+  const { reason } = replica.context.space;
+  if (reason) return reason;
+  if (replica.state.stream.rules.budgetBytes === 0) return 'the disk was full a moment ago';
+  return isCompacted(replica) ? COMPACTED_AT_BUDGET : AT_BUDGET;
 }

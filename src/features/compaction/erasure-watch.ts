@@ -1,4 +1,5 @@
-// On a log's leader, follows each erasure until every replica has its trims, and names the nodes that miss the deadline.
+// On a log's leader, follows each erasure until every replica has its trims, and names the nodes that miss
+// the deadline.
 // The result is replicated, so every replica reports it, and an election does not forget it.
 import { COMPACTION, compactionOf } from '../../replica/modules/compaction.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -43,8 +43,8 @@ export class Holdings {
   }
 
   /**
-   * Whether this idle worker takes an isolated record out of turn in a fair group. A drained worker does so until
-   * it crashes, because each further record would otherwise need another minute and another drain.
+   * Whether this idle worker gives isolated records priority over the fair order. The last drained worker keeps
+   * that priority, because each further record would otherwise need a minute of waiting and a new drain.
    */
   prefersIsolated(worker: number): boolean {
     return this.#isOverdue || worker === this.#favored;

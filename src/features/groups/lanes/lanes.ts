@@ -17,7 +17,10 @@ export const WAITING_LANES_MAX = 10_000;
 export const WAITING_JOBS_MAX = 10_000_000;
 /** The limit on the pages of skipped jobs. A few jobs reach it if they are spread over a long log. */
 export const SKIPPED_PAGES_MAX = 10_000;
-/** Once half of a fair group's rows are used, a key with this many delayed jobs opens no more. Jobs without a key are exempt. */
+/**
+ * Once half of a fair group's rows are used, a key with this many delayed jobs opens no more. Jobs without a key are
+ * exempt.
+ */
 export const DELAYED_PER_KEY_MAX = 1_000;
 /** The approximate heap size of a lane that has unopened jobs. */
 const LANE_OVERHEAD_SIZE = 400;
