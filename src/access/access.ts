@@ -39,7 +39,7 @@ export type Entry = Admission & Pick<SessionConfig, 'authRequired' | 'authMechs'
 
 const ANONYMOUS: Identity = { name: 'anonymous', mechanism: 'anonymous', admin: false };
 const TOKEN = 'token';
-const UNKNOWN_TOKEN = 'this token is not known, or no longer';
+const UNKNOWN_TOKEN = 'this token is not known, or no longer valid';
 const EXPIRY_LOOK_MS = 1000;
 /** The maximum number of characters of a request path that are written to the audit log. */
 const NOTED_PATH_MAX = 100;

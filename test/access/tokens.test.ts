@@ -47,7 +47,7 @@ test('a server takes tokens at once, over TCP and HTTP, and ends the connections
   const server = await serve({ args: ['--tokens', file, '--no-local-identity'] });
   assert.is(await listed(server, app), 'listed');
   assert.match(await listed(server), /token/);
-  assert.match(await listed(server, `${app.slice(0, -2)}xx`), 'not known, or no longer');
+  assert.match(await listed(server, `${app.slice(0, -2)}xx`), 'not known, or no longer valid');
 
   const stream = `http://${server.address}/v1/stream/default`;
   const status = async (token?: string): Promise<number> => (await fetch(stream, token === undefined ? {} : { headers: { authorization: `Bearer ${token}` } })).status;
@@ -61,8 +61,8 @@ test('a server takes tokens at once, over TCP and HTTP, and ends the connections
   const events = await fetch(`${stream}?offset=now&live=sse`, { headers: { authorization: `Bearer ${app}` } });
   const { stdout } = await run(['token', 'revoke', 'app'], { cwd: folder });
   assert.is((JSON.parse(stdout) as { client: string }).client, 'app');
-  assert.match(await reading, 'this token is not known, or no longer');
-  assert.match(await listed(server, app), 'not known, or no longer');
+  assert.match(await reading, 'this token is not known, or no longer valid');
+  assert.match(await listed(server, app), 'not known, or no longer valid');
   await stays.produce('default', { value: 'for others' });
   assert.not.match(await events.text(), 'for others');
   await client.close().catch(() => undefined);

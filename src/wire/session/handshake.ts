@@ -167,7 +167,7 @@ export function answerAuth(
     if (config.authRequired) {
       const isKnown = config.authMechs.includes(request.mech);
       const identity = isKnown ? config.authenticate(request.mech, request.data) : null;
-      if (identity === null) throw new ProtocolError(ErrorCode.AUTH_FAILED, { message: `this ${isKnown ? request.mech : 'way to authenticate'} is not known, or no longer` });
+      if (identity === null) throw new ProtocolError(ErrorCode.AUTH_FAILED, { message: `this ${isKnown ? request.mech : 'way to authenticate'} is not known, or no longer valid` });
       progress.identity = identity;
     }
     writeOk(out, Op.AUTH, id, (w) => authResponse.write(w, { done: 1, data: EMPTY }), false);
