@@ -556,6 +556,7 @@ export const AREAS = {
       'test/releases/budget',
       'test/releases/conformance',
       'test/releases/libraries',
+      'test/releases/mixed-load/upgrade',
       'test/releases/rolling',
       'test/releases/surface-complete',
       'test/releases/versions',

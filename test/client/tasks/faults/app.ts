@@ -25,11 +25,16 @@ const DEFAULTS = {
   delayMs: 10,
   resultsMs: DAY_MS,
 };
+/** `root` is the folder of the release whose library the program uses, or null for this build. */
 const PROGRAMS = {
-  TypeScript: [process.execPath, 'test/client/tasks/faults/app.mjs', BUILT],
-  Python: [
+  TypeScript: (root) => [
+    process.execPath,
+    'test/client/tasks/faults/app.mjs',
+    root === null ? BUILT : `${root}/dist/sidelog.cjs`,
+  ],
+  Python: (root) => [
     'env',
-    'PYTHONPATH=clients/python',
+    `PYTHONPATH=${root ?? '.'}/clients/python`,
     'PYTHONPYCACHEPREFIX=build/pycache',
     'python3',
     'test/client/tasks/faults/app.py',
@@ -59,8 +64,8 @@ class App {
   #responses = new Map();
   #calls = 0;
 
-  constructor(language, onEvent) {
-    this.child = spawnSidelog([], { program: PROGRAMS[language] });
+  constructor(program, onEvent) {
+    this.child = spawnSidelog([], { program });
     // A test may kill the process while a response is on its way.
     this.child.stdin.on('error', () => {});
     this.child.stderr.on('data', (chunk) => (this.stderr += chunk));
@@ -132,8 +137,8 @@ export class Apps {
     this.otherLanguage = language === 'Python' ? 'TypeScript' : 'Python';
   }
 
-  async start({ address }, { language = this.language, ...options } = {}) {
-    const app = new App(language, (event) => this.#record(event));
+  async start({ address }, { language = this.language, root = null, ...options } = {}) {
+    const app = new App(PROGRAMS[language](root), (event) => this.#record(event));
     this.all.push(app);
     await app.define({ address, ...options });
     return app;
