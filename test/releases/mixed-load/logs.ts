@@ -5,6 +5,8 @@ import { readAll, readValues } from '../../support/clients.ts';
 import { until } from '../../support/sidecar.ts';
 import { numbers, retrying, WAIT_MS } from './loops.ts';
 
+const SEGMENT_BYTES = 1024 * 1024;
+
 const producerOf = (client, log) => client.producer(log, { name: 'writer', deliveryTimeoutMs: WAIT_MS });
 
 /** One library appends, and the other subscribes and stores its position. */
@@ -71,17 +73,33 @@ export async function scheduled({ loops, clients }) {
   };
 }
 
-/** The log is trimmed past every stopped node, which must then catch up from a snapshot of the other build. */
-export async function trimmed({ loops, clients }) {
-  await clients.old.logs.create('trimmed');
-  const producer = producerOf(clients.old, 'trimmed');
-  const loop = loops.repeat('the trimmed log', async (i) => {
-    assert.is((await producer.send({ value: String(i) })).offset, i);
-    if (i === 0) await clients.old.positions.put('trimmed', 'first', 1);
-    await retrying(() => clients.new.logs.trim('trimmed', i));
-  });
-  return async (client) => {
-    assert.equal(await readValues(client, 'trimmed'), [String(loop.count - 1)]);
-    assert.is(await client.positions.get('trimmed', 'first'), 1);
-  };
+/** A log whose segments are deleted while a node is stopped, so that the node must catch up from a snapshot. */
+export class TrimmedLog {
+  #clients;
+  #producer;
+  #count = 0;
+
+  async start({ clients }) {
+    this.#clients = clients;
+    await clients.old.logs.create('trimmed', { segmentBytes: SEGMENT_BYTES });
+    this.#producer = producerOf(clients.old, 'trimmed');
+    await this.appendAndTrim();
+    await clients.old.positions.put('trimmed', 'first', this.#count);
+    const position = this.#count;
+    return async (client) => {
+      assert.equal(await readValues(client, 'trimmed'), [String(this.#count - 1)]);
+      assert.is(await client.positions.get('trimmed', 'first'), position);
+    };
+  }
+
+  /** Fills more than two segments, and keeps only the last record. */
+  async appendAndTrim() {
+    for (let i = 0; i < 4; i++) await this.#append(Buffer.alloc(0.75 * SEGMENT_BYTES));
+    await this.#append(String(this.#count));
+    await retrying(() => this.#clients.new.logs.trim('trimmed', this.#count - 1));
+  }
+
+  async #append(value) {
+    assert.is((await this.#producer.send({ value })).offset, this.#count++);
+  }
 }

@@ -17,6 +17,7 @@ const test = suite('releases/mixed-load/upgrade');
 class Scenario {
   loops = new Loops();
   clients = {};
+  #trimmed = new logs.TrimmedLog();
   #checks = [];
 
   constructor(release, nodes, apps) {
@@ -37,7 +38,7 @@ class Scenario {
       await logs.subscribed(this, 'new', 'old'),
       await logs.conditional(this),
       await logs.scheduled(this),
-      await logs.trimmed(this),
+      await this.#trimmed.start(this),
       await http.appends(this),
       await http.fifoQueue(this),
       await forwardedJobs(this),
@@ -62,7 +63,7 @@ class Scenario {
     for (const [at, node] of this.nodes.entries()) {
       await this.tasks.interruptJobDuring(async () => {
         await this.#stopNode(node, signals[at]);
-        if (isCluster) await this.loops.advance();
+        if (isCluster) await this.#trimmed.appendAndTrim().then(() => this.loops.advance());
         await this.#startNode(node, build);
       });
       if (isCluster) {
@@ -70,6 +71,7 @@ class Scenario {
         const all = await this.clients.new.logs.list();
         await Promise.all(all.map(({ log }) => transferLeader(this.clients.new, log, node.name)));
       }
+      await this.#trimmed.appendAndTrim();
       await this.loops.advance();
     }
   }
