@@ -556,7 +556,7 @@ export const AREAS = {
       'test/releases/budget',
       'test/releases/conformance',
       'test/releases/libraries',
-      'test/releases/mixed-load/upgrade',
+      'test/releases/mixed-load',
       'test/releases/rolling',
       'test/releases/surface-complete',
       'test/releases/versions',
