@@ -1,5 +1,5 @@
 // Servers go from the latest release to this build, back, and forward again, and then raise their active version.
-// Clients and workers of both releases keep every kind of load running meanwhile, and none of them may fail.
+// Clients and workers of both releases keep a mixed load running meanwhile, and no record may be lost or duplicated.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withApps } from '../client/tasks/faults/app.ts';
