@@ -18,7 +18,8 @@ export const AREAS = {
   // The log
 
   wire: {
-    sources: ['src/wire/'],
+    // Without its slash, the entry also covers the subfolders that belong to features.
+    sources: ['src/wire'],
     tests: ['test/wire/', 'test/session/', 'test/fuzz/'],
     simulations: ['worlds'],
     steps: ['conformance', 'fuzz', 'node-26'],
@@ -202,9 +203,7 @@ export const AREAS = {
       'src/features/dead-letters/',
       'src/replica/modules/group',
       'src/replica/modules/outcome',
-      'src/wire/group',
-      'src/wire/job',
-      'src/wire/described-groups.ts',
+      'src/wire/groups/',
       'src/wire/operations/groups.ts',
       'src/wire/operations/outcomes.ts',
     ],
@@ -215,14 +214,14 @@ export const AREAS = {
     steps: ['conformance', 'extension-mutants'],
   },
   'fair-groups': {
-    sources: ['src/features/groups/lanes/', 'src/wire/lanes.ts'],
+    sources: ['src/features/groups/lanes/', 'src/wire/groups/lanes.ts'],
     tests: ['test/features/groups/lanes/'],
     slow: ['test/features/groups/lanes/neighbors'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
     simulations: ['fair'],
   },
   'job-search': {
-    sources: ['src/features/groups/search/', 'src/cli/groups/search/', 'src/wire/job-search/'],
+    sources: ['src/features/groups/search/', 'src/cli/groups/search/', 'src/wire/groups/job-search/'],
     tests: ['test/features/groups/search/'],
     slow: ['test/features/groups/search/interfaces'],
     long: ['test/features/groups/search/large', 'test/releases/job-search'],
@@ -249,8 +248,7 @@ export const AREAS = {
       'src/client/forwards/',
       'src/http/forwards/',
       'src/replica/modules/forward',
-      'src/wire/forward',
-      'src/wire/described-forwards.ts',
+      'src/wire/forwards/',
       'src/wire/operations/forwards.ts',
     ],
     tests: ['test/features/forwards/', 'test/external/forwards/'],
@@ -274,8 +272,7 @@ export const AREAS = {
       'src/client/schedules/',
       'src/http/schedules/',
       'src/replica/modules/schedule',
-      'src/wire/schedule',
-      'src/wire/described-schedules.ts',
+      'src/wire/schedules/',
       'src/wire/operations/schedules.ts',
     ],
     tests: ['test/features/schedules/'],
@@ -296,8 +293,8 @@ export const AREAS = {
       'src/client/cron/',
       'src/http/cron/',
       'src/replica/modules/crons.ts',
-      'src/wire/cron.ts',
-      'src/wire/described-cron.ts',
+      'src/wire/schedules/cron.ts',
+      'src/wire/schedules/described-cron.ts',
       'src/wire/operations/cron.ts',
     ],
     tests: ['test/features/cron/'],
@@ -334,7 +331,7 @@ export const AREAS = {
     steps: ['eventsourcing'],
   },
   streams: {
-    sources: ['src/features/key-streams/', 'src/http/streams/', 'src/wire/stream'],
+    sources: ['src/features/key-streams/', 'src/http/streams/', 'src/wire/streams/'],
     tests: [
       'test/features/key-streams/',
       'test/durable-streams/',
@@ -429,13 +426,13 @@ export const AREAS = {
     steps: ['openapi', 'codegen'],
   },
   links: {
-    sources: ['src/http/links/', 'src/wire/signed-link.ts'],
+    sources: ['src/http/links/', 'src/wire/streams/signed-link.ts'],
     tests: ['test/http/links/'],
     slow: ['test/http/links/cluster-jobs'],
     long: ['test/http/links/browser', 'test/http/links/lifecycle'],
   },
   sqs: {
-    sources: ['src/http/sqs/', 'src/wire/move-tasks.ts'],
+    sources: ['src/http/sqs/', 'src/wire/groups/move-tasks.ts'],
     tests: ['test/http/sqs/', 'test/external/sqs/'],
     slow: ['test/http/sqs/fair', 'test/http/sqs/nodes', 'test/http/sqs/rules-one-node'],
     long: ['test/http/sqs/rules-cluster', 'test/releases/sqs'],
@@ -471,7 +468,12 @@ export const AREAS = {
     steps: ['capabilities', 'released-libraries'],
   },
   tasks: {
-    sources: ['src/client/tasks/', 'clients/python/sidelog/_tasks/', 'src/wire/task', 'src/wire/job-id.ts'],
+    sources: [
+      'src/client/tasks/',
+      'clients/python/sidelog/_tasks/',
+      'src/wire/groups/task',
+      'src/wire/groups/job-id.ts',
+    ],
     tests: ['test/client/tasks/', 'test/sim/tasks/', 'test/manual/tasks/'],
     slow: ['test/client/tasks/replaced-cluster', 'test/client/tasks/scenarios/python-test-mode'],
     long: [

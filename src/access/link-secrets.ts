@@ -5,7 +5,12 @@ import { SettingError } from '../start/config.ts';
 import { FILE_SIZE_MAX } from '../files/input-file.ts';
 import type { Source } from '../start/watched.ts';
 import { checkCharacters, decodeText, linesOf } from '../text/lines.ts';
-import { isLinkSecret, isSignedWith, LINK_SECRET_RULE, type SignedLink } from '../wire/signed-link.ts';
+import {
+  isLinkSecret,
+  isSignedWith,
+  LINK_SECRET_RULE,
+  type SignedLink,
+} from '../wire/streams/signed-link.ts';
 import { readSettingFile } from './setting-file.ts';
 
 const FLAG = '--link-secret-file';

@@ -1,6 +1,6 @@
 // Places each schedule log on the same nodes as its target log, with the same number of replicas, so that the
 // two fail together and are backed up together. When the target moves, the schedule log follows.
-import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
+import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command, MemberWish } from './commands.ts';
 import { KEEP_MS_UNKNOWN } from './log-rules.ts';

@@ -3,7 +3,7 @@
 //
 // Invariant: no rule takes a vote away because its node is dead, unless a living one takes its place. A log without a
 // living majority is left alone, because nobody could follow a new wish.
-import { isScheduleLog } from '../wire/schedule-log.ts';
+import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import type { Catalog } from './catalog.ts';
 import type { MemberWish } from './commands.ts';
 import { isChanging, memberOn, votingNodes } from './members.ts';

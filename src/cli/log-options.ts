@@ -3,7 +3,7 @@
 import type { CompressionName, LogAlteration, LogSettings } from '../client/client.ts';
 import { exactSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes } from '../text/units.ts';
 import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
-import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../wire/streams/stream.ts';
 import { durationOption, sizeOption, warnAbout } from './amounts.ts';
 import { CliError, Exit, type OptionSpecs, type OptionValues } from './command.ts';
 import { parsedOption } from './connection.ts';

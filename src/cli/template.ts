@@ -3,7 +3,7 @@ import type { LogRecord } from '../client/client.ts';
 import { printable } from '../text/printable.ts';
 import { Reader } from '../wire/bytes.ts';
 import { FieldError } from '../wire/errors.ts';
-import { streamNote } from '../wire/stream.ts';
+import { streamNote } from '../wire/streams/stream.ts';
 import { NOTE_HEADER } from '../http/new-batch.ts';
 import { CliError, Exit } from './command.ts';
 import { didYouMean } from '../text/nearest.ts';

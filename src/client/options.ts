@@ -6,7 +6,7 @@ import { isNameText } from '../wire/layout.ts';
 import { BATCH_HEADER_SIZE, FRAME_SIZE_BEFORE_READY_MAX, NAME_SIZE_MAX, TIMEOUT_MS_MAX, U16_MAX, U32_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import { bytesOf, checkNumber, checkText, refused } from '../wire/record.ts';
-import { BUDGET_BYTES_MIN } from '../wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../wire/streams/stream.ts';
 import { COMPRESSION_NAMES } from './batches.ts';
 import type { PositionOptions } from './logs.ts';
 import { durabilityCode } from './producer-batch.ts';

@@ -3,9 +3,9 @@
 import { BatchBuilder } from '../wire/batch.ts';
 import { BATCH_RECORDS_MAX, NONE } from '../wire/limits.ts';
 import { APPEND_ORIGIN } from '../wire/operations/origins.ts';
-import { CHECK_SIZE_MAX } from '../wire/origin.ts';
-import { isClientOrigin, ORIGIN_SIZE_MAX } from '../wire/origin.ts';
-import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.ts';
+import { CHECK_SIZE_MAX } from '../wire/forwards/origin.ts';
+import { isClientOrigin, ORIGIN_SIZE_MAX } from '../wire/forwards/origin.ts';
+import type { AppendOriginRequest, AppendOriginResponse } from '../wire/forwards/origin.ts';
 import { bytesOf, checkNumber, refused } from '../wire/record.ts';
 import { uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';

@@ -2,8 +2,8 @@
 // each last sent.
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
 import { SENDERS } from '../wire/operations/origins.ts';
-import type { Sender, SenderPage, SendersRequest } from '../wire/senders.ts';
-import { pageOf, SenderAction } from '../wire/senders.ts';
+import type { Sender, SenderPage, SendersRequest } from '../wire/forwards/senders.ts';
+import { pageOf, SenderAction } from '../wire/forwards/senders.ts';
 import { type ClientContext, uidFor } from './call.ts';
 import { invoke } from './invoke.ts';
 import { checkName } from './options.ts';

@@ -5,7 +5,7 @@ import {
   LINK_EXPIRES_MAX,
   LINK_KEY_SIZE_MAX,
   LINK_SECRET_RULE,
-} from '../wire/signed-link.ts';
+} from '../wire/streams/signed-link.ts';
 import { type Checks, checkName, checkOptions, whole, yesOrNo } from './options.ts';
 
 const VALID_FOR_MS_DEFAULT = 3_600_000;

@@ -8,7 +8,7 @@ import { withoutLink } from '../text/without-link.ts';
 import { peerOf } from '../tls/connection.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { Identity } from '../wire/session/ports.ts';
-import { SOURCE_HEADER } from '../wire/spooled.ts';
+import { SOURCE_HEADER } from '../wire/forwards/spooled.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { TransientSet } from '../wire/transient-set.ts';
 import { answer, API_PATH, refuse, STREAM_PATH } from './answer.ts';

@@ -9,7 +9,7 @@ import { brotliDecompressSync } from 'node:zlib';
 import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
-import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
+import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
 import { LOGS_SHOWN, RemoteWork } from '../monitor/remote.ts';

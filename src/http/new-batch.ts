@@ -5,8 +5,8 @@ import { BatchBuilder } from '../wire/batch.ts';
 import { Writer } from '../wire/bytes.ts';
 import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
 import type { RecordBytes } from '../wire/record.ts';
-import { NOTED_PRODUCER, streamNote } from '../wire/stream.ts';
-import type { StreamNote } from '../wire/stream.ts';
+import { NOTED_PRODUCER, streamNote } from '../wire/streams/stream.ts';
+import type { StreamNote } from '../wire/streams/stream.ts';
 import { TRACE_HEADER } from '../wire/trace.ts';
 import { NO_BODY } from './body.ts';
 import { HttpError } from './http-error.ts';
@@ -19,7 +19,7 @@ export type RecordSource = (add: (record: RecordBytes) => void) => void;
 
 type Header = readonly [string, Uint8Array];
 
-/** The header, on a batch's first record, that holds the metadata of an HTTP append (wire/stream.ts). */
+/** The header, on a batch's first record, that holds the metadata of an HTTP append (wire/streams/stream.ts). */
 export const NOTE_HEADER = 'stream';
 
 /** A batch is built synchronously, so all requests can share one builder. */

@@ -3,7 +3,7 @@
 import type { CronStats } from '../features/cron/stats.ts';
 import type { ReportRows } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { isScheduleLog, targetOf } from '../wire/schedule-log.ts';
+import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { LogService, Logs } from '../wire/session/logs.ts';
 import type { Report } from './report.ts';
 import type { SidecarFacts, Status } from './status.ts';

@@ -12,7 +12,7 @@ import type { Disk } from '../index/disk.ts';
 import type { LogEvent } from '../replica/context.ts';
 import { messageOf } from '../segment/damage.ts';
 import { crc32 } from '../wire/checksum.ts';
-import type { StreamProperties } from '../wire/stream.ts';
+import type { StreamProperties } from '../wire/streams/stream.ts';
 import type { StoredTime } from './clock.ts';
 
 /** Between two marks of a log lies at most this part (1/8) of its retention. Records may be kept that much too long. */

@@ -24,7 +24,7 @@ import type { LogUpkeep } from '../replica/upkeep.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
 import { Latch, SyncGate } from '../segment/gates.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import type { StreamProperties } from '../wire/stream.ts';
+import type { StreamProperties } from '../wire/streams/stream.ts';
 import type { NodeContext } from './context.ts';
 import type { LogFiles } from './files.ts';
 import { RestoreError } from './restore.ts';

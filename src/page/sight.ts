@@ -1,6 +1,6 @@
 // What the server tells the page, as the events of /events (http/live.ts). It is no interface for other programs: page and
 // server are built together.
-import type { ScheduleSummary } from '../wire/described-schedules.ts';
+import type { ScheduleSummary } from '../wire/schedules/described-schedules.ts';
 import type { FORWARD_STATISTICS, GROUP_STATISTICS, Monitored } from '../wire/statistics.ts';
 
 /** Observations since the start: how many, their sum in milliseconds, and how many took more than 100 ms. */

@@ -1,4 +1,4 @@
-// A log as a buffer (`BufferRules` of wire/stream.ts): whether its budget has room, and which records all readers have
+// A log as a buffer (`BufferRules` of wire/streams/stream.ts): whether its budget has room, and which records all readers have
 // passed. Only rules: replica.ts and writes.ts refuse, upkeep.ts trims.
 //
 // Invariant: the budget refuses records and nothing else, so a full log can always be read, passed and trimmed.

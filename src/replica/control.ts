@@ -9,7 +9,7 @@
 //   TRIM           u64 offset            (first record that is kept)
 //   POSITIONS      u16 n  n × { str name  u64 offset | NONE = delete }
 //   SEAL           id16 log_uid          (the log was deleted: no record follows)
-//   STREAM         a note of wire/stream.ts: what HTTP sets in a log without a record
+//   STREAM         a note of wire/streams/stream.ts: what HTTP sets in a log without a record
 //   BUFFER         u64 budget_bytes  u8 drop_read
 //   MODULES        u8 is_announcement  u16 n  n × { u8 module id  bytes change }   (modules/states.ts)
 //   COMMAND        bytes data            (for the log's own state machine, see commands.ts)
@@ -23,8 +23,8 @@ import { assert, unreachable } from '../wire/assert.ts';
 import { Reader, readList, writeList, Writer } from '../wire/bytes.ts';
 import type { Codec } from '../wire/bytes.ts';
 import { ID_SIZE, LIST_LENGTH_MAX } from '../wire/limits.ts';
-import { bufferRules, streamNote } from '../wire/stream.ts';
-import type { BufferRules, StreamNote } from '../wire/stream.ts';
+import { bufferRules, streamNote } from '../wire/streams/stream.ts';
+import type { BufferRules, StreamNote } from '../wire/streams/stream.ts';
 
 /** Append only: the numbers are in every log on disk. */
 export const ControlType = {

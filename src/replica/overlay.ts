@@ -10,8 +10,8 @@
 import { assert } from '../wire/assert.ts';
 import * as batch from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
-import { isNoted } from '../wire/stream.ts';
-import type { StreamNote } from '../wire/stream.ts';
+import { isNoted } from '../wire/streams/stream.ts';
+import type { StreamNote } from '../wire/streams/stream.ts';
 import { ControlType, decodeControl } from './control.ts';
 import type { Control } from './control.ts';
 import type { ModuleStates } from './modules/states.ts';

@@ -9,7 +9,7 @@
 import type { RaftStateJournal } from '../segment/journal.ts';
 import type { SegmentedLog } from '../segment/log.ts';
 import { buildControlBatch } from '../wire/batch.ts';
-import type { StreamNote } from '../wire/stream.ts';
+import type { StreamNote } from '../wire/streams/stream.ts';
 import { ControlType, encodeControl } from './control.ts';
 import type { RaftScan } from './group/start.ts';
 import type { LogDescriptor } from './settings.ts';

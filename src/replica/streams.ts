@@ -1,4 +1,4 @@
-// What HTTP clients set in a log besides records (wire/stream.ts): how it was made, the producers that name themselves,
+// What HTTP clients set in a log besides records (wire/streams/stream.ts): how it was made, the producers that name themselves,
 // whether it is closed, and its rules as a buffer. `StreamState` has it as committed, `StreamTail` as of the last entry,
 // for a leader's judgments.
 //
@@ -7,8 +7,8 @@
 import { assert } from '../wire/assert.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { NONE } from '../wire/limits.ts';
-import { bufferRules, NO_RULES, Outcome, readProducer, readProperties, writeProducer, writeProperties } from '../wire/stream.ts';
-import type { StreamNote, StreamProducer, StreamProperties } from '../wire/stream.ts';
+import { bufferRules, NO_RULES, Outcome, readProducer, readProperties, writeProducer, writeProperties } from '../wire/streams/stream.ts';
+import type { StreamNote, StreamProducer, StreamProperties } from '../wire/streams/stream.ts';
 import type { LogReplica } from './replica.ts';
 
 /** What both views of a log tell. */

@@ -11,7 +11,7 @@ import { SEGMENT_HEAD_SIZE } from '../segment/head.ts';
 import type { SegmentSummary } from '../segment/list.ts';
 import { LogState } from '../segment/log-options.ts';
 import { Durability } from '../wire/ops.ts';
-import { isScheduleLog } from '../wire/schedule-log.ts';
+import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import { BUDGET_SEGMENTS, isAtBudget, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';

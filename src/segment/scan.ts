@@ -7,7 +7,7 @@ import {
   appendTime, baseOffset, batchCount, BatchFault, batchIndex, batchSize, batchTerm, checkBody, checkHeader, faultName, isControl,
 } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../wire/limits.ts';
-import { isNoted } from '../wire/stream.ts';
+import { isNoted } from '../wire/streams/stream.ts';
 import type { LogEnd } from './head.ts';
 
 /**

@@ -18,7 +18,7 @@ import {
 import type { LogInfo } from '../wire/messages.ts';
 import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
 import { Compression, NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
-import { describeStreamRequest, describeStreamResponse } from '../wire/stream.ts';
+import { describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
 import { whyUndeletable } from './explain.ts';

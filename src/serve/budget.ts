@@ -8,7 +8,7 @@ import { NONE } from '../wire/limits.ts';
 import type { LogFields, LogOperation } from '../wire/operation.ts';
 import { DESCRIBE_BUDGET, SET_BUDGET } from '../wire/operations/budget.ts';
 import { Op } from '../wire/ops.ts';
-import { alterBufferRequest, describeStreamRequest, describeStreamResponse } from '../wire/stream.ts';
+import { alterBufferRequest, describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { type Client, Errand } from './client.ts';
 import { LogRequest } from './request.ts';
 import type { Handlers } from './service.ts';

@@ -25,8 +25,8 @@ import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { APPEND_ORIGIN, SENDERS } from '../wire/operations/origins.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
-import type { AppendOriginResponse } from '../wire/origin.ts';
-import { pageOf, SenderAction, type SenderPage } from '../wire/senders.ts';
+import type { AppendOriginResponse } from '../wire/forwards/origin.ts';
+import { pageOf, SenderAction, type SenderPage } from '../wire/forwards/senders.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Answer } from '../wire/session/exchange.ts';
 import type {
@@ -43,8 +43,8 @@ import type {
   SettingsChange,
 } from '../wire/session/logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
-import * as stream from '../wire/stream.ts';
-import type { AppendStreamResponse } from '../wire/stream.ts';
+import * as stream from '../wire/streams/stream.ts';
+import type { AppendStreamResponse } from '../wire/streams/stream.ts';
 import type { Action } from './policy.ts';
 import type { NodeService } from './service.ts';
 

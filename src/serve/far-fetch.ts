@@ -10,7 +10,7 @@ import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import { fetchRequest, fetchResponse } from '../wire/messages.ts';
 import type { FetchRequest, FetchResponse } from '../wire/messages.ts';
 import { From, Op } from '../wire/ops.ts';
-import { fetchStreamResponse } from '../wire/stream.ts';
+import { fetchStreamResponse } from '../wire/streams/stream.ts';
 import { Errand } from './client.ts';
 import type { Client, Fetching } from './client.ts';
 import type { NodeService } from './service.ts';

@@ -18,7 +18,7 @@ import { NONE } from '../wire/limits.ts';
 import type { ProduceResponse } from '../wire/messages.ts';
 import * as ops from '../wire/operations/idempotency.ts';
 import { Op, PRODUCE_DUPLICATE } from '../wire/ops.ts';
-import { Outcome } from '../wire/stream.ts';
+import { Outcome } from '../wire/streams/stream.ts';
 import { handler, type RequestFor } from './request.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { noteReturnedSources } from './sources.ts';

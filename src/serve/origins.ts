@@ -1,4 +1,4 @@
-// Handles APPEND_ORIGIN (wire/origin.ts). The request is checked against the leader's view, and the response
+// Handles APPEND_ORIGIN (wire/forwards/origin.ts). The request is checked against the leader's view, and the response
 // is sent once the records and the cursor are committed.
 //
 // Invariant: the cursor is compared before any other check that depends on the log's state, so a sender that
@@ -14,8 +14,8 @@ import { letterSizeMax, SHARING_CHECK } from '../wire/dead-letter.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { APPEND_ORIGIN } from '../wire/operations/origins.ts';
-import { isServerOrigin } from '../wire/origin.ts';
-import type { AppendOriginRequest, AppendOriginResponse } from '../wire/origin.ts';
+import { isServerOrigin } from '../wire/forwards/origin.ts';
+import type { AppendOriginRequest, AppendOriginResponse } from '../wire/forwards/origin.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { handler, type RequestFor } from './request.ts';
 import { noteSender } from './senders.ts';

@@ -1,6 +1,6 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
-import { isScheduleLog } from '../wire/schedule-log.ts';
+import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 

@@ -1,4 +1,4 @@
-// Records the senders of a log (wire/senders.ts) as they append, and handles the requests that list and
+// Records the senders of a log (wire/forwards/senders.ts) as they append, and handles the requests that list and
 // forget them.
 import { RoomFor } from '../replica/context.ts';
 import { ORIGINS } from '../replica/modules/origins.ts';
@@ -8,9 +8,9 @@ import { requireWritable, writeError } from '../replica/admission.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import * as ops from '../wire/operations/origins.ts';
-import { isLetterOrigin, isServerOrigin } from '../wire/origin.ts';
-import type { SendersResponse } from '../wire/senders.ts';
-import { SenderAction } from '../wire/senders.ts';
+import { isLetterOrigin, isServerOrigin } from '../wire/forwards/origin.ts';
+import type { SendersResponse } from '../wire/forwards/senders.ts';
+import { SenderAction } from '../wire/forwards/senders.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { handler, type RequestFor } from './request.ts';
 import type { Handlers, NodeService } from './service.ts';

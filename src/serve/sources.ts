@@ -11,9 +11,9 @@ import type { ModuleStates } from '../replica/modules/states.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { batchCount } from '../wire/batch.ts';
 import { SHARING_CHECK, splitDeadHeaders } from '../wire/dead-letter.ts';
-import { contentOf, QUEUE_GROUP } from '../wire/groups.ts';
+import { contentOf, QUEUE_GROUP } from '../wire/groups/groups.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
-import { type AppendOriginRequest, SERVER_ORIGIN_PREFIX } from '../wire/origin.ts';
+import { type AppendOriginRequest, SERVER_ORIGIN_PREFIX } from '../wire/forwards/origin.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Policy } from './policy.ts';
 

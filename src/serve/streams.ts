@@ -1,4 +1,4 @@
-// The private requests of this node's HTTP side (wire/stream.ts): append records and what HTTP sets, describe a log as a
+// The private requests of this node's HTTP side (wire/streams/stream.ts): append records and what HTTP sets, describe a log as a
 // stream, and read one that may be closed. Unlike a connection, the HTTP side leaves the payload as it is, so batches
 // are not copied while a log is being opened.
 import { keyWindowOf } from '../replica/idempotency.ts';
@@ -12,7 +12,7 @@ import { fetchRequest } from '../wire/messages.ts';
 import { Op } from '../wire/ops.ts';
 import {
   alterBufferRequest, appendStreamRequest, describeStreamRequest, describeStreamResponse, fetchStreamResponse,
-} from '../wire/stream.ts';
+} from '../wire/streams/stream.ts';
 import type { Client } from './client.ts';
 import { CONFIRM_MS, Fetch } from './fetch.ts';
 import { LinearizableRead } from './reads.ts';

@@ -14,7 +14,7 @@ import {
 } from './layout.ts';
 import { NONE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
-import { BUDGET_BYTES_MIN } from './stream.ts';
+import { BUDGET_BYTES_MIN } from './streams/stream.ts';
 
 export const DropRead = { OFF: 0, ON: 1, UNCHANGED: 2 } as const;
 export type DropRead = (typeof DropRead)[keyof typeof DropRead];

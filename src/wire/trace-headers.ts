@@ -4,7 +4,7 @@ import { batchCompression } from './batch.ts';
 import { Writer } from './bytes.ts';
 import { BATCH_HEADER_SIZE } from './limits.ts';
 import { encodeRecord, RECORD_HEADERS, RecordReader } from './record.ts';
-import { NONCE_HEADER } from './task-format.ts';
+import { NONCE_HEADER } from './groups/task-format.ts';
 
 const TRACE_HEADER =
   /^(?:(?:traceparent|tracestate|baggage|b3|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context|sentry-trace)$|x-b3-|x-datadog-)/i;

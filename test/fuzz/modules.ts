@@ -7,11 +7,11 @@ import { ModuleStates } from '../../src/replica/modules/states.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import { Reader } from '../../src/wire/bytes.ts';
 import { FieldError } from '../../src/wire/errors.ts';
-import * as wire from '../../src/wire/groups.ts';
+import * as wire from '../../src/wire/groups/groups.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { produceRequest, trimRequest } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
-import { appendOriginRequest } from '../../src/wire/origin.ts';
+import { appendOriginRequest } from '../../src/wire/forwards/origin.ts';
 import { encode, World } from '../replica/support.ts';
 
 const log = 'default';

@@ -10,7 +10,7 @@ import { NONE } from '../../src/wire/limits.ts';
 import { Durability } from '../../src/wire/ops.ts';
 import { IdleVerdict, IdleWatch } from '../../src/wire/session/life.ts';
 import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../src/wire/stream.ts';
+import { NO_NOTE } from '../../src/wire/streams/stream.ts';
 import { REST_MS_MAX, TICK_MS, Ticker } from '../../src/wiring/ticker.ts';
 import { Installation, Stage } from '../sim/delivery/stage.ts';
 import { Story } from '../sim/story.ts';

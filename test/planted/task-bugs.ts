@@ -7,7 +7,7 @@ const LEDGER = 'src/client/tasks/output-ledger.ts';
 const STEP_RUN = 'src/client/tasks/step-run.ts';
 const HISTORY = 'src/client/tasks/history.ts';
 const OUTPUT = 'src/client/tasks/output.ts';
-const FORMAT = 'src/wire/task-format.ts';
+const FORMAT = 'src/wire/groups/task-format.ts';
 
 export const taskBugs: readonly (Patch & { check: string })[] = [
   {

@@ -4,8 +4,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeSnapshot, encodeSnapshot } from '../../src/replica/snapshot.ts';
 import { judgeStream } from '../../src/replica/streams.ts';
-import { buildStreamBatch, NO_NOTE, Outcome } from '../../src/wire/stream.ts';
-import type { StreamNote } from '../../src/wire/stream.ts';
+import { buildStreamBatch, NO_NOTE, Outcome } from '../../src/wire/streams/stream.ts';
+import type { StreamNote } from '../../src/wire/streams/stream.ts';
 import { controlBatch, Leader, LOG_UID, NONE, Random, seeds, SMALL } from './support.ts';
 
 const test = suite('replica-state/streams');

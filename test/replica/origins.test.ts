@@ -8,7 +8,7 @@ import { buildControlBatch, linkedCopy, stampBatch } from '../../src/wire/batch.
 import { NONE } from '../../src/wire/limits.ts';
 import { fenceRequest, fenceResponse } from '../../src/wire/messages.ts';
 import { Durability, Op } from '../../src/wire/ops.ts';
-import { appendOriginRequest, appendOriginResponse, ORIGINS_MAX } from '../../src/wire/origin.ts';
+import { appendOriginRequest, appendOriginResponse, ORIGINS_MAX } from '../../src/wire/forwards/origin.ts';
 import { encode, records, valuesOf, World } from './support.ts';
 
 const test = suite('replica/origins');

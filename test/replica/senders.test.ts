@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { SENDERS } from '../../src/replica/modules/senders.ts';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
 import { NONE } from '../../src/wire/limits.ts';
-import { ORIGINS_MAX } from '../../src/wire/origin.ts';
+import { ORIGINS_MAX } from '../../src/wire/forwards/origin.ts';
 import { DEFAULT_SETTINGS } from '../../src/wire/session/logs.ts';
 import { Installation, Stage } from '../sim/delivery/stage.ts';
 import { kill, replicaOn, Story } from '../sim/story.ts';

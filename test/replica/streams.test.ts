@@ -8,7 +8,7 @@ import { HttpError } from '../../src/http/http-error.ts';
 import { batchCount, batchSize } from '../../src/wire/batch.ts';
 import { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
-import { NO_NOTE } from '../../src/wire/stream.ts';
+import { NO_NOTE } from '../../src/wire/streams/stream.ts';
 import { sized, valuesOf, World } from './support.ts';
 
 const test = suite('replica/streams');

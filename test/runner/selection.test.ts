@@ -44,7 +44,7 @@ test('a path belongs to the rows of its nearest folder, and to those that name i
   assert.equal(areasOf('src/http/server.ts'), ['http']);
   assert.equal(areasOf('src/http/sqs/queues.ts'), ['sqs']);
   assert.equal(areasOf('src/features/dead-letters/hold.ts'), ['groups', 'forwards']);
-  assert.equal(areasOf('src/wire/cron.ts'), ['wire', 'cron']);
+  assert.equal(areasOf('src/wire/schedules/cron.ts'), ['wire', 'schedules', 'cron']);
   assert.equal(areasOf('test/cli/serve.test.ts'), ['startup']);
   assert.equal(areasOf('test/cli/server-flag.test.ts'), ['cli']);
 });

@@ -1,14 +1,14 @@
 // A request of each op that concerns a log or a node, with the right that it needs.
 import type { Codec } from '../../src/wire/bytes.ts';
 import * as budget from '../../src/wire/budget.ts';
-import * as cron from '../../src/wire/cron.ts';
-import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
-import * as groups from '../../src/wire/groups.ts';
-import { EMPTY_RESULT } from '../../src/wire/job-outcomes.ts';
-import { completeRequest, jobStatusRequest } from '../../src/wire/job-status.ts';
+import * as cron from '../../src/wire/schedules/cron.ts';
+import { alterGroupRequest, defineGroupRequest } from '../../src/wire/groups/group-settings.ts';
+import * as groups from '../../src/wire/groups/groups.ts';
+import { EMPTY_RESULT } from '../../src/wire/groups/job-outcomes.ts';
+import { completeRequest, jobStatusRequest } from '../../src/wire/groups/job-status.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../src/wire/operations/compaction.ts';
-import * as search from '../../src/wire/job-search/messages.ts';
-import * as jobs from '../../src/wire/jobs.ts';
+import * as search from '../../src/wire/groups/job-search/messages.ts';
+import * as jobs from '../../src/wire/groups/jobs.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../src/wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, deleteLogRequest, describeClusterRequest, describeLogRequest, fenceRequest, fetchRequest, findOffsetRequest,
@@ -18,9 +18,9 @@ import {
 import * as keys from '../../src/wire/keys.ts';
 import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import { Op } from '../../src/wire/ops.ts';
-import { appendOriginRequest } from '../../src/wire/origin.ts';
-import * as schedules from '../../src/wire/schedules.ts';
-import { SenderAction, sendersRequest } from '../../src/wire/senders.ts';
+import { appendOriginRequest } from '../../src/wire/forwards/origin.ts';
+import * as schedules from '../../src/wire/schedules/schedules.ts';
+import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts';
 import { encode, records } from '../replica/support.ts';
 
 export const ALL = ['produce', 'consume', 'admin'] as const;

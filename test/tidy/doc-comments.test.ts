@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FEATURE_TABLE } from '../../src/wire/features.ts';
-import { GROUP_SETTING_TABLE } from '../../src/wire/group-setting-table.ts';
+import { GROUP_SETTING_TABLE } from '../../src/wire/groups/group-setting-table.ts';
 import { GROUP_STATISTICS } from '../../src/wire/statistics.ts';
 import { publicFields } from '../support/public-fields.ts';
 

@@ -12,7 +12,10 @@ export const LAYERS: readonly string[] = [
 ];
 
 /** The declarations of responses. Their files use Node's API, so the dashboard imports only types from them. */
-export const PAGE_TYPES: readonly string[] = ['wire/described-', 'wire/job-search/described.ts', 'wire/job-locator.ts', 'wire/lanes.ts'];
+export const PAGE_TYPES: readonly string[] = [
+  'wire/forwards/described-', 'wire/groups/described-', 'wire/schedules/described-',
+  'wire/groups/job-search/described.ts', 'wire/groups/job-locator.ts', 'wire/groups/lanes.ts',
+];
 
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
@@ -49,7 +52,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     'monitor/', 'page/sight.ts', 'page/format.ts', 'page/push-state.ts', 'start/config.ts', 'start/start-checks.ts',
     'features/', 'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',
   ],
-  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/task-format.ts', 'wire/task-steps.ts', ...PAGE_TYPES],
+  'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/groups/task-format.ts', 'wire/groups/task-steps.ts', ...PAGE_TYPES],
   'files/': ['files/', 'text/'],
   'text/': ['text/'],
 };

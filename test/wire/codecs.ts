@@ -1,20 +1,20 @@
 // Which codec reads the payload of which frame: for tests that go over every op.
 import type { Reader } from '../../src/wire/bytes.ts';
 import * as budget from '../../src/wire/budget.ts';
-import * as cron from '../../src/wire/cron.ts';
+import * as cron from '../../src/wire/schedules/cron.ts';
 import { goAway } from '../../src/wire/error-body.ts';
-import { alterGroupRequest, defineGroupRequest } from '../../src/wire/group-settings.ts';
-import * as status from '../../src/wire/job-status.ts';
-import * as search from '../../src/wire/job-search/messages.ts';
-import * as jobs from '../../src/wire/jobs.ts';
-import * as groups from '../../src/wire/groups.ts';
+import { alterGroupRequest, defineGroupRequest } from '../../src/wire/groups/group-settings.ts';
+import * as status from '../../src/wire/groups/job-status.ts';
+import * as search from '../../src/wire/groups/job-search/messages.ts';
+import * as jobs from '../../src/wire/groups/jobs.ts';
+import * as groups from '../../src/wire/groups/groups.ts';
 import * as keys from '../../src/wire/keys.ts';
 import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempotency.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../src/wire/operations/compaction.ts';
-import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
-import * as schedules from '../../src/wire/schedules.ts';
+import { appendOriginRequest, appendOriginResponse } from '../../src/wire/forwards/origin.ts';
+import * as schedules from '../../src/wire/schedules/schedules.ts';
 import * as wire from '../../src/wire/messages.ts';
 
 export type AnyCodec = { write: Layout<any>['write']; read(r: Reader): any };

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { changesOf } from '../../src/cli/groups/settings.ts';
 import { GROUP_CHANGES } from '../../src/client/groups/options.ts';
 import { CHANGE_FIELDS } from '../../src/http/groups/settings.ts';
-import { GROUP_SETTING_ROWS } from '../../src/wire/group-setting-table.ts';
+import { GROUP_SETTING_ROWS } from '../../src/wire/groups/group-setting-table.ts';
 
 const test = suite('group setting table');
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import { permanentJobId } from '../../src/page/jobs/ids/format.ts';
-import { decodeJobId, encodeJobId } from '../../src/wire/job-id.ts';
+import { decodeJobId, encodeJobId } from '../../src/wire/groups/job-id.ts';
 
 const test = suite('wire/job-id');
 const { valid, malformed } = JSON.parse(readFileSync('test/wire/job-id-vectors.json', 'utf8'));

@@ -5,7 +5,7 @@ import { Quotas } from '../../src/serve/quotas.ts';
 import { FEATURES_KNOWN } from '../../src/wire/features.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { needsLeader, Op, OpKind, opName, traitsOf } from '../../src/wire/ops.ts';
-import { appendOriginRequest, appendOriginResponse } from '../../src/wire/origin.ts';
+import { appendOriginRequest, appendOriginResponse } from '../../src/wire/forwards/origin.ts';
 import { records, World } from '../replica/support.ts';
 
 const test = suite('wire/op-traits');

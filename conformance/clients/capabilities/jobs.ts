@@ -1,6 +1,6 @@
 // The checks for groups, jobs and results.
 import assert from 'node:assert/strict';
-import type { GroupSettingValues } from '../../../src/wire/group-setting-table.ts';
+import type { GroupSettingValues } from '../../../src/wire/groups/group-setting-table.ts';
 import { toSnakeCase } from '../adapters/capability-command.ts';
 import { assertFields, assertStored, type Checks, GROUP, HOUR_MS, type Session } from './session.ts';
 

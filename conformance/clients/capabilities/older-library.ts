@@ -6,7 +6,7 @@ import { Link } from '../../../src/client/link.ts';
 import { ID_SIZE, NONE } from '../../../src/wire/limits.ts';
 import { APPEND_ONCE } from '../../../src/wire/operations/idempotency.ts';
 import { SCHEDULE } from '../../../src/wire/operations/schedules.ts';
-import { timeFieldsOf } from '../../../src/wire/schedules.ts';
+import { timeFieldsOf } from '../../../src/wire/schedules/schedules.ts';
 
 /** Appends the batch, and also schedules it with the delay `afterMs`. */
 export async function appendAsRelease05(

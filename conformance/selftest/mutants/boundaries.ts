@@ -167,7 +167,7 @@ export const boundaryMutants = [
       code: 'flags & wire.SCHEDULE_AFTER ? aheadMs - (aheadMs % 1_000) : aheadMs',
     },
   ]),
-  ...mutantsIn('src/wire/groups.ts', [
+  ...mutantsIn('src/wire/groups/groups.ts', [
     {
       name: 'group-extend-limit-exclusive',
       bug: 'EXTEND refuses a lease of exactly 12 hours',
@@ -181,7 +181,7 @@ export const boundaryMutants = [
       code: 'min === 1 && max === LEASE_MS_MAX ? max + 1 : max',
     },
   ]),
-  ...mutantsIn('src/wire/lanes.ts', [
+  ...mutantsIn('src/wire/groups/lanes.ts', [
     {
       name: 'group-lane-key-truncated-late',
       bug: "a lane's key of 257 bytes is not truncated",
@@ -197,7 +197,7 @@ export const boundaryMutants = [
       code: 'LANE_KEY_SIZE_MAX + 2',
     },
   ]),
-  ...mutantsIn('src/wire/job-search/messages.ts', [
+  ...mutantsIn('src/wire/groups/job-search/messages.ts', [
     {
       name: 'search-key-limit-exclusive',
       bug: 'a key filter of exactly 65,535 bytes is refused',
@@ -205,7 +205,7 @@ export const boundaryMutants = [
       code: 'size <= Math.min(sizeMax, RECORD_KEY_SIZE_MAX - 1)',
     },
   ]),
-  ...mutantsIn('src/wire/cron.ts', [
+  ...mutantsIn('src/wire/schedules/cron.ts', [
     {
       name: 'cron-text-limit-exclusive',
       bug: 'an expression of exactly 256 bytes is refused',

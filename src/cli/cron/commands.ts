@@ -2,7 +2,7 @@
 import type { Cron, CronOptions } from '../../client/client.ts';
 import { jsonContentOf } from '../../http/record-json.ts';
 import { parseDuration } from '../../text/units.ts';
-import { EVERY_MS_MAX, EVERY_MS_MIN } from '../../wire/cron.ts';
+import { EVERY_MS_MAX, EVERY_MS_MIN } from '../../wire/schedules/cron.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { parsedOption, withClient } from '../connection.ts';
 import { COMMON_OPTIONS } from '../groups/arguments.ts';

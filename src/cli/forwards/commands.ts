@@ -1,10 +1,10 @@
 // `sidelog forward …`: monitors and controls the forwards of a running server.
 import { ErrorCode, SidelogError } from '../../client/client.ts';
-import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import { printable } from '../../text/printable.ts';
 import { parseDuration } from '../../text/units.ts';
-import { orphanOf } from '../../wire/forward-control.ts';
-import { compactedTargetAlert } from '../../wire/forward-states.ts';
+import { orphanOf } from '../../wire/forwards/forward-control.ts';
+import { compactedTargetAlert } from '../../wire/forwards/forward-states.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption, parsedOption, withClient } from '../connection.ts';
 import { confirm } from '../log.ts';

@@ -1,6 +1,6 @@
 // `sidelog forward dead`, `retry-dead` and `discard-dead`.
-import type { ForwardDeadLetter, ForwardLetterResult } from '../../wire/described-forwards.ts';
-import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX } from '../../wire/forward-control.ts';
+import type { ForwardDeadLetter, ForwardLetterResult } from '../../wire/forwards/described-forwards.ts';
+import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX } from '../../wire/forwards/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption } from '../connection.ts';
 import { confirm } from '../log.ts';

@@ -2,7 +2,7 @@
 import type { Client } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import { exactDuration, parseDuration } from '../../text/units.ts';
-import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups.ts';
+import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups/groups.ts';
 import { CliError, Exit } from '../command.ts';
 import type { CommandInput, ExitCode, OptionSpecs, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, parsedOption, withClient } from '../connection.ts';

@@ -1,6 +1,6 @@
 // Tells the user of `group delete` which jobs a new group would repeat or miss.
 import type { GroupDescription } from '../../client/client.ts';
-import { OPEN_SHOWN_MAX } from '../../wire/groups.ts';
+import { OPEN_SHOWN_MAX } from '../../wire/groups/groups.ts';
 import { counted } from '../output.ts';
 
 export function notesAfterDeletion(

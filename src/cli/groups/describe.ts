@@ -9,7 +9,7 @@ import type {
   OpenRecord,
   WorkerDescription,
 } from '../../client/client.ts';
-import type { StepSummary } from '../../wire/task-steps.ts';
+import type { StepSummary } from '../../wire/groups/task-steps.ts';
 import { exactDuration } from '../../text/units.ts';
 import type { Columns } from '../output.ts';
 import { counted, formatAge, tableOf } from '../output.ts';

@@ -1,8 +1,8 @@
 // Reads what `job show` adds to a job's status: the task and key from its record, and its stored steps. The reads
 // use the caller's permissions. If one fails, the command still shows the status.
 import { type Client, ErrorCode, type JobStatus, type LogRecord, SidelogError } from '../../client/client.ts';
-import { checkpointKeyOf, headerText, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
-import { CHECKPOINTS_PER_PAGE, listSteps, type StepList } from '../../wire/task-steps.ts';
+import { checkpointKeyOf, headerText, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
+import { CHECKPOINTS_PER_PAGE, listSteps, type StepList } from '../../wire/groups/task-steps.ts';
 
 /** The number of bytes that are shown of a key or a task's name. */
 const SHOWN_SIZE_MAX = 1_024;

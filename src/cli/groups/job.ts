@@ -1,6 +1,6 @@
 // `sidelog job …`: find the jobs of a group, and show, run, cancel, retry or discard them.
 import { ErrorCode, SidelogError } from '../../client/client.ts';
-import { DELAY_MS_MAX } from '../../wire/groups.ts';
+import { DELAY_MS_MAX } from '../../wire/groups/groups.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { printResult, wantsJson } from '../output.ts';

@@ -7,8 +7,8 @@ import {
   RATE_PER_MS_MAX,
   RATE_PER_MS_MIN,
   type Setting,
-} from '../../wire/group-setting-table.ts';
-import * as limits from '../../wire/group-settings.ts';
+} from '../../wire/groups/group-setting-table.ts';
+import * as limits from '../../wire/groups/group-settings.ts';
 import type { OptionSpecs, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { choiceOption, numberOption, parsedOption } from '../connection.ts';

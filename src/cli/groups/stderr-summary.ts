@@ -1,6 +1,6 @@
 // Selects the part of a failed command's stderr that a dead letter keeps. The last line is not enough: Python
 // prints the error last, but Node prints its version, and Go and Java print stack frames.
-import { ERROR_SIZE_MAX } from '../../wire/groups.ts';
+import { ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
 
 /** Leaves room for the text that describes how the command exited. */
 const SUMMARY_SIZE_MAX = ERROR_SIZE_MAX - 64;

@@ -1,7 +1,7 @@
 // `sidelog work`: runs a command for each record that a group hands to this worker.
 import type { Job, LogRecord } from '../../client/client.ts';
 import { LOGS_PER_WORKER_MAX } from '../../client/groups/options.ts';
-import { DELAY_MS_MAX, WORKER_NAME_SIZE_MAX } from '../../wire/groups.ts';
+import { DELAY_MS_MAX, WORKER_NAME_SIZE_MAX } from '../../wire/groups/groups.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { CONNECTION_OPTIONS, choiceOption, numberOption, parsedOption } from '../connection.ts';

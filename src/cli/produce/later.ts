@@ -3,7 +3,7 @@
 import type { Client } from '../../client/client.ts';
 import { TIMER_MS_MAX } from '../../client/options.ts';
 import { parseDuration, parseTime } from '../../text/units.ts';
-import type { DueTime } from '../../wire/schedules.ts';
+import type { DueTime } from '../../wire/schedules/schedules.ts';
 import type { ExitCode, OptionSpecs, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { parsedOption } from '../connection.ts';

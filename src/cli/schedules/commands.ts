@@ -1,8 +1,8 @@
 // `sidelog schedule …`: list the pending records of a log, and cancel or run some.
 import type { Client, ScheduledRecord, ScheduleOutcome, SchedulePage } from '../../client/client.ts';
 import { jsonContentOf } from '../../http/record-json.ts';
-import { describeStatus } from '../../wire/described-schedules.ts';
-import { SCHEDULED_AT_ONCE_MAX, SCHEDULED_LISTED_DEFAULT } from '../../wire/schedules.ts';
+import { describeStatus } from '../../wire/schedules/described-schedules.ts';
+import { SCHEDULED_AT_ONCE_MAX, SCHEDULED_LISTED_DEFAULT } from '../../wire/schedules/schedules.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { numberOption, withClient } from '../connection.ts';

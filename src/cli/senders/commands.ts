@@ -1,7 +1,7 @@
 // `sidelog sender …`: shows which senders forward to a log, and which of them have gone silent.
 import { parseDuration } from '../../text/units.ts';
-import { isClientOrigin } from '../../wire/origin.ts';
-import type { Sender } from '../../wire/senders.ts';
+import { isClientOrigin } from '../../wire/forwards/origin.ts';
+import type { Sender } from '../../wire/forwards/senders.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, parsedOption, withClient } from '../connection.ts';
 import { type Columns, formatAge, JSON_OPTION, printResult, printRows } from '../output.ts';

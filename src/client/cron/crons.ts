@@ -1,9 +1,9 @@
 // `client.cron`: records that the server appends to a log on a recurring schedule.
 import { Writer } from '../../wire/bytes.ts';
-import * as wire from '../../wire/cron.ts';
-import { cronStatusOf } from '../../wire/described-cron.ts';
+import * as wire from '../../wire/schedules/cron.ts';
+import { cronStatusOf } from '../../wire/schedules/described-cron.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { contentOf } from '../../wire/groups.ts';
+import { contentOf } from '../../wire/groups/groups.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/cron.ts';
 import { encodeRecord, type RecordInput, recordBytes } from '../../wire/record.ts';

@@ -1,5 +1,5 @@
 // The arguments and results of `client.cron`.
-import type { CronStatus } from '../../wire/described-cron.ts';
+import type { CronStatus } from '../../wire/schedules/described-cron.ts';
 
 export type { CronStatus };
 

@@ -4,7 +4,7 @@ import type {
   ForwardDeadLetterPage,
   ForwardLetterResult,
   ForwardStatus,
-} from '../../wire/described-forwards.ts';
+} from '../../wire/forwards/described-forwards.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import {
   FORWARD_WAIT_MS_MAX,
@@ -12,7 +12,7 @@ import {
   LETTERS_LISTED_MAX,
   LETTERS_NAMED_MAX,
   whyNotDone,
-} from '../../wire/forward-control.ts';
+} from '../../wire/forwards/forward-control.ts';
 import { NONE } from '../../wire/limits.ts';
 import { FORWARD_CONTROL } from '../../wire/operations/forwards.ts';
 import { refused } from '../../wire/record.ts';

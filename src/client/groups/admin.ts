@@ -1,9 +1,9 @@
 // `client.groups`: creates, changes, describes and deletes groups, and handles their jobs and dead letters.
-import * as described from '../../wire/described-groups.ts';
+import * as described from '../../wire/groups/described-groups.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { asCreateGroup } from '../../wire/group-settings.ts';
-import * as wire from '../../wire/groups.ts';
-import * as jobs from '../../wire/jobs.ts';
+import { asCreateGroup } from '../../wire/groups/group-settings.ts';
+import * as wire from '../../wire/groups/groups.ts';
+import * as jobs from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { checkNumber } from '../../wire/record.ts';

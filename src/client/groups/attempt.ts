@@ -1,7 +1,7 @@
 // Runs one attempt: calls the handler on a record and decides how to settle the record.
-import { ACTIONS, shortError } from '../../wire/described-groups.ts';
-import type { Settlement } from '../../wire/groups.ts';
-import { Settle } from '../../wire/groups.ts';
+import { ACTIONS, shortError } from '../../wire/groups/described-groups.ts';
+import type { Settlement } from '../../wire/groups/groups.ts';
+import { Settle } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { LocalCode } from '../errors.ts';
 import { errorText, failureText } from './error-text.ts';

@@ -1,6 +1,6 @@
 // Decides which claims a worker sends for its free handlers, either to a single log or to several in priority
 // order.
-import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
+import { CLAIM_RECORDS_MAX } from '../../wire/groups/groups.ts';
 import { clearTimeout, setTimeout } from '../timers.ts';
 
 /**

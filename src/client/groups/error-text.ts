@@ -1,7 +1,7 @@
 // Formats a value thrown by a handler as the error text of its dead letter. `String(error)` is not enough:
 // for a failed `fetch` it gives only "fetch failed", and the reason is in `cause`.
 import { inspect, types } from 'node:util';
-import { ERROR_SIZE_MAX } from '../../wire/groups.ts';
+import { ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
 import { shortened } from '../../wire/shortened.ts';
 import { JobError } from './job-error.ts';
 

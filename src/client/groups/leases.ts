@@ -3,9 +3,9 @@
 // A lease counts as lost when the server says so, and also when it may have expired on the server. The worker
 // cannot distinguish a server that is down from one that is unreachable and has given the record to another
 // worker. It can be sure that the servers are down only while all their addresses refuse connections.
-import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
+import { OUTCOME_SENTENCES } from '../../wire/groups/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
-import { fenceOf, LEASE_MS_AFTER_DISCONNECT, tokenText } from '../../wire/groups.ts';
+import { fenceOf, LEASE_MS_AFTER_DISCONNECT, tokenText } from '../../wire/groups/groups.ts';
 import { TransientSet } from '../../wire/transient-set.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import type { LogRecord } from '../types.ts';

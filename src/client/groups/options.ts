@@ -1,10 +1,10 @@
 // Validates the arguments of the group methods. Their meanings and defaults are documented in types.ts.
-import { ACTIONS, shortError } from '../../wire/described-groups.ts';
-import { mapGroupSettings, type Setting } from '../../wire/group-setting-table.ts';
-import * as limits from '../../wire/group-settings.ts';
-import * as wire from '../../wire/groups.ts';
-import { STATE_WORDS } from '../../wire/job-search/described.ts';
-import { JOBS_LISTED_MAX } from '../../wire/jobs.ts';
+import { ACTIONS, shortError } from '../../wire/groups/described-groups.ts';
+import { mapGroupSettings, type Setting } from '../../wire/groups/group-setting-table.ts';
+import * as limits from '../../wire/groups/group-settings.ts';
+import * as wire from '../../wire/groups/groups.ts';
+import { STATE_WORDS } from '../../wire/groups/job-search/described.ts';
+import { JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { NONE, TIMEOUT_MS_MAX, U32_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import { refused } from '../../wire/record.ts';

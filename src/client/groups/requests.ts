@@ -1,11 +1,11 @@
 // Sends CLAIM, SETTLE and EXTEND for one group. Each request is written to the connection before its method
 // returns, so requests made in the same event loop turn are sent together. All three are retried after any
 // transient failure. If the response to a claim is lost, the claim ends when its lease expires.
-import { OUTCOME_NAMES } from '../../wire/described-groups.ts';
+import { OUTCOME_NAMES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
-import * as wire from '../../wire/groups.ts';
-import { type JobResult, missingResult } from '../../wire/job-outcomes.ts';
-import { settleWithResults } from '../../wire/job-status.ts';
+import * as wire from '../../wire/groups/groups.ts';
+import { type JobResult, missingResult } from '../../wire/groups/job-outcomes.ts';
+import { settleWithResults } from '../../wire/groups/job-status.ts';
 import { CLAIM, EXTEND, SETTLE } from '../../wire/operations/groups.ts';
 import { COMPLETE } from '../../wire/operations/outcomes.ts';
 import type { ClientContext } from '../call.ts';

@@ -6,7 +6,7 @@ import {
   limitedResult,
   missingResult,
   ResultKind,
-} from '../../wire/job-outcomes.ts';
+} from '../../wire/groups/job-outcomes.ts';
 import { stringifyExactly } from '../json.ts';
 import { findLoss } from '../json-loss.ts';
 import { onceWarner, warn } from '../warnings.ts';

@@ -1,7 +1,12 @@
 // The public types of job searches and bulk actions.
-import type { CauseCount, SearchedState } from '../../wire/job-search/described.ts';
+import type { CauseCount, SearchedState } from '../../wire/groups/job-search/described.ts';
 
-export type { CauseCount, FoundJob, FoundJobs, SearchedState } from '../../wire/job-search/described.ts';
+export type {
+  CauseCount,
+  FoundJob,
+  FoundJobs,
+  SearchedState,
+} from '../../wire/groups/job-search/described.ts';
 
 /**
  * A job must match every condition. A condition that is empty or `undefined` is a TypeError, so that an unset

@@ -1,7 +1,7 @@
 // Finds jobs, and applies bulk actions to the jobs that were found.
-import * as described from '../../wire/job-search/described.ts';
-import { FILTER_TEXT_SIZE_MAX, type SearchRequest } from '../../wire/job-search/messages.ts';
-import { JOBS_LISTED_MAX, type JobAction } from '../../wire/jobs.ts';
+import * as described from '../../wire/groups/job-search/described.ts';
+import { FILTER_TEXT_SIZE_MAX, type SearchRequest } from '../../wire/groups/job-search/messages.ts';
+import { JOBS_LISTED_MAX, type JobAction } from '../../wire/groups/jobs.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../wire/limits.ts';
 import { CHANGE_JOBS, FIND_JOBS, SUMMARIZE_JOBS } from '../../wire/operations/job-search.ts';
 import { bytesOf, refused } from '../../wire/record.ts';

@@ -1,9 +1,9 @@
 // A worker's state for one log's group: its requests, its leases, and its unsent settlements.
-import { OUTCOME_SENTENCES } from '../../wire/described-groups.ts';
+import { OUTCOME_SENTENCES } from '../../wire/groups/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import { ErrorCode } from '../../wire/errors.ts';
-import { Settle } from '../../wire/groups.ts';
-import type { Settlement } from '../../wire/groups.ts';
+import { Settle } from '../../wire/groups/groups.ts';
+import type { Settlement } from '../../wire/groups/groups.ts';
 import type { Lease } from './leases.ts';
 import { Leases } from './leases.ts';
 import type { GroupRequests } from './requests.ts';

@@ -1,8 +1,8 @@
 // `groups.describeJob` and `groups.waitForJob`: the state, outcome and result of one job.
 import type { Reader } from '../../wire/bytes.ts';
-import { requestStatus, statusFactsOf, valueOfResult } from '../../wire/described-status.ts';
+import { requestStatus, statusFactsOf, valueOfResult } from '../../wire/groups/described-status.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import type { JobStatusResponse } from '../../wire/job-status.ts';
+import type { JobStatusResponse } from '../../wire/groups/job-status.ts';
 import { describeLogRequest, describeLogResponse } from '../../wire/messages.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
 import { DESCRIBE_JOB } from '../../wire/operations/groups.ts';

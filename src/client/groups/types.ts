@@ -1,7 +1,7 @@
 // The public option and result types for groups.
-import type { SettleAction } from '../../wire/described-groups.ts';
-import type { StatusFacts } from '../../wire/described-status.ts';
-import type { GroupSettingChanges } from '../../wire/group-setting-table.ts';
+import type { SettleAction } from '../../wire/groups/described-groups.ts';
+import type { StatusFacts } from '../../wire/groups/described-status.ts';
+import type { GroupSettingChanges } from '../../wire/groups/group-setting-table.ts';
 import type { LogRecord } from '../types.ts';
 
 export type * from './search-types.ts';
@@ -15,8 +15,8 @@ export type {
   SettleAction,
   TokenOutcome,
   WorkerDescription,
-} from '../../wire/described-groups.ts';
-export type { LaneDescription } from '../../wire/lanes.ts';
+} from '../../wire/groups/described-groups.ts';
+export type { LaneDescription } from '../../wire/groups/lanes.ts';
 
 /** An omitted setting keeps its value, or gets its default in a new group. */
 export interface GroupChanges extends GroupSettingChanges {

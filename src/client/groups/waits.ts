@@ -2,8 +2,8 @@
 // connection, and claims and fetches need them too, so the waits beyond LONG_POLLS_MAX use short polls.
 // They do not queue for a long poll, because the jobs ahead of them may never finish.
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
-import { JobOutcome } from '../../wire/job-outcomes.ts';
-import type { JobStatusResponse } from '../../wire/job-status.ts';
+import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
+import type { JobStatusResponse } from '../../wire/groups/job-status.ts';
 import type { Link } from '../link.ts';
 import { clearTimeout, performance, setTimeout } from '../timers.ts';
 import { RequestLimiter } from './request-limiter.ts';

@@ -1,11 +1,11 @@
 // `client.schedules`: records that the server keeps until they are due, and then appends to their log once.
 import { types } from 'node:util';
-import type { ScheduledStatus, ScheduleSummary } from '../../wire/described-schedules.ts';
-import { receiptFlagsOf, statusOf, summaryOf } from '../../wire/described-schedules.ts';
-import { contentOf } from '../../wire/groups.ts';
+import type { ScheduledStatus, ScheduleSummary } from '../../wire/schedules/described-schedules.ts';
+import { receiptFlagsOf, statusOf, summaryOf } from '../../wire/schedules/described-schedules.ts';
+import { contentOf } from '../../wire/groups/groups.ts';
 import * as ops from '../../wire/operations/schedules.ts';
 import { checkNumber, refused } from '../../wire/record.ts';
-import * as wire from '../../wire/schedules.ts';
+import * as wire from '../../wire/schedules/schedules.ts';
 import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { ClientContext } from '../call.ts';
 import { logFollower, uidFor } from '../call.ts';

@@ -1,6 +1,6 @@
 // Option and result types of `client.schedule` and `client.schedules`. Times are Unix ms on the server's
 // clock.
-import type { ScheduledStatus, ScheduleSummary } from '../../wire/described-schedules.ts';
+import type { ScheduledStatus, ScheduleSummary } from '../../wire/schedules/described-schedules.ts';
 
 export type { ScheduledStatus, ScheduleSummary };
 

@@ -1,6 +1,6 @@
 // Reads what the earlier attempts of a job have stored. docs/reference/tasks.md describes the records.
 import { U16_MAX } from '../../wire/limits.ts';
-import { checkpointKeyOf, headerText, outputKeyOf } from '../../wire/task-format.ts';
+import { checkpointKeyOf, headerText, outputKeyOf } from '../../wire/groups/task-format.ts';
 import type { LeaseControl } from '../groups/leases.ts';
 import type { LogRecord } from '../types.ts';
 

@@ -1,7 +1,7 @@
 // The status and the cancellation of a job on a server, by id.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { decodeJobId, type JobRef } from '../../wire/job-id.ts';
-import { TASK_GROUP } from '../../wire/task-format.ts';
+import { decodeJobId, type JobRef } from '../../wire/groups/job-id.ts';
+import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import type { JobStatus, WaitForJobOptions } from '../groups/types.ts';
 import { clearTimeout, performance, setTimeout } from '../timers.ts';

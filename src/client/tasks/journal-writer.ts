@@ -2,7 +2,7 @@
 //
 // Invariants: one append is in flight at a time, and each is conditional on the job's checkpoint key, so nothing
 // is stored after a later attempt's mark. After a failed append, the attempt stores nothing more and cannot succeed.
-import { checkpointKeyOf, outputKeyOf, outputTypeOf } from '../../wire/task-format.ts';
+import { checkpointKeyOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import { JobError } from '../groups/job-error.ts';
 import { whenAborted } from '../groups/shared-signal.ts';

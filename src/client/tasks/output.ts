@@ -3,7 +3,7 @@
 // The end comes from the job's outcome and not from a record, because no worker could write that record for a
 // job that is canceled, or whose last attempt crashes.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/task-format.ts';
+import { journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import type { StoredRecord } from './history.ts';
 import { locate, sleep, statusOf } from './jobs.ts';

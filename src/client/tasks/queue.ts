@@ -1,6 +1,6 @@
 // A queue of typed tasks (docs/reference/tasks.md). It checks the arguments, and passes each call to a server or
 // to the test mode.
-import { decodeJobId } from '../../wire/job-id.ts';
+import { decodeJobId } from '../../wire/groups/job-id.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import { WAIT_FOR_JOB, WORK } from '../groups/options.ts';
 import { whenAborted } from '../groups/shared-signal.ts';

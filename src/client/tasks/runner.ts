@@ -1,6 +1,6 @@
 // Turns a claimed record into a call of its task's handler. Workers and the test mode share this code.
-import { encodeJobId } from '../../wire/job-id.ts';
-import { headerText, NONCE_HEADER } from '../../wire/task-format.ts';
+import { encodeJobId } from '../../wire/groups/job-id.ts';
+import { headerText, NONCE_HEADER } from '../../wire/groups/task-format.ts';
 import { JobError } from '../groups/job-error.ts';
 import type { LeaseControl } from '../groups/leases.ts';
 import type { Job } from '../groups/types.ts';

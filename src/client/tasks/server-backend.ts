@@ -1,6 +1,6 @@
 // Runs a queue's operations on a server, and continues with a new session when the queue's log is replaced.
 import { ProtocolError } from '../../wire/errors.ts';
-import { headerText, TASK_GROUP } from '../../wire/task-format.ts';
+import { headerText, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { callBack } from '../errors.ts';
 import { errorText } from '../groups/error-text.ts';
 import { leaseOf } from '../groups/leases.ts';

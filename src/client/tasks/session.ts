@@ -4,8 +4,8 @@
 // restored, the queue opens a new session, so that a request in progress never reaches another job.
 import { randomUUID } from 'node:crypto';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { encodeJobId } from '../../wire/job-id.ts';
-import { EXPIRED_BEFORE_KEY, journalLogOf, NONCE_HEADER } from '../../wire/task-format.ts';
+import { encodeJobId } from '../../wire/groups/job-id.ts';
+import { EXPIRED_BEFORE_KEY, journalLogOf, NONCE_HEADER } from '../../wire/groups/task-format.ts';
 import type { Client } from '../client.ts';
 import { withOutcome } from '../errors.ts';
 import { TIMER_MS_MAX } from '../options.ts';

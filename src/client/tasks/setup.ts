@@ -3,9 +3,9 @@
 // Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
 // queue has created.
 import { ProtocolError } from '../../wire/errors.ts';
-import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/group-setting-table.ts';
-import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups.ts';
-import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
+import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/groups/group-setting-table.ts';
+import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/groups.ts';
+import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { Client } from '../client.ts';
 import type { Cron, CronOptions } from '../cron/types.ts';
 import type { ErrorCode } from '../errors.ts';

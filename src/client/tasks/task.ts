@@ -1,6 +1,6 @@
 // A task: a named handler in a queue, and the typed calls that enqueue its jobs.
 import { refused } from '../../wire/record.ts';
-import { TASK_GROUP } from '../../wire/task-format.ts';
+import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { WaitForJobOptions } from '../groups/types.ts';
 import { checkOptions } from '../options.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';

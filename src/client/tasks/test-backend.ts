@@ -1,8 +1,8 @@
 // The test mode: keeps jobs in memory, and runs them on demand with the same runner and journal as a worker.
 import { randomBytes } from 'node:crypto';
-import { RESULT_STATE_NAMES, valueOfResult } from '../../wire/described-status.ts';
+import { RESULT_STATE_NAMES, valueOfResult } from '../../wire/groups/described-status.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { outputKeyOf } from '../../wire/task-format.ts';
+import { outputKeyOf } from '../../wire/groups/task-format.ts';
 import { failureText } from '../groups/error-text.ts';
 import { JobError } from '../groups/job-error.ts';
 import type { LeaseControl } from '../groups/leases.ts';

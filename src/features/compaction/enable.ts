@@ -15,7 +15,7 @@ import { NONE } from '../../wire/limits.ts';
 import { alterLogRequest } from '../../wire/messages.ts';
 import type { ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { Op } from '../../wire/ops.ts';
-import { isScheduleLog } from '../../wire/schedule-log.ts';
+import { isScheduleLog } from '../../wire/schedules/schedule-log.ts';
 import { requireIndexable } from '../key-index/service.ts';
 import { firstState } from './policy.ts';
 import { StreamSearch } from './stream-search.ts';

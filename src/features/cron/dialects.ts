@@ -2,7 +2,7 @@
 //
 // The server never applies these translations itself, because the dialects conflict: a sixth field holds
 // seconds or years, and weekday 1 is Monday or Sunday. Every suggestion is a valid schedule.
-import { EVERY_MS_MAX, EVERY_MS_MIN } from '../../wire/cron.ts';
+import { EVERY_MS_MAX, EVERY_MS_MIN } from '../../wire/schedules/cron.ts';
 import { DAY_MS, FIELDS, isExpression } from './expression.ts';
 
 const UNITS: Readonly<Record<string, number>> = { d: DAY_MS, h: 3_600_000, m: 60_000, s: 1000 };

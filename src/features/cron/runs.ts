@@ -4,8 +4,8 @@
 import type { CronProgress, CronRow } from '../../replica/modules/crons.ts';
 import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
-import { CronHeader, type CronSchedule } from '../../wire/cron.ts';
-import { contentOf, RowState } from '../../wire/groups.ts';
+import { CronHeader, type CronSchedule } from '../../wire/schedules/cron.ts';
+import { contentOf, RowState } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { Timetable } from './timetable.ts';
 

@@ -2,7 +2,7 @@
 //
 // Invariant: only SET_CRON rewrites expressions, and the result has the syntax of expression.ts. Every release
 // with crons can therefore run it. An expression that already has that syntax keeps its spelling.
-import { type CronSchedule, EXPRESSION_SIZE_MAX } from '../../wire/cron.ts';
+import { type CronSchedule, EXPRESSION_SIZE_MAX } from '../../wire/schedules/cron.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { adviceFor } from './dialects.ts';
 import { invalidExpression, isExpression } from './expression.ts';

@@ -2,7 +2,7 @@
 //
 // Daylight saving follows Debian's cron. A fixed time that the clock skips is due at the end of the gap, and
 // one that the clock repeats is due only the first time. Other expressions follow the wall clock.
-import { type CronSchedule, EVERY_MS_MAX, EVERY_MS_MIN, UTC } from '../../wire/cron.ts';
+import { type CronSchedule, EVERY_MS_MAX, EVERY_MS_MIN, UTC } from '../../wire/schedules/cron.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { DAY_MS, Expression, invalidExpression, type Matches } from './expression.ts';
 import { type Zone, zoneNamed } from './zone.ts';

@@ -1,7 +1,7 @@
 // The UTC offsets of a time zone, from the time zone database of Node.js.
 //
 // UTC never uses `Intl`, because its first use costs about 8 MiB of memory.
-import { UTC } from '../../wire/cron.ts';
+import { UTC } from '../../wire/schedules/cron.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { DAY_MS } from './expression.ts';
 

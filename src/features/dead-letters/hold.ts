@@ -8,7 +8,7 @@
 import type { DeadLetterSource } from '../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import { HOLD_ORIGIN_SUFFIX, SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
+import { HOLD_ORIGIN_SUFFIX, SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 
 const HOUR_MS = 3_600_000;

@@ -11,7 +11,7 @@ import { deadLetterRecord, letterSizeMax, SHARING_CHECK, sizeAlone } from '../..
 import type { DeadLetter, DeadLetterSource } from '../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
-import { SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
+import { SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { shortened } from '../../wire/shortened.ts';
 

@@ -5,7 +5,7 @@ import { readU32, Writer, writeU16, writeU32 } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
-import { stamped } from '../../wire/stamps.ts';
+import { stamped } from '../../wire/forwards/stamps.ts';
 
 /**
  * A compressed batch with at least this uncompressed size is sent unchanged. Smaller batches are joined,

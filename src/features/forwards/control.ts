@@ -11,7 +11,7 @@ import type {
   ForwardDeadLetterPage,
   ForwardLetterResult,
   ForwardStatus,
-} from '../../wire/described-forwards.ts';
+} from '../../wire/forwards/described-forwards.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { ForwardSettings } from './settings.ts';
 

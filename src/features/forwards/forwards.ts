@@ -7,7 +7,7 @@ import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { LETTERS_LISTED_MAX, orphanOf } from '../../wire/forward-control.ts';
+import { LETTERS_LISTED_MAX, orphanOf } from '../../wire/forwards/forward-control.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
@@ -18,7 +18,7 @@ import type {
   ForwardDeadLetterPage,
   ForwardStatus,
   ForwardLetterResult,
-} from '../../wire/described-forwards.ts';
+} from '../../wire/forwards/described-forwards.ts';
 import type {
   ForwardControl,
   ForwardSkip,

@@ -8,7 +8,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { PositionChange } from './changes.ts';
-import type { LetterCounts } from '../../wire/described-forwards.ts';
+import type { LetterCounts } from '../../wire/forwards/described-forwards.ts';
 import type { ForwardService } from './leader-service.ts';
 import { Change, LetterChange } from './messages.ts';
 import type { ChangeLettersRequest, ChangeRequest, LeaderReport, ListLettersRequest } from './messages.ts';

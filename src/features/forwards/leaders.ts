@@ -5,7 +5,7 @@ import type { Operation } from '../../wire/operation.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
-import type { ForwardDeadLetterPage } from '../../wire/described-forwards.ts';
+import type { ForwardDeadLetterPage } from '../../wire/forwards/described-forwards.ts';
 import type {
   ChangeLettersRequest,
   ChangeRequest,

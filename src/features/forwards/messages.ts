@@ -4,7 +4,11 @@
 import { answer, bytes, layout, listOf, name, oneOf, str, u32, u64, u64OrNone } from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import { splitQuote } from '../../wire/older-sentences.ts';
-import type { ForwardDeadLetterPage, ForwardStatus, LetterCounts } from '../../wire/described-forwards.ts';
+import type {
+  ForwardDeadLetterPage,
+  ForwardStatus,
+  LetterCounts,
+} from '../../wire/forwards/described-forwards.ts';
 import { NO_LETTER_STATS, type QuotingStatus } from './status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */

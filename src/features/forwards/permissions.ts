@@ -8,7 +8,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Op } from '../../wire/ops.ts';
 import type { Identity } from '../../wire/session/ports.ts';
-import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { QuotingStatus } from './status.ts';
 
 export class ForwardPermissions {

@@ -4,7 +4,7 @@ import type { Rejection } from '../../replica/modules/forward-redrive.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { PARTLY_ACCEPTED } from './letter-format.ts';
 import { type Failure, oneLine } from './retries.ts';
-import { REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';
+import { REFUSALS_IN_A_ROW } from '../../wire/forwards/forward-states.ts';
 import type { ForwardSettings } from './settings.ts';
 
 const CHECK_SETTINGS = "Check the forward's signing key, client certificate, URL and format";

@@ -1,6 +1,6 @@
 // What the engine needs to know about one forward. Addresses, certificates and secrets stay with its upstream
 // (upstream.ts), so the engine has nothing secret that it could show.
-import type { SpoolSettings } from '../../wire/spooled.ts';
+import type { SpoolSettings } from '../../wire/forwards/spooled.ts';
 
 export interface ForwardSettings {
   /** Unique in a node, and valid as a log's name. Part of the origin and of the idempotency key. */
@@ -31,7 +31,7 @@ export interface ForwardSettings {
   readonly rate?: number | undefined;
   /** What the spool stores in the log, and how it responds. */
   readonly spool?: SpoolSettings | undefined;
-  /** Records are stamped with this node's name and their append time (wire/stamps.ts). */
+  /** Records are stamped with this node's name and their append time (wire/forwards/stamps.ts). */
   readonly stamps?: boolean | undefined;
   /**
    * The active version required, if a leader running an older build would send different data. Nothing is

@@ -2,7 +2,7 @@
 import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { inheritedSources } from '../../serve/sources.ts';
-import type { ForwardState, ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardState, ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import { queuedCount } from './redrive/state.ts';
 import { describeFailure, type Failure, oneLine } from './retries.ts';
 import type { Runner } from './runner.ts';

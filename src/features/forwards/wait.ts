@@ -2,7 +2,7 @@
 // upstream is a sidelog, until that has confirmed that it still has them. The wait polls the log's leader, so
 // it survives an election.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { ForwardWait, ForwardWaitResult } from './control.ts';
 import { LEADER_TIMEOUT_MS } from './status-collector.ts';
 

@@ -1,6 +1,6 @@
 // Explains why a group does not deliver jobs although its own settings, such as a pause or a rate, allow it.
-import { Blocked, IN_FLIGHT_PER_GROUP_MAX } from '../../wire/groups.ts';
-import { ReadAheadPause } from '../../wire/lanes.ts';
+import { Blocked, IN_FLIGHT_PER_GROUP_MAX } from '../../wire/groups/groups.ts';
+import { ReadAheadPause } from '../../wire/groups/lanes.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { DELAYED_PER_KEY_MAX } from './lanes/lanes.ts';
 import { type Leader, roomUnder } from './leader.ts';

@@ -13,7 +13,7 @@ import { NOT_QUEUED } from '../../serve/tasks.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
-import type { ClaimRequest, ClaimResponse } from '../../wire/groups.ts';
+import type { ClaimRequest, ClaimResponse } from '../../wire/groups/groups.ts';
 import {
   CLAIM_BYTES_MAX,
   CLAIMED_INTERRUPTED,
@@ -22,7 +22,7 @@ import {
   claimResponse,
   Settle,
   settleRequest,
-} from '../../wire/groups.ts';
+} from '../../wire/groups/groups.ts';
 import { NONE, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
 import type { Claimant, Dispatcher } from './dispatcher.ts';

@@ -6,7 +6,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { FEATURE } from '../../wire/features.ts';
-import { detailsOf, withoutFairness } from '../../wire/jobs.ts';
+import { detailsOf, withoutFairness } from '../../wire/groups/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { Op } from '../../wire/ops.ts';

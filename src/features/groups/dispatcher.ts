@@ -6,7 +6,7 @@ import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import type { ClaimedRecord, ClaimResponse, KeyLimit, TokenParts } from '../../wire/groups.ts';
+import type { ClaimedRecord, ClaimResponse, KeyLimit, TokenParts } from '../../wire/groups/groups.ts';
 import {
   CLAIM_BYTES_MAX,
   CLAIM_RECORDS_MAX,
@@ -15,9 +15,9 @@ import {
   CLAIMED_RETRIED,
   makeToken,
   RowState,
-} from '../../wire/groups.ts';
-import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
-import { ReadAheadPause } from '../../wire/lanes.ts';
+} from '../../wire/groups/groups.ts';
+import { RESULT_SIZE_MAX } from '../../wire/groups/job-outcomes.ts';
+import { ReadAheadPause } from '../../wire/groups/lanes.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { mayCrashWorker } from './isolation.ts';

@@ -1,6 +1,6 @@
-// Handles operator requests for a group's jobs and dead letters (wire/jobs.ts) on the log's leader.
+// Handles operator requests for a group's jobs and dead letters (wire/groups/jobs.ts) on the log's leader.
 import { RoomFor } from '../../replica/context.ts';
-import * as wire from '../../wire/jobs.ts';
+import * as wire from '../../wire/groups/jobs.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { jobStatus } from './job-status.ts';

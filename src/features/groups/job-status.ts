@@ -3,8 +3,14 @@ import { Errand } from '../../serve/client.ts';
 import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
-import { JobOutcome, type JobResult, missingResult, NO_RESULT, ResultKind } from '../../wire/job-outcomes.ts';
-import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from '../../wire/job-status.ts';
+import {
+  JobOutcome,
+  type JobResult,
+  missingResult,
+  NO_RESULT,
+  ResultKind,
+} from '../../wire/groups/job-outcomes.ts';
+import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from '../../wire/groups/job-status.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import type { Leader } from './leader.ts';
 import type { LedGroup } from './log-groups.ts';

@@ -2,12 +2,12 @@
 import type { Row } from '../../replica/modules/group-rows.ts';
 import { Ending } from '../../replica/modules/group-rows.ts';
 import { Writer } from '../../wire/bytes.ts';
-import { JOB_STATE_NAMES } from '../../wire/described-groups.ts';
+import { JOB_STATE_NAMES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { RowState } from '../../wire/groups.ts';
-import { JobOutcome } from '../../wire/job-outcomes.ts';
-import type { JobInfo, ListJobsResponse } from '../../wire/jobs.ts';
-import { JobAction, JobState, jobInfo, OUT_OF_TURN_MAX, outcomeOfState } from '../../wire/jobs.ts';
+import { RowState } from '../../wire/groups/groups.ts';
+import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
+import type { JobInfo, ListJobsResponse } from '../../wire/groups/jobs.ts';
+import { JobAction, JobState, jobInfo, OUT_OF_TURN_MAX, outcomeOfState } from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Leader } from './leader.ts';

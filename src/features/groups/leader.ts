@@ -22,7 +22,7 @@ import {
   OPEN_PER_GROUP_MIN,
   OPEN_PER_LOG_MAX,
   RowState,
-} from '../../wire/groups.ts';
+} from '../../wire/groups/groups.ts';
 import { Op } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import type { LaneMemory } from './lanes/lane-memory.ts';

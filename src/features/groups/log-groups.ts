@@ -2,8 +2,8 @@
 // them when records are appended.
 import type { LeaderTask } from '../../node/leader-work.ts';
 import type { GroupRows } from '../../replica/modules/group-rows.ts';
-import { QUEUE_GROUP } from '../../wire/groups.ts';
-import type { GroupDetails } from '../../wire/jobs.ts';
+import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import type { GroupDetails } from '../../wire/groups/jobs.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { GroupStats } from './stats.ts';
 import { Jobs } from './jobs.ts';

@@ -8,7 +8,7 @@ import { Errand } from '../../serve/client.ts';
 import { type Incoming, LogRequest, type Reply } from '../../serve/request.ts';
 import { mayReadRecords } from '../../serve/sources.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { QUEUE_GROUP } from '../../wire/groups.ts';
+import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { FieldsOf, LogFields, LogOperation, ResponseOf } from '../../wire/operation.ts';
 import { traitsOf } from '../../wire/ops.ts';
 import { refusalOf, refuseByState } from './leader.ts';

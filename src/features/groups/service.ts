@@ -10,7 +10,7 @@ import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import type { GroupDetails } from '../../wire/jobs.ts';
+import type { GroupDetails } from '../../wire/groups/jobs.ts';
 import { WORKER_GONE } from '../../wire/operations/groups.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
 import { groupHandlers } from './handlers.ts';

@@ -3,7 +3,7 @@
 //
 // Invariant: under one leader, at most `rateLimit` attempts begin in any window of `ratePerMs`. A token
 // bucket would allow twice as many, which the rate limits of other systems seldom tolerate.
-import type { GroupControls } from '../../wire/group-settings.ts';
+import type { GroupControls } from '../../wire/groups/group-settings.ts';
 
 /**
  * Attempts within 1/BURSTS_PER_SPAN of the window are recorded as one burst, with the time of the last

@@ -3,7 +3,7 @@
 // Invariant: a stream does not expire within its TTL of a read. Reads during the first eighth of the TTL store
 // nothing, so the stream lives for one eighth longer.
 import { NONE } from '../../wire/limits.ts';
-import type { StreamProperties } from '../../wire/stream.ts';
+import type { StreamProperties } from '../../wire/streams/stream.ts';
 import type { StreamState } from './state.ts';
 
 const RENEWALS_PER_TTL = 8;

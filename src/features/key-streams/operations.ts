@@ -24,7 +24,7 @@ import {
   type StreamProperties,
   streamNote,
   writeProperties,
-} from '../../wire/stream.ts';
+} from '../../wire/streams/stream.ts';
 
 /** Every action first stores the stream's expiry if that is due. */
 export const Action = {

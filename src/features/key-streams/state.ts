@@ -1,8 +1,8 @@
 // The state of a stream under a key, and the rules for changing it. Everything here is pure.
 import { judgeStream } from '../../replica/streams.ts';
 import { NONE } from '../../wire/limits.ts';
-import { mediaTypeOf, NO_NOTE, Outcome } from '../../wire/stream.ts';
-import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/stream.ts';
+import { mediaTypeOf, NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
+import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/streams/stream.ts';
 import { Action, type ChangeRequest, KeyOutcome, type StreamDescription } from './operations.ts';
 
 /** The number of producers in a stream's state. Each other producer has a record under its own key. */

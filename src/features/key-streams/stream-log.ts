@@ -6,7 +6,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { baseOffset } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import type { StreamProducer } from '../../wire/stream.ts';
+import type { StreamProducer } from '../../wire/streams/stream.ts';
 import { indexNotReady, searchFailure } from '../key-index/errors.ts';
 import type { Watcher } from '../key-index/follow/watchers.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';

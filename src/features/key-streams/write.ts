@@ -12,7 +12,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import type { StreamProducer } from '../../wire/stream.ts';
+import type { StreamProducer } from '../../wire/streams/stream.ts';
 import { noKeyIndex } from '../key-index/errors.ts';
 import type { Found } from './cache.ts';
 import { isExpired, isRenewalDue } from './expiry.ts';

@@ -2,7 +2,7 @@
 // depends on this result.
 //
 // Invariant: every record is accounted for, and anything unknown counts as unsent.
-import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { Forwards } from '../forwards/forwards.ts';
 import type { Node } from '../../node/node.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';

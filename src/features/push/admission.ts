@@ -2,7 +2,7 @@
 //
 // Invariant: a claimed job is either sent immediately or returned without using an attempt. It never waits in
 // the push, where the group's timeout would be running.
-import type { KeyLimit } from '../../wire/groups.ts';
+import type { KeyLimit } from '../../wire/groups/groups.ts';
 import { DEFER_MS_MAX, PAUSE_MS_MAX } from './backoff.ts';
 import type { Concurrency } from './concurrency.ts';
 import { type FailingKey, NO_KEY } from './failing-keys.ts';

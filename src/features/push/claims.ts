@@ -7,7 +7,7 @@ import type { ClaimOptions, TokenOutcome } from '../../client/groups/types.ts';
 import type { LogRecord } from '../../client/types.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { fenceOf, hashOfKey, type KeyLimit, Settle, type Settlement } from '../../wire/groups.ts';
+import { fenceOf, hashOfKey, type KeyLimit, Settle, type Settlement } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Admission } from './admission.ts';
 import type { Breaker } from './breaker.ts';

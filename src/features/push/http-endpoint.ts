@@ -14,7 +14,7 @@ import {
 import { UpstreamTimeout } from '../../outbound/timeout.ts';
 import { printable } from '../../text/printable.ts';
 import { exactDuration, isLoopback } from '../../text/units.ts';
-import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
+import { RESULT_SIZE_MAX } from '../../wire/groups/job-outcomes.ts';
 import { type HttpCredentials, type HttpRoute, requestOptions, shownBody } from '../forwards/targets/http.ts';
 import { plainBodyOf } from '../forwards/targets/rejections.ts';
 import { type Endpoint, NotSent, type PushedJob, type PushResponse, type RequestLimits } from './endpoint.ts';

@@ -3,7 +3,7 @@
 // A push that expects large jobs reserves memory before each claim, and such a claim does not wait. A claim that
 // waits reserves nothing, because idle pushes would use up the budget, so it asks for few bytes.
 import type { Claimed } from '../../client/groups/requests.ts';
-import { RESULT_SIZE_MAX } from '../../wire/job-outcomes.ts';
+import { RESULT_SIZE_MAX } from '../../wire/groups/job-outcomes.ts';
 
 const WAITING_CLAIM_BYTES = 64 * 1024;
 const RESERVED_CLAIM_BYTES = 1024 * 1024;

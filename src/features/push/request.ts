@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { LogRecord } from '../../client/types.ts';
 import { JsonError, readJson } from '../../text/json.ts';
-import { DEFAULT_SPOOL } from '../../wire/spooled.ts';
+import { DEFAULT_SPOOL } from '../../wire/forwards/spooled.ts';
 import type { HttpCredentials } from '../forwards/targets/http.ts';
 import { headersOf, headOf, identify, percentEncoded, Unsendable } from '../forwards/targets/http-request.ts';
 import type { PushedJob } from './endpoint.ts';

@@ -4,7 +4,7 @@ import type { ClientContext } from '../../client/call.ts';
 import { GroupAdmin } from '../../client/groups/admin.ts';
 import { LogAdmin } from '../../client/logs.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import type { GroupChanges } from '../../wire/group-settings.ts';
+import type { GroupChanges } from '../../wire/groups/group-settings.ts';
 
 /** Rejects with ProtocolError. */
 export async function createMissing(context: ClientContext, log: string, group: string): Promise<void> {

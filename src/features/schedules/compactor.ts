@@ -14,7 +14,7 @@ import { DamageError } from '../../segment/damage.ts';
 import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { seriesOf } from '../../wire/schedule-log.ts';
+import { seriesOf } from '../../wire/schedules/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';
 import type { ScheduledEntry } from './core/entries.ts';
 import { EntryKind } from './core/entries.ts';

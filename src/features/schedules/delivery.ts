@@ -11,7 +11,7 @@ import { recordEnd } from '../../replica/records/unpack.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_RECORDS_MAX, BATCH_SIZE_DEFAULT } from '../../wire/limits.ts';
-import { seriesOf } from '../../wire/schedule-log.ts';
+import { seriesOf } from '../../wire/schedules/schedule-log.ts';
 import { NO_SLOT } from './core/slots.ts';
 import { addToRuns, CHANGE_RUNS_MAX } from './history.ts';
 import type { ScheduleJournal } from './journal.ts';

@@ -8,8 +8,8 @@ import { CANCELED_KEYS } from '../../replica/modules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
 import { DIGEST_SIZE, digestOf, IDEMPOTENCY_KEYS_MAX } from '../../wire/idempotency.ts';
-import type { ScheduleRequest } from '../../wire/schedules.ts';
-import { fingerprintOfSchedule } from '../../wire/schedules.ts';
+import type { ScheduleRequest } from '../../wire/schedules/schedules.ts';
+import { fingerprintOfSchedule } from '../../wire/schedules/schedules.ts';
 import type { RequestKey } from './core/keys.ts';
 
 /**

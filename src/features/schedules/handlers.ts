@@ -1,4 +1,4 @@
-// Handles requests for scheduled records (wire/schedules.ts). A request takes this path:
+// Handles requests for scheduled records (wire/schedules/schedules.ts). A request takes this path:
 //
 // any node → the target's leader → ASK_SCHEDULE_LOG → the leader of the schedule log
 //
@@ -18,7 +18,7 @@ import { NONE } from '../../wire/limits.ts';
 import type { LogOperation, Requester } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/schedules.ts';
 import type { Op } from '../../wire/ops.ts';
-import * as wire from '../../wire/schedules.ts';
+import * as wire from '../../wire/schedules/schedules.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { keyWindowOf } from '../../replica/idempotency.ts';
 import { ASK_SCHEDULE_LOG, ENTER_SCHEDULED, ENTER_SCHEDULED_IDS } from './operations.ts';

@@ -6,7 +6,7 @@ import type { HistoryChange, IdRun } from '../../replica/modules/schedule-histor
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { NONE } from '../../wire/limits.ts';
-import { HISTORY_MS, HISTORY_RUNS_MAX } from '../../wire/schedules.ts';
+import { HISTORY_MS, HISTORY_RUNS_MAX } from '../../wire/schedules/schedules.ts';
 
 /** The most runs in one change, so that the change fits an entry. */
 export const CHANGE_RUNS_MAX = 3_000;

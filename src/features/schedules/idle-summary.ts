@@ -1,8 +1,8 @@
 // The summary that a node keeps of an idle schedule log, so that the log can be closed.
 import type { NodeService } from '../../serve/service.ts';
 import { NONE } from '../../wire/limits.ts';
-import { targetOf } from '../../wire/schedule-log.ts';
-import type { ScheduleStats } from '../../wire/schedules.ts';
+import { targetOf } from '../../wire/schedules/schedule-log.ts';
+import type { ScheduleStats } from '../../wire/schedules/schedules.ts';
 
 /** A closed log is opened this long before its next record is due. */
 export const DUE_SOON_MS = 60_000;

@@ -17,7 +17,7 @@ import { BatchBuilder } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { RECORD_FIXED_SIZE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
-import { targetOf } from '../../wire/schedule-log.ts';
+import { targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { RequestKey } from './core/keys.ts';
 import { type Removal, ScheduleIndex } from './core/schedule-index.ts';
 import type { Entry, ScheduledEntry } from './core/entries.ts';

@@ -3,7 +3,7 @@
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { keyReused } from '../../wire/idempotency.ts';
-import * as wire from '../../wire/schedules.ts';
+import * as wire from '../../wire/schedules/schedules.ts';
 import type { RequestKey } from './core/keys.ts';
 import { NO_SLOT } from './core/slots.ts';
 import type { KnownKey } from './finished-keys.ts';

@@ -9,7 +9,7 @@ import { Reader } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
-import * as wire from '../../wire/schedules.ts';
+import * as wire from '../../wire/schedules/schedules.ts';
 import { Delivery } from './delivery.ts';
 import { ScheduleJournal } from './journal.ts';
 import type { AskRequest, EnterRequest, EnterResponse } from './messages.ts';

@@ -10,7 +10,7 @@ import type { LogSlot } from '../../node/opener.ts';
 import { SCHEDULE } from '../../replica/modules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { SCHEDULE_LOG_PREFIX, seriesPrefix, targetOf } from '../../wire/schedule-log.ts';
+import { SCHEDULE_LOG_PREFIX, seriesPrefix, targetOf } from '../../wire/schedules/schedule-log.ts';
 
 /** The smallest allowed segment size, because disk space is freed only in whole segments. */
 const SEGMENT_BYTES = 1024 * 1024;

@@ -15,8 +15,8 @@ import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { checkBatch } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { SERIES_SIZE } from '../../wire/schedule-log.ts';
-import type { ScheduleRequest } from '../../wire/schedules.ts';
+import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
+import type { ScheduleRequest } from '../../wire/schedules/schedules.ts';
 import { historyChangeOf } from './history.ts';
 import type { EnterRequest, EnterResponse } from './messages.ts';
 

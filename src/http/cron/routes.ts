@@ -1,9 +1,9 @@
 // /v1/logs/LOG/crons: list the crons of a log, and set, show, run or delete one.
 import { type JsonValue, kindOf, membersOf, parsed } from '../../text/json.ts';
 import { Writer } from '../../wire/bytes.ts';
-import * as wire from '../../wire/cron.ts';
-import { cronStatusOf } from '../../wire/described-cron.ts';
-import { contentOf } from '../../wire/groups.ts';
+import * as wire from '../../wire/schedules/cron.ts';
+import { cronStatusOf } from '../../wire/schedules/described-cron.ts';
+import { contentOf } from '../../wire/groups/groups.ts';
 import * as ops from '../../wire/operations/cron.ts';
 import { encodeRecord, recordBytes } from '../../wire/record.ts';
 import { answer, answerJson, JSON_TYPE } from '../answer.ts';

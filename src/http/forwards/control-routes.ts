@@ -1,6 +1,6 @@
 // /v1/forwards: monitors and controls forwards. Their targets can only be set in the node's settings.
 import type { ForwardControl } from '../../features/forwards/control.ts';
-import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX, whyNotDone } from '../../wire/forward-control.ts';
+import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX, whyNotDone } from '../../wire/forwards/forward-control.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { refuseConditions } from '../conditions.ts';

@@ -1,7 +1,7 @@
 // Rejects a forward that loops back to its own log, under any name or through any proxy. Otherwise each
 // record would be appended again endlessly.
 import { ProtocolError } from '../../wire/errors.ts';
-import { SOURCE_HEADER } from '../../wire/spooled.ts';
+import { SOURCE_HEADER } from '../../wire/forwards/spooled.ts';
 import type { Call } from '../call.ts';
 import { HttpError } from '../http-error.ts';
 

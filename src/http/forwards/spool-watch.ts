@@ -6,7 +6,7 @@
 import type { ForwardSettings } from '../../features/forwards/settings.ts';
 import { excerpt } from '../../text/lines.ts';
 import type { Logger } from '../../text/logger.ts';
-import { type SpoolSettings, spoolSettingsOfAll } from '../../wire/spooled.ts';
+import { type SpoolSettings, spoolSettingsOfAll } from '../../wire/forwards/spooled.ts';
 import type { HttpError } from '../http-error.ts';
 import type { SpoolRefusals } from '../../monitor/reports/forwards.ts';
 

@@ -14,8 +14,8 @@ import {
   pathFault,
   QUERY_HEADER,
   type SpoolSettings,
-} from '../../wire/spooled.ts';
-import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+} from '../../wire/forwards/spooled.ts';
+import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
 import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';

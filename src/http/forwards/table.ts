@@ -1,5 +1,5 @@
 // The routes of the spool and of forwards, with their part of the OpenAPI document.
-import { FORWARD_STATES } from '../../wire/forward-states.ts';
+import { FORWARD_STATES } from '../../wire/forwards/forward-states.ts';
 import {
   bodyOf,
   inPath,

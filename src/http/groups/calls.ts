@@ -1,7 +1,7 @@
 // Creating and describing a group, for both the HTTP API and SQS.
-import { asCreateGroup } from '../../wire/group-settings.ts';
-import { GROUP_BY_KEY } from '../../wire/groups.ts';
-import type { GroupDetails } from '../../wire/jobs.ts';
+import { asCreateGroup } from '../../wire/groups/group-settings.ts';
+import { GROUP_BY_KEY } from '../../wire/groups/groups.ts';
+import type { GroupDetails } from '../../wire/groups/jobs.ts';
 import { CREATE_GROUP, DEFINE_GROUP, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogRef, Logs, NewGroup } from '../../wire/session/logs.ts';

@@ -1,7 +1,7 @@
 // /v1/logs/NAME/groups/GROUP/claim: leases records to a worker. Over HTTP, a lease expires only by time, not
 // on disconnect.
 import { ProtocolError } from '../../wire/errors.ts';
-import * as wire from '../../wire/groups.ts';
+import * as wire from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';

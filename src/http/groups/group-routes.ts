@@ -1,6 +1,6 @@
 // /v1/logs/NAME/groups: create, change, list, describe, purge and delete groups, and retry or discard all their
 // dead letters.
-import { descriptionOf, summaryOf } from '../../wire/described-groups.ts';
+import { descriptionOf, summaryOf } from '../../wire/groups/described-groups.ts';
 import { U32_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { answer, answerJson } from '../answer.ts';

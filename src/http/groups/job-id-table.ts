@@ -1,14 +1,14 @@
 // /v1/jobs/ID resolves a job id to the parameters of the job and schedule routes, and /v1/jobs/ID/ACTION changes the
 // job. The other routes do not accept an id, because generated clients declare their parameter as an integer.
-import { JOB_ACTIONS } from '../../wire/described-groups.ts';
-import { statusOf } from '../../wire/described-schedules.ts';
+import { JOB_ACTIONS } from '../../wire/groups/described-groups.ts';
+import { statusOf } from '../../wire/schedules/described-schedules.ts';
 import { ErrorCode, errorName } from '../../wire/errors.ts';
-import { decodeJobId, JobIdError } from '../../wire/job-id.ts';
-import { foreignJobId, groupOfJobIds, locateJob, type ResolvedJobId } from '../../wire/job-locator.ts';
+import { decodeJobId, JobIdError } from '../../wire/groups/job-id.ts';
+import { foreignJobId, groupOfJobIds, locateJob, type ResolvedJobId } from '../../wire/groups/job-locator.ts';
 import { NONE } from '../../wire/limits.ts';
 import { CHANGE_JOB, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, RUN_SCHEDULED } from '../../wire/operations/schedules.ts';
-import { ScheduledOutcome } from '../../wire/schedules.ts';
+import { ScheduledOutcome } from '../../wire/schedules/schedules.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';

@@ -1,8 +1,8 @@
 // /v1/logs/NAME/groups/GROUP/jobs: list a group's jobs by state, look at one, and run, cancel, retry or discard it.
-import { JOB_ACTIONS, jobPageOf } from '../../wire/described-groups.ts';
-import { requestStatus, statusJson } from '../../wire/described-status.ts';
-import { STATE_WORDS } from '../../wire/job-search/described.ts';
-import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/jobs.ts';
+import { JOB_ACTIONS, jobPageOf } from '../../wire/groups/described-groups.ts';
+import { requestStatus, statusJson } from '../../wire/groups/described-status.ts';
+import { STATE_WORDS } from '../../wire/groups/job-search/described.ts';
+import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
 import { CHANGE_JOB, DESCRIBE_JOB, LIST_JOBS } from '../../wire/operations/groups.ts';

@@ -4,10 +4,10 @@ import {
   OUTCOME_NAMES,
   OUTCOME_OF_JOB_NAMES,
   STATE_NAMES,
-} from '../../wire/described-groups.ts';
-import { RESULT_STATE_NAMES } from '../../wire/described-status.ts';
-import { CLAIM_RECORDS_MAX } from '../../wire/groups.ts';
-import { LANE_KEY_SIZE_MAX, LANES_SHOWN_MAX, READ_AHEAD_PAUSE_NAMES } from '../../wire/lanes.ts';
+} from '../../wire/groups/described-groups.ts';
+import { RESULT_STATE_NAMES } from '../../wire/groups/described-status.ts';
+import { CLAIM_RECORDS_MAX } from '../../wire/groups/groups.ts';
+import { LANE_KEY_SIZE_MAX, LANES_SHOWN_MAX, READ_AHEAD_PAUSE_NAMES } from '../../wire/groups/lanes.ts';
 import type { Schema } from '../fields.ts';
 import {
   answerOf,

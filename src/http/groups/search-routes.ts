@@ -1,8 +1,8 @@
 // The routes that find a group's jobs, and that run, cancel, retry or discard the jobs that were found.
-import { JOB_ACTIONS } from '../../wire/described-groups.ts';
-import * as described from '../../wire/job-search/described.ts';
-import { FILTER_TEXT_SIZE_MAX, type SearchRequest } from '../../wire/job-search/messages.ts';
-import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/jobs.ts';
+import { JOB_ACTIONS } from '../../wire/groups/described-groups.ts';
+import * as described from '../../wire/groups/job-search/described.ts';
+import { FILTER_TEXT_SIZE_MAX, type SearchRequest } from '../../wire/groups/job-search/messages.ts';
+import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../wire/limits.ts';
 import { CHANGE_JOBS, FIND_JOBS, SUMMARIZE_JOBS } from '../../wire/operations/job-search.ts';
 import { answerJson } from '../answer.ts';

@@ -1,7 +1,7 @@
 // The settings of a group in the bodies of PUT and PATCH.
-import type { GroupSettingValues, Setting } from '../../wire/group-setting-table.ts';
-import { mapGroupSettings } from '../../wire/group-setting-table.ts';
-import * as limits from '../../wire/group-settings.ts';
+import type { GroupSettingValues, Setting } from '../../wire/groups/group-setting-table.ts';
+import { mapGroupSettings } from '../../wire/groups/group-setting-table.ts';
+import * as limits from '../../wire/groups/group-settings.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { NewGroup } from '../../wire/session/logs.ts';

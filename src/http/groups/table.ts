@@ -1,5 +1,5 @@
 // The routes of groups, each with its part of the OpenAPI document.
-import type { JOB_ACTIONS } from '../../wire/described-groups.ts';
+import type { JOB_ACTIONS } from '../../wire/groups/described-groups.ts';
 import type { Methods } from '../call.ts';
 import { LOG_QUERY } from '../logs/log-routes.ts';
 import * as part from '../openapi/parts.ts';

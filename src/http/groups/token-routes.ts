@@ -3,12 +3,17 @@
 // reflects the outcome, which suits `curl -f`.
 import { compactText, kindOf, membersOf, parsed, partsOf } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
-import { ACTIONS, OUTCOME_NAMES, OUTCOME_SENTENCES, shortError } from '../../wire/described-groups.ts';
-import type { SettleAction, TokenOutcome } from '../../wire/described-groups.ts';
-import { CLAIM_RECORDS_MAX, DELAY_MS_MAX, ERROR_SIZE_MAX, tokenOfText } from '../../wire/groups.ts';
-import type { Outcome, Settlement } from '../../wire/groups.ts';
-import { type JobResult, limitedResult, RESULT_SIZE_MAX, ResultKind } from '../../wire/job-outcomes.ts';
-import { settleWithResults } from '../../wire/job-status.ts';
+import { ACTIONS, OUTCOME_NAMES, OUTCOME_SENTENCES, shortError } from '../../wire/groups/described-groups.ts';
+import type { SettleAction, TokenOutcome } from '../../wire/groups/described-groups.ts';
+import { CLAIM_RECORDS_MAX, DELAY_MS_MAX, ERROR_SIZE_MAX, tokenOfText } from '../../wire/groups/groups.ts';
+import type { Outcome, Settlement } from '../../wire/groups/groups.ts';
+import {
+  type JobResult,
+  limitedResult,
+  RESULT_SIZE_MAX,
+  ResultKind,
+} from '../../wire/groups/job-outcomes.ts';
+import { settleWithResults } from '../../wire/groups/job-status.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { COMPLETE } from '../../wire/operations/outcomes.ts';

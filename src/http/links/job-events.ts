@@ -7,15 +7,15 @@
 // Invariants: `end` follows all output that was stored before the job ended. No event contains the job's input,
 // checkpoints, result or error.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { OUTCOME_OF_JOB_NAMES } from '../../wire/described-groups.ts';
+import { OUTCOME_OF_JOB_NAMES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { type AppendedJobRef, decodeJobId, JobIdError } from '../../wire/job-id.ts';
-import { JobOutcome } from '../../wire/job-outcomes.ts';
+import { type AppendedJobRef, decodeJobId, JobIdError } from '../../wire/groups/job-id.ts';
+import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
 import type { FetchKeyResponse } from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { From } from '../../wire/ops.ts';
-import { journalLogOf, outputKeyOf, outputTypeOf, TASK_GROUP } from '../../wire/task-format.ts';
+import { journalLogOf, outputKeyOf, outputTypeOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { Call } from '../call.ts';
 import { WORK_MS_MAX } from '../deadlines.ts';
 import { HttpError } from '../http-error.ts';

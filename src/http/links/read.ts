@@ -1,6 +1,6 @@
 // Reads what an accepted link grants. The log and the key come only from the link, never from the query.
-import type { LinkGrant } from '../../wire/signed-link.ts';
-import { isReservedKey } from '../../wire/stream-records.ts';
+import type { LinkGrant } from '../../wire/streams/signed-link.ts';
+import { isReservedKey } from '../../wire/streams/stream-records.ts';
 import type { Call } from '../call.ts';
 import { queryOf } from '../fields.ts';
 import { HttpError } from '../http-error.ts';

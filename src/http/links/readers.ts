@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { Identity } from '../../wire/session/ports.ts';
-import { parseLink, type SignedLink } from '../../wire/signed-link.ts';
+import { parseLink, type SignedLink } from '../../wire/streams/signed-link.ts';
 import { Budget } from '../budget.ts';
 import { type ApiPorts, Call, type Shared } from '../call.ts';
 import { Encodings } from '../encodings.ts';

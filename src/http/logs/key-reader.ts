@@ -6,7 +6,7 @@ import { NONE, U16_MAX } from '../../wire/limits.ts';
 import { FETCH_KEY } from '../../wire/operations/keys.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogState } from '../../wire/session/logs.ts';
-import { isStreamRecord } from '../../wire/stream-records.ts';
+import { isStreamRecord } from '../../wire/streams/stream-records.ts';
 import type { Call } from '../call.ts';
 import { ScannedRecord } from '../chunk.ts';
 import type { Values } from '../fields.ts';

@@ -7,7 +7,7 @@ import { APPEND_IF } from '../../wire/operations/keys.ts';
 import { PRODUCE_DUPLICATE } from '../../wire/ops.ts';
 import { RecordReader } from '../../wire/record.ts';
 import type { LogState } from '../../wire/session/logs.ts';
-import { isNoted } from '../../wire/stream.ts';
+import { isNoted } from '../../wire/streams/stream.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
 import type { Values } from '../fields.ts';

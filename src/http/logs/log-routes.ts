@@ -2,7 +2,7 @@
 import { NAME_SIZE_MAX, NONE } from '../../wire/limits.ts';
 import { requireKeyIndexes } from '../../wire/session/keyed-logs.ts';
 import type { LogRef, LogState } from '../../wire/session/logs.ts';
-import { NO_NOTE } from '../../wire/stream.ts';
+import { NO_NOTE } from '../../wire/streams/stream.ts';
 import { answer, answerJson } from '../answer.ts';
 import { NO_BODY } from '../body.ts';
 import type { Call, Methods } from '../call.ts';

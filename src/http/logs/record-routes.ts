@@ -8,7 +8,7 @@ import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { RecordBytes } from '../../wire/record.ts';
 import type { LogRef, ReadResult, ReadStart } from '../../wire/session/logs.ts';
-import { Outcome } from '../../wire/stream.ts';
+import { Outcome } from '../../wire/streams/stream.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
 import { checkName } from '../call.ts';

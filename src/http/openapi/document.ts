@@ -1,7 +1,7 @@
 // The OpenAPI 3.1 document of the JSON API, served at /v1/openapi.json. Parameters and settings come from the
 // tables that the routes use to validate requests. test/external/openapi/run.mjs checks the rest with
 // schemathesis.
-import { STREAM_TEXT_SIZE_MAX } from '../../wire/stream.ts';
+import { STREAM_TEXT_SIZE_MAX } from '../../wire/streams/stream.ts';
 import { ROUTE_TABLES } from '../features.ts';
 import { LIST_QUERY, LOG_QUERY } from '../logs/log-routes.ts';
 import { withInt64 } from './int64.ts';

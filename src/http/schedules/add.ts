@@ -1,13 +1,13 @@
 // Appends with a due time: `?at=` and `?after=` on /v1/logs/LOG/records, and the spool's Sidelog-At and
 // Sidelog-After headers. The responses contain ids, because the records have no offsets yet.
 import type { IncomingHttpHeaders } from 'node:http';
-import { receiptFlagsOf } from '../../wire/described-schedules.ts';
+import { receiptFlagsOf } from '../../wire/schedules/described-schedules.ts';
 import { NONE } from '../../wire/limits.ts';
 import { SCHEDULE } from '../../wire/operations/schedules.ts';
-import type { DueTime, ScheduleResponse } from '../../wire/schedules.ts';
-import { fingerprintOfSchedule, SCHEDULE_REPLACE, timeFieldsOf } from '../../wire/schedules.ts';
+import type { DueTime, ScheduleResponse } from '../../wire/schedules/schedules.ts';
+import { fingerprintOfSchedule, SCHEDULE_REPLACE, timeFieldsOf } from '../../wire/schedules/schedules.ts';
 import type { Append, LogRef } from '../../wire/session/logs.ts';
-import { isNoted } from '../../wire/stream.ts';
+import { isNoted } from '../../wire/streams/stream.ts';
 import { answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { type Field, oneOf, type Values } from '../fields.ts';

@@ -1,17 +1,22 @@
 // /v1/logs/LOG/scheduled: list the pending records of a log, and look at, cancel or run one.
-import { describeStatus, type ScheduledStatus, statusOf, summaryOf } from '../../wire/described-schedules.ts';
+import {
+  describeStatus,
+  type ScheduledStatus,
+  statusOf,
+  summaryOf,
+} from '../../wire/schedules/described-schedules.ts';
 import { ErrorCode, errorName, hasCode } from '../../wire/errors.ts';
-import { contentOf } from '../../wire/groups.ts';
+import { contentOf } from '../../wire/groups/groups.ts';
 import { U64_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/schedules.ts';
-import type { ScheduledRecord } from '../../wire/schedules.ts';
+import type { ScheduledRecord } from '../../wire/schedules/schedules.ts';
 import {
   CANCEL_ALL,
   LIST_HAS_MORE,
   SCHEDULED_AT_ONCE_MAX,
   SCHEDULED_LISTED_DEFAULT,
   ScheduledOutcome,
-} from '../../wire/schedules.ts';
+} from '../../wire/schedules/schedules.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { answer, answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';

@@ -1,5 +1,5 @@
 // The routes of scheduled records, with their part of the OpenAPI document.
-import { SCHEDULED_STATES } from '../../wire/described-schedules.ts';
+import { SCHEDULED_STATES } from '../../wire/schedules/described-schedules.ts';
 import { LOG_QUERY } from '../logs/log-routes.ts';
 import { inQuery, LOG_NAME, OF_BODIES, OF_READS, ok, responses } from '../openapi/parts.ts';
 import {

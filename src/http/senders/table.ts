@@ -1,5 +1,5 @@
 // /v1/logs/NAME/senders, with its part of the OpenAPI document.
-import { ORIGIN_SIZE_MAX } from '../../wire/origin.ts';
+import { ORIGIN_SIZE_MAX } from '../../wire/forwards/origin.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { refuseConditions } from '../conditions.ts';

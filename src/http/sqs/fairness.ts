@@ -1,6 +1,6 @@
 // sidelog's own queue attributes, which set the fairness and the limit per key of the queue's group. Amazon has no
 // such attributes, so `All` omits them, and a client must request them by name.
-import type { GroupChanges } from '../../wire/group-settings.ts';
+import type { GroupChanges } from '../../wire/groups/group-settings.ts';
 import type { Call } from '../call.ts';
 import { describeGroup } from '../groups/calls.ts';
 import { GROUP } from './names.ts';

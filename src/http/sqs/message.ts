@@ -3,8 +3,8 @@
 // attributes. Any other record can also be read as a message.
 import { isUtf8 } from 'node:buffer';
 import { DEAD_HEADER_PREFIX, splitDeadHeaders } from '../../wire/dead-letter.ts';
-import type { ClaimedRecord } from '../../wire/groups.ts';
-import { contentOf } from '../../wire/groups.ts';
+import type { ClaimedRecord } from '../../wire/groups/groups.ts';
+import { contentOf } from '../../wire/groups/groups.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import { U16_MAX } from '../../wire/limits.ts';
 import type { RecordBytes } from '../../wire/record.ts';

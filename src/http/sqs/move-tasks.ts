@@ -1,7 +1,7 @@
 // StartMessageMoveTask, CancelMessageMoveTask and ListMessageMoveTasks. The leader of the dead-letter queue runs
 // the tasks (features/groups/dead-letters/move-tasks.ts).
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { MOVE_TASKS_MAX, MoveAction, MoveStatus, type MoveTask } from '../../wire/move-tasks.ts';
+import { MOVE_TASKS_MAX, MoveAction, MoveStatus, type MoveTask } from '../../wire/groups/move-tasks.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
 import { MOVE_TASKS } from '../../wire/operations/move-tasks.ts';
 import type { Call } from '../call.ts';

@@ -1,6 +1,6 @@
 // Queue names, URLs and ARNs. Only the last part of a URL or ARN is used: it is the name of the queue's log.
 import type { TLSSocket } from 'node:tls';
-import { QUEUE_GROUP } from '../../wire/groups.ts';
+import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { Call } from '../call.ts';
 import { isName } from '../call.ts';
 import { regionOf } from './credentials.ts';

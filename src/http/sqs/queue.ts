@@ -2,8 +2,8 @@
 // are stored as labels that begin with `aws:`, a prefix that Amazon forbids for tags.
 import { GET_GROUP_CONFIG } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
-import type { GroupConfig } from '../../wire/group-settings.ts';
-import { isDefaultDeadLog, LEASE_MS_MIN } from '../../wire/groups.ts';
+import type { GroupConfig } from '../../wire/groups/group-settings.ts';
+import { isDefaultDeadLog, LEASE_MS_MIN } from '../../wire/groups/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { isMissingQueue } from './errors.ts';
 import { MESSAGE_SIZE_MAX, integerOf } from './input.ts';

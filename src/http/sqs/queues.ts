@@ -1,10 +1,10 @@
 // The actions on an existing queue: get its URL, get and set its attributes, purge it and delete it.
 import { ALTER_GROUP, PURGE_GROUP } from '../../wire/operations/groups.ts';
 import { CANCEL_SCHEDULED, LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/operations/schedules.ts';
-import { CANCEL_ALL } from '../../wire/schedules.ts';
+import { CANCEL_ALL } from '../../wire/schedules/schedules.ts';
 import type { Call } from '../call.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { defaultDeadLog } from '../../wire/groups.ts';
+import { defaultDeadLog } from '../../wire/groups/groups.ts';
 import { describeGroup } from '../groups/calls.ts';
 import { missing } from './errors.ts';
 import { FAIR, fairnessAttributes, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';

@@ -5,14 +5,14 @@
 // request failed.
 import { createHash, randomUUID } from 'node:crypto';
 import { SCHEDULE } from '../../wire/operations/schedules.ts';
-import { SCHEDULE_AFTER } from '../../wire/schedules.ts';
+import { SCHEDULE_AFTER } from '../../wire/schedules/schedules.ts';
 import type { Call } from '../call.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { ANY_REQUEST, digestOf } from '../../wire/idempotency.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { RecordBytes } from '../../wire/record.ts';
 import { recordSize } from '../../wire/record.ts';
-import { NO_NOTE, Outcome } from '../../wire/stream.ts';
+import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
 import type { Entry, Result } from './batch.ts';
 import { batchAnswer, entriesOf, isAccepted, orRefusal, singleAnswer } from './batch.ts';
 import { invalid, invalidValue, missing, SqsError, sqsErrorOf, unsupported } from './errors.ts';

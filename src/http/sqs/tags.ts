@@ -1,7 +1,7 @@
 // The tags of a queue: the labels of its group, except the labels that hold attributes.
 import { ALTER_GROUP } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
-import { LABELS_SIZE_MAX } from '../../wire/group-settings.ts';
+import { LABELS_SIZE_MAX } from '../../wire/groups/group-settings.ts';
 import { invalid, missing, shown } from './errors.ts';
 import type { Input } from './input.ts';
 import { GROUP, logOf } from './names.ts';

@@ -1,7 +1,7 @@
 // A log as a buffer, over HTTP: `GET ?buffer` shows its rules and how full it is, PATCH changes the rules.
 import type { LogState, SettingsChange } from '../../wire/session/logs.ts';
-import { BUDGET_BYTES_MIN } from '../../wire/stream.ts';
-import type { BufferRules } from '../../wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../../wire/streams/stream.ts';
+import type { BufferRules } from '../../wire/streams/stream.ts';
 import { HttpError, quoted } from '../http-error.ts';
 
 export interface BufferPage extends BufferRules {

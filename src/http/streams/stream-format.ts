@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readJson } from '../../text/json.ts';
 import { Writer } from '../../wire/bytes.ts';
-import { mediaTypeOf } from '../../wire/stream.ts';
+import { mediaTypeOf } from '../../wire/streams/stream.ts';
 import { itemsOf, jsonOf } from '../json-body.ts';
 import type { RecordSource } from '../new-batch.ts';
 

@@ -2,8 +2,8 @@
 // with the name of the header and what is accepted.
 import type { IncomingHttpHeaders } from 'node:http';
 import { NONE } from '../../wire/limits.ts';
-import { NO_NOTE, STREAM_TEXT_SIZE_MAX } from '../../wire/stream.ts';
-import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/stream.ts';
+import { NO_NOTE, STREAM_TEXT_SIZE_MAX } from '../../wire/streams/stream.ts';
+import type { StreamNote, StreamProducer, StreamProperties } from '../../wire/streams/stream.ts';
 import { TRACE_HEADER, traceparentOf } from '../../wire/trace.ts';
 import { HttpError } from '../http-error.ts';
 

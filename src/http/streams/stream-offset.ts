@@ -4,7 +4,7 @@
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
 import { U64_MAX } from '../../wire/limits.ts';
 import type { LogState } from '../../wire/session/logs.ts';
-import type { StreamProperties } from '../../wire/stream.ts';
+import type { StreamProperties } from '../../wire/streams/stream.ts';
 import { HttpError } from '../http-error.ts';
 
 /** What the handlers need to know about a stream. For a stream under a key, `logUid` is the stream's id. */

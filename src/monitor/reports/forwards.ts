@@ -1,9 +1,13 @@
 // The report of forwards and the spool. Only the leader of a log reports its forwards.
-import type { ForwardStatus } from '../../wire/described-forwards.ts';
+import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { ForwardControl } from '../../features/forwards/control.ts';
 import { counted } from '../../page/format.ts';
 import type { ForwardView } from '../../page/sight.ts';
-import { compactedTargetAlert, FORWARD_STATES, REFUSALS_IN_A_ROW } from '../../wire/forward-states.ts';
+import {
+  compactedTargetAlert,
+  FORWARD_STATES,
+  REFUSALS_IN_A_ROW,
+} from '../../wire/forwards/forward-states.ts';
 import { FORWARD_STATISTICS, monitored } from '../../wire/statistics.ts';
 import { metricsOf } from '../metrics/table.ts';
 import { type ClusterView, emptyCache, isDue, isStale, runQuery } from '../remote.ts';

@@ -1,7 +1,7 @@
 // The report of scheduled records. Only the leader of a log's schedule reports them.
 import type { LogScheduleStats } from '../../features/schedules/service.ts';
 import type { ScheduleView } from '../../page/sight.ts';
-import { summaryOf } from '../../wire/described-schedules.ts';
+import { summaryOf } from '../../wire/schedules/described-schedules.ts';
 import { LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/operations/schedules.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { metricsOf } from '../metrics/table.ts';

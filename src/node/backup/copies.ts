@@ -1,6 +1,6 @@
 // The copies of one node's replicas together with its copy of the catalog, as the checks of a backup see them.
 import type { Catalog } from '../../catalog/catalog.ts';
-import { isScheduleLog } from '../../wire/schedule-log.ts';
+import { isScheduleLog } from '../../wire/schedules/schedule-log.ts';
 import type { CopyFacts } from './copy-facts.ts';
 
 /**

@@ -6,9 +6,9 @@
 // that, the gap is only a doubt, because a fault would make every later backup fail.
 import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import { defaultDeadLetterLog } from '../../wire/dead-letter.ts';
-import { resultsLogOf } from '../../wire/job-outcomes.ts';
-import { SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
-import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedule-log.ts';
+import { resultsLogOf } from '../../wire/groups/job-outcomes.ts';
+import { SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
+import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule-log.ts';
 import { type Copies, type Gap, lagging } from './copies.ts';
 import type { CopyFacts, ForwardFacts, GroupFacts } from './copy-facts.ts';
 

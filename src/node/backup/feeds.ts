@@ -6,9 +6,9 @@ import { FORWARDS } from '../../replica/modules/forwards.ts';
 import { GROUPS } from '../../replica/modules/groups.ts';
 import { ORIGINS } from '../../replica/modules/origins.ts';
 import type { ReplicaState } from '../../replica/state.ts';
-import { QUEUE_GROUP } from '../../wire/groups.ts';
-import { resultsLogsOf } from '../../wire/job-outcomes.ts';
-import { isScheduleLog, targetOf } from '../../wire/schedule-log.ts';
+import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import { resultsLogsOf } from '../../wire/groups/job-outcomes.ts';
+import { isScheduleLog, targetOf } from '../../wire/schedules/schedule-log.ts';
 
 export interface Links {
   /** Keys for the logs that this log moves records to. Each matches an `incoming` key of such a log. */

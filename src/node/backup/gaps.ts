@@ -5,7 +5,7 @@
 // checks what was handed off under earlier versions.
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
-import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedule-log.ts';
+import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { CopyFacts } from './copy-facts.ts';
 import { type Copies, type Gap, lagging } from './copies.ts';
 import { cursorGaps } from './cursor-gaps.ts';

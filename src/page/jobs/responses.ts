@@ -3,12 +3,12 @@ import type {
   ForwardDeadLetter,
   ForwardDeadLetterPage,
   ForwardStatus,
-} from '../../wire/described-forwards.ts';
-import type { GroupDescription, JobDescription } from '../../wire/described-groups.ts';
-import type { ScheduleSummary } from '../../wire/described-schedules.ts';
-import type { StatusFacts } from '../../wire/described-status.ts';
-import type { CauseCount, FoundJobs } from '../../wire/job-search/described.ts';
-import type { LaneDescription } from '../../wire/lanes.ts';
+} from '../../wire/forwards/described-forwards.ts';
+import type { GroupDescription, JobDescription } from '../../wire/groups/described-groups.ts';
+import type { ScheduleSummary } from '../../wire/schedules/described-schedules.ts';
+import type { StatusFacts } from '../../wire/groups/described-status.ts';
+import type { CauseCount, FoundJobs } from '../../wire/groups/job-search/described.ts';
+import type { LaneDescription } from '../../wire/groups/lanes.ts';
 import type { Encoded } from '../value.ts';
 
 export type Group = GroupDescription;

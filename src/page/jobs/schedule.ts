@@ -1,6 +1,6 @@
 // The lists of a log's scheduled records and crons. They are tabs of each queue of the log, and have a
 // screen of their own for a log without a queue.
-import type { CronStatus } from '../../wire/described-cron.ts';
+import type { CronStatus } from '../../wire/schedules/described-cron.ts';
 import { Failure, logPath, request } from '../api.ts';
 import {
   badge,

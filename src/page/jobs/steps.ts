@@ -1,6 +1,11 @@
 // The stored steps of a task's job. They are read from the queue's journal log with the viewer's permissions.
-import { checkpointKeyOf, journalLogOf, TASK_GROUP } from '../../wire/task-format.ts';
-import { CHECKPOINTS_PER_PAGE, listSteps, type StepList, type StepSummary } from '../../wire/task-steps.ts';
+import { checkpointKeyOf, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
+import {
+  CHECKPOINTS_PER_PAGE,
+  listSteps,
+  type StepList,
+  type StepSummary,
+} from '../../wire/groups/task-steps.ts';
 import { credentials, Failure } from '../api.ts';
 import { type Column, element, row, small, table } from '../dom.ts';
 import { visible } from '../format.ts';

@@ -11,7 +11,7 @@
 // The snapshot section is a list of SET changes without the type, in order of creation. If any cron has
 // overlapping runs, a list of OVERLAP changes without the type follows.
 import { type Codec, type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
-import { cronDefinitionFields, cronProgressFields } from '../../wire/cron.ts';
+import { cronDefinitionFields, cronProgressFields } from '../../wire/schedules/cron.ts';
 import { FieldError } from '../../wire/errors.ts';
 import { bytes, listOf, name, struct, u64, type Values } from '../../wire/layout.ts';
 import { StateError } from '../control.ts';

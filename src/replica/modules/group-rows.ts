@@ -4,13 +4,13 @@
 //
 // Invariant: a record leaves the group only by being counted as one of these four.
 import type { Reader, Writer } from '../../wire/bytes.ts';
-import type { GroupConfig } from '../../wire/group-settings.ts';
-import { DEFAULT_CONTROLS } from '../../wire/group-settings.ts';
-import type { GroupSettings } from '../../wire/groups.ts';
-import { RowState, SHORT_ERROR_SIZE_MAX } from '../../wire/groups.ts';
-import { JobOutcome } from '../../wire/job-outcomes.ts';
+import type { GroupConfig } from '../../wire/groups/group-settings.ts';
+import { DEFAULT_CONTROLS } from '../../wire/groups/group-settings.ts';
+import type { GroupSettings } from '../../wire/groups/groups.ts';
+import { RowState, SHORT_ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
+import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
 import { NONE } from '../../wire/limits.ts';
-import { MOVE_TASKS_MAX, type MoveTask } from '../../wire/move-tasks.ts';
+import { MOVE_TASKS_MAX, type MoveTask } from '../../wire/groups/move-tasks.ts';
 import { StateError } from '../control.ts';
 import { type Fairness, groupSettings, retryProgress } from './group-changes.ts';
 import {

@@ -8,7 +8,7 @@
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
 import type { Reader, Writer } from '../../wire/bytes.ts';
-import { QUEUE_GROUP, RowState } from '../../wire/groups.ts';
+import { QUEUE_GROUP, RowState } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import { StateError } from '../control.ts';
 import type { GroupChange } from './group-changes.ts';

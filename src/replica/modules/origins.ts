@@ -1,11 +1,16 @@
-// The state module of origin cursors (wire/origin.ts). A change, and each row of its snapshot section:
+// The state module of origin cursors (wire/forwards/origin.ts). A change, and each row of its snapshot section:
 //
 //   str origin  u64 next  bytes check
 //
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
 import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
-import { HOLD_ORIGIN_SUFFIX, isServerOrigin, ORIGINS_MAX, SERVER_ORIGIN_PREFIX } from '../../wire/origin.ts';
-import type { Cursor } from '../../wire/origin.ts';
+import {
+  HOLD_ORIGIN_SUFFIX,
+  isServerOrigin,
+  ORIGINS_MAX,
+  SERVER_ORIGIN_PREFIX,
+} from '../../wire/forwards/origin.ts';
+import type { Cursor } from '../../wire/forwards/origin.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 export interface CursorMove extends Cursor {

@@ -7,7 +7,7 @@
 import { type Codec, type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
 import { str, struct, u64OrNone } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
-import { ORIGINS_MAX } from '../../wire/origin.ts';
+import { ORIGINS_MAX } from '../../wire/forwards/origin.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 export interface SenderRow {

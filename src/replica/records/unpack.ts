@@ -11,7 +11,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
 import { RECORD_HEADERS, RecordReader } from '../../wire/record.ts';
-import { isNoted } from '../../wire/stream.ts';
+import { isNoted } from '../../wire/streams/stream.ts';
 
 export const MALFORMED = 'the record is malformed';
 
@@ -118,7 +118,7 @@ function broken(buffer: Buffer, at: number, reason: string): UnreadableError {
 }
 
 /**
- * Removes the metadata header that the server adds to the first record of an HTTP append (wire/stream.ts).
+ * Removes the metadata header that the server adds to the first record of an HTTP append (wire/streams/stream.ts).
  */
 function withoutNote(records: Buffer): Buffer {
   if (!isWellFormed(records, 0) || reader.headersCount === 0) return records;

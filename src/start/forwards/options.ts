@@ -12,7 +12,7 @@ import {
 import { JOBS_VERSION } from '../../node/active-version.ts';
 import { exactDuration, isLoopback, parseDuration } from '../../text/units.ts';
 import { JOIN_FORMATS, type JoinFormat } from '../../features/forwards/targets/http-body.ts';
-import { canBeKept, SPOOL_STATUSES, type SpoolSettings } from '../../wire/spooled.ts';
+import { canBeKept, SPOOL_STATUSES, type SpoolSettings } from '../../wire/forwards/spooled.ts';
 import type { GivenForward, Syntax } from './given.ts';
 import { type KeyWith, keysWith } from './keys.ts';
 import { parseProxy } from '../../outbound/proxy.ts';

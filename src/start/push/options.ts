@@ -1,6 +1,6 @@
 // Checks the settings of one push. Throws SettingError, with one line that repeats no value.
 import type { PushSettings } from '../../features/push/push.ts';
-import { GROUP_SETTING_TABLE } from '../../wire/group-setting-table.ts';
+import { GROUP_SETTING_TABLE } from '../../wire/groups/group-setting-table.ts';
 import type { GivenForward } from '../forwards/given.ts';
 import { checkedConnection, type ConnectionOptions, keptHeadersOf, targetOf } from '../forwards/options.ts';
 import type { HttpTarget } from '../forwards/target.ts';

@@ -1,5 +1,5 @@
 // The ops about crons.
-import * as wire from '../cron.ts';
+import * as wire from '../schedules/cron.ts';
 import { emptyResponse } from '../messages.ts';
 import { type AuditFields, logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';

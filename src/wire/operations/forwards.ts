@@ -4,7 +4,7 @@ import {
   type ForwardControlRequest,
   forwardControlRequest,
   forwardControlResponse,
-} from '../forward-control.ts';
+} from '../forwards/forward-control.ts';
 import type { Operation } from '../operation.ts';
 import { Op } from '../ops.ts';
 

@@ -1,8 +1,8 @@
 // The ops about consumer groups and their jobs.
 import { FEATURE } from '../features.ts';
-import * as settings from '../group-settings.ts';
-import * as groups from '../groups.ts';
-import * as jobs from '../jobs.ts';
+import * as settings from '../groups/group-settings.ts';
+import * as groups from '../groups/groups.ts';
+import * as jobs from '../groups/jobs.ts';
 import { emptyResponse } from '../messages.ts';
 import {
   type AuditFields,

@@ -1,8 +1,8 @@
 // The ops that find jobs and change the jobs that were found. Filters quote records, so they are not audited.
 import { ProtocolError } from '../errors.ts';
-import * as search from '../job-search/messages.ts';
-import { SELECTION } from '../job-search/tokens.ts';
-import { JobAction } from '../jobs.ts';
+import * as search from '../groups/job-search/messages.ts';
+import { SELECTION } from '../groups/job-search/tokens.ts';
+import { JobAction } from '../groups/jobs.ts';
 import { type AuditFields, actionName, listForAudit, logOperation, needs, raises } from '../operation.ts';
 import { Op } from '../ops.ts';
 import { permissionOfJobAction } from './groups.ts';

@@ -1,5 +1,5 @@
 // The private op behind the message move tasks of SQS.
-import { MoveAction, moveTasksRequest, moveTasksResponse } from '../move-tasks.ts';
+import { MoveAction, moveTasksRequest, moveTasksResponse } from '../groups/move-tasks.ts';
 import { actionName, logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 

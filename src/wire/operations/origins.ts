@@ -2,8 +2,8 @@
 import { NONE } from '../limits.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
-import { appendOriginRequest, appendOriginResponse, ORIGIN_SIZE_MAX } from '../origin.ts';
-import { SenderAction, sendersRequest, sendersResponse } from '../senders.ts';
+import { appendOriginRequest, appendOriginResponse, ORIGIN_SIZE_MAX } from '../forwards/origin.ts';
+import { SenderAction, sendersRequest, sendersResponse } from '../forwards/senders.ts';
 
 /** A repeat of a successful append would fail with CURSOR_MISMATCH. With `next` NONE the op only reads. */
 export const APPEND_ORIGIN = logOperation({

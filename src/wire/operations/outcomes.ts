@@ -1,6 +1,6 @@
 // The ops about the outcomes and results of jobs.
-import { outcomesResponse } from '../groups.ts';
-import * as wire from '../job-status.ts';
+import { outcomesResponse } from '../groups/groups.ts';
+import * as wire from '../groups/job-status.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 

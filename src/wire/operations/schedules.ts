@@ -2,7 +2,7 @@
 import { FEATURE } from '../features.ts';
 import { listForAudit, logOperation, needs, type Permission, type Requester } from '../operation.ts';
 import { Op } from '../ops.ts';
-import * as wire from '../schedules.ts';
+import * as wire from '../schedules/schedules.ts';
 
 const NEEDS_SCHEDULES = needs(3, 'a scheduled record');
 const NEEDS_REPLACE = needs(4, 'replacing a scheduled record');

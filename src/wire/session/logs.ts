@@ -4,14 +4,14 @@
 // Every call is made on behalf of one identity. Permissions, quotas, forwarding to the leader and
 // read-your-writes are handled below this interface, as for the binary protocol. Calls reject with
 // ProtocolError.
-import type { GroupChanges } from '../group-settings.ts';
+import type { GroupChanges } from '../groups/group-settings.ts';
 import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import type { Operation } from '../operation.ts';
 import { Durability, type From } from '../ops.ts';
-import type { AppendOriginRequest, AppendOriginResponse } from '../origin.ts';
-import type { SenderPage } from '../senders.ts';
-import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../stream.ts';
+import type { AppendOriginRequest, AppendOriginResponse } from '../forwards/origin.ts';
+import type { SenderPage } from '../forwards/senders.ts';
+import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../streams/stream.ts';
 import type { Identity } from './ports.ts';
 
 export interface LogService {
@@ -180,7 +180,7 @@ export interface Logs {
    * stored.
    */
   appendOnce(ref: LogRef, batches: KeyedBatch[], expectedOffset?: number): Promise<AppendEachOnceResponse>;
-  /** Appends and moves an origin's cursor in one step (wire/origin.ts). */
+  /** Appends and moves an origin's cursor in one step (wire/forwards/origin.ts). */
   appendOrigin(ref: LogRef, append: OriginAppend): Promise<AppendOriginResponse>;
   /** Lists the senders whose origins sort after `after`. */
   senders(ref: LogRef, after: string): Promise<SenderPage>;

@@ -5,7 +5,7 @@
 import type { Reader, Writer } from '../bytes.ts';
 import type { ErrorCode, ErrorOptions, ErrorReason } from '../errors.ts';
 import type { Op } from '../ops.ts';
-import type { AppendStreamResponse } from '../stream.ts';
+import type { AppendStreamResponse } from '../streams/stream.ts';
 import type { WaitingReads } from './open-requests.ts';
 
 /** Who is at the other end, as far as it was proved. */

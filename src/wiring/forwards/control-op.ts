@@ -9,7 +9,7 @@ import {
   FORWARD_WAIT_MS_MAX,
   ForwardAction,
   type ForwardControlRequest,
-} from '../../wire/forward-control.ts';
+} from '../../wire/forwards/forward-control.ts';
 import { isNameRange } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { FORWARD_CONTROL } from '../../wire/operations/forwards.ts';

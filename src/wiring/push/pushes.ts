@@ -18,7 +18,7 @@ import { checkedPush } from '../../start/push/options.ts';
 import type { Logger } from '../../text/logger.ts';
 import { Connection } from '../../tls/connection.ts';
 import type { Turn } from '../../tls/turn.ts';
-import { WORKER_NAME_SIZE_MAX } from '../../wire/groups.ts';
+import { WORKER_NAME_SIZE_MAX } from '../../wire/groups/groups.ts';
 import { ID_SIZE, IDLE_NEVER } from '../../wire/limits.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { Session } from '../../wire/session/session.ts';

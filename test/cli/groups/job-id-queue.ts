@@ -1,7 +1,7 @@
 // A log with the group `tasks`, whose jobs a test enqueues and settles one at a time.
 import { connect } from '../../../src/client/client.ts';
-import { encodeJobId } from '../../../src/wire/job-id.ts';
-import { checkpointKeyOf, journalLogOf } from '../../../src/wire/task-format.ts';
+import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
+import { checkpointKeyOf, journalLogOf } from '../../../src/wire/groups/task-format.ts';
 import { endAll } from '../../support/sidecar.ts';
 
 const RECORD = { key: 'acme', value: '{"order":7}', headers: [['task', 'invoice']] };

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { stderrSummary } from '../../../src/cli/groups/stderr-summary.ts';
 import { JobError } from '../../../src/client/client.ts';
 import { errorText, failureText } from '../../../src/client/groups/error-text.ts';
-import { shortError } from '../../../src/wire/described-groups.ts';
+import { shortError } from '../../../src/wire/groups/described-groups.ts';
 
 const test = suite('client/groups/errors');
 

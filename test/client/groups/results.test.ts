@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resultOfBody } from '../../../src/client/groups/results.ts';
-import { RESULT_SIZE_MAX } from '../../../src/wire/job-outcomes.ts';
+import { RESULT_SIZE_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { send } from '../../http/support.ts';
 import { run } from '../../support/sidecar.ts';
 import { failureOf, numbered, withSidecar } from './support.ts';

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { BatchBuilder } from '../../../src/wire/batch.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Compression } from '../../../src/wire/ops.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';
 

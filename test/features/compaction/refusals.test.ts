@@ -10,7 +10,7 @@ import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import { ENABLE_COMPACTION } from '../../../src/wire/operations/compaction.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';
 

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CRONS } from '../../../src/replica/modules/crons.ts';
-import { Settle } from '../../../src/wire/groups.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DELETE_CRON, RUN_CRON } from '../../../src/wire/operations/cron.ts';
 import { CLAIM, DEFINE_GROUP, SETTLE } from '../../../src/wire/operations/groups.ts';

@@ -5,13 +5,13 @@ import { CRONS, CronChangeType } from '../../../src/replica/modules/crons.ts';
 import { FilePolicy } from '../../../src/serve/policy.ts';
 import { parseRules } from '../../../src/serve/rules.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { CRON_CHANGED, CRON_CREATED, WITH_RECORDS } from '../../../src/wire/cron.ts';
-import { Settle } from '../../../src/wire/groups.ts';
+import { CRON_CHANGED, CRON_CREATED, WITH_RECORDS } from '../../../src/wire/schedules/cron.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import * as ops from '../../../src/wire/operations/cron.ts';
 import * as groups from '../../../src/wire/operations/groups.ts';
 import { Durability, From } from '../../../src/wire/ops.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { cronRequest, encoded } from './requests.ts';
 import { CronNode, DAY, errorOf, HOUR, MINUTE } from './support.ts';
 

@@ -9,7 +9,7 @@ import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { From } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { walkBatches } from '../../../src/client/batches.ts';
 import { World } from '../../replica/support.ts';
 

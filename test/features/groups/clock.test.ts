@@ -1,7 +1,7 @@
 // Delays that begin while the node has not accepted a jump of its clock yet.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Settle } from '../../../src/wire/groups.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { Operator } from './operator.ts';
 import { offsetsOf, Worker, withGroup } from './support.ts';
 

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Errand } from '../../../src/serve/client.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
-import * as wire from '../../../src/wire/groups.ts';
+import * as wire from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { ALTER_GROUP, INSPECT_GROUPS } from '../../../src/wire/operations/groups.ts';
 import { Op } from '../../../src/wire/ops.ts';

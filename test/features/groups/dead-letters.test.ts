@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { chunkOf } from '../../../src/replica/records/chunk.ts';
 import { readerLags } from '../../../src/replica/read.ts';
 import { BatchBuilder, buildBatch, stampBatch } from '../../../src/wire/batch.ts';
-import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../../src/wire/groups.ts';
+import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
 import { Compression, Durability } from '../../../src/wire/ops.ts';
 import { World } from '../../replica/support.ts';
 import { AGAIN, DEAD, numbered, offsetsOf, ok, replicaOf, textOf, Worker, withGroup } from './support.ts';

@@ -1,7 +1,7 @@
 // Attempts that fail together, as the requests of a push do when its application crashes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLAIMED_ALONE, CLAIMED_INTERRUPTED } from '../../../src/wire/groups.ts';
+import { CLAIMED_ALONE, CLAIMED_INTERRUPTED } from '../../../src/wire/groups/groups.ts';
 import { AGAIN, ALREADY_SETTLED, OK, Worker, withGroup } from './support.ts';
 
 const test = suite('groups/interrupted');

@@ -8,7 +8,7 @@ import { GroupChangeType, groupChange } from '../../../src/replica/modules/group
 import { plainConfig } from '../../../src/replica/modules/group-rows.ts';
 import { GroupTable } from '../../../src/replica/modules/groups.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
-import { LEASE_MS_AFTER_DISCONNECT, Outcome, Settle } from '../../../src/wire/groups.ts';
+import { LEASE_MS_AFTER_DISCONNECT, Outcome, Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 

@@ -1,7 +1,7 @@
 // The permission `jobs` cannot take away the operator's way back to an earlier release.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { CHANGE_JOB } from '../../../src/wire/operations/groups.ts';
 import { Worker, withGroup } from './support.ts';

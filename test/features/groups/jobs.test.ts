@@ -4,8 +4,8 @@ import * as assert from 'uvu/assert';
 import { DeadLetterWriter } from '../../../src/features/dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { GROUP_BY_KEY } from '../../../src/wire/groups.ts';
-import { JobAction, JobState } from '../../../src/wire/jobs.ts';
+import { GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
+import { JobAction, JobState } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Operator } from './operator.ts';
 import {

@@ -7,7 +7,7 @@ import {
   GROUPS_MAX,
   OPEN_PER_GROUP_MAX,
   OPEN_PER_GROUP_MIN,
-} from '../../../src/wire/groups.ts';
+} from '../../../src/wire/groups/groups.ts';
 import { FRAME_OVERHEAD_SIZE } from '../../../src/wire/limits.ts';
 import { Durability, From } from '../../../src/wire/ops.ts';
 import { World } from '../../replica/support.ts';

@@ -8,7 +8,7 @@ import { JobQueue } from '../../../src/features/groups/job-queue.ts';
 import { GroupChangeType } from '../../../src/replica/modules/group-changes.ts';
 import { GroupTable } from '../../../src/replica/modules/groups.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
-import { QUEUE_GROUP } from '../../../src/wire/groups.ts';
+import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 
 const test = suite('groups: memory');
 

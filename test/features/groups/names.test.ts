@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Queue } from '../../../src/http/sqs/queue.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
-import { ResultKind } from '../../../src/wire/job-outcomes.ts';
+import { ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { COMPLETE, JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';

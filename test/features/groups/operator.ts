@@ -1,5 +1,5 @@
 // The typed service's calls about the group `mail` of the log `jobs`, on a simulated node.
-import { jobOf } from '../../../src/wire/described-groups.ts';
+import { jobOf } from '../../../src/wire/groups/described-groups.ts';
 import type { World } from '../../replica/support.ts';
 import { type GroupCalls, groupCalls } from './calls.ts';
 

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OutcomeLedger } from '../../../src/replica/modules/outcomes.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
-import { JobOutcome, OUTCOME_RANGES_MAX } from '../../../src/wire/job-outcomes.ts';
+import { JobOutcome, OUTCOME_RANGES_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { Prng } from '../../support/prng.ts';
 
 const test = suite('groups/outcome-ledger');

@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DeadLetters } from '../../../src/features/groups/dead-letters/dead-letters.ts';
-import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
-import { jobStatusRequest, jobStatusResponse } from '../../../src/wire/job-status.ts';
+import { JobOutcome } from '../../../src/wire/groups/job-outcomes.ts';
+import { jobStatusRequest, jobStatusResponse } from '../../../src/wire/groups/job-status.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { DEAD, DONE, numbered, ok, Worker, withGroup } from './support.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GROUPS } from '../../../src/replica/modules/groups.ts';
-import { JobAction, JobState } from '../../../src/wire/jobs.ts';
+import { JobAction, JobState } from '../../../src/wire/groups/jobs.ts';
 import { listLogsRequest, listLogsResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { shortened } from '../../../src/wire/shortened.ts';

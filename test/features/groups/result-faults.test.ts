@@ -2,9 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GROUPS } from '../../../src/replica/modules/groups.ts';
-import { statusFactsOf } from '../../../src/wire/described-status.ts';
-import { OUTCOME_RANGES_MAX, ResultKind } from '../../../src/wire/job-outcomes.ts';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import { statusFactsOf } from '../../../src/wire/groups/described-status.ts';
+import { OUTCOME_RANGES_MAX, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { COMPLETE, JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';

@@ -10,7 +10,7 @@ import {
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { JobOutcome, ResultKind } from '../../../src/wire/job-outcomes.ts';
+import { JobOutcome, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';
 import { CLAIM, DEFINE_GROUP } from '../../../src/wire/operations/groups.ts';
 import { COMPLETE, JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';

@@ -1,9 +1,9 @@
 // Changing a group: its settings, pause, limits, timeout, labels and dead-letter log.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LABELS_SIZE_MAX } from '../../../src/wire/group-settings.ts';
-import { GROUP_BY_KEY } from '../../../src/wire/groups.ts';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import { LABELS_SIZE_MAX } from '../../../src/wire/groups/group-settings.ts';
+import { GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { Operator } from './operator.ts';
 import { AGAIN, DEAD, EXPIRED, numbered, OK, offsetsOf, ok, Worker, withGroup } from './support.ts';
 

@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
-import * as wire from '../../../src/wire/groups.ts';
+import * as wire from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { From, Op } from '../../../src/wire/ops.ts';
 import { walkBatches } from '../../../src/client/batches.ts';

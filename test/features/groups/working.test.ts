@@ -9,9 +9,9 @@ import {
   GROUP_BY_KEY,
   makeToken,
   readToken,
-} from '../../../src/wire/groups.ts';
+} from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { buildStreamBatch, NO_NOTE } from '../../../src/wire/stream.ts';
+import { buildStreamBatch, NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import {
   AGAIN,

@@ -9,7 +9,7 @@ import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import { SET_KEY_INDEX } from '../../../src/wire/operations/keys.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { Prng } from '../../support/prng.ts';
 import { appendIf, cycling, KeyedNode, LOG } from './support.ts';
 

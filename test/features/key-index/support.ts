@@ -10,7 +10,7 @@ import { APPEND_IF, FETCH_KEY, SET_KEY_INDEX } from '../../../src/wire/operation
 import type { RecordInput } from '../../../src/wire/record.ts';
 import { ensureKeyedLog } from '../../../src/wire/session/keyed-logs.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { World } from '../../replica/support.ts';
 
 export const LOG = 'orders';

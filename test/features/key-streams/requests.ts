@@ -4,7 +4,7 @@ import type { ChangeRequest, ReadResponse } from '../../../src/features/key-stre
 import { batchSize, buildBatch } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';
 import { RecordReader } from '../../../src/wire/record.ts';
-import { NO_NOTE, type StreamNote, type StreamProperties } from '../../../src/wire/stream.ts';
+import { NO_NOTE, type StreamNote, type StreamProperties } from '../../../src/wire/streams/stream.ts';
 
 const contentType = 'text/plain';
 

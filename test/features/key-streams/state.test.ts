@@ -15,7 +15,7 @@ import { APPEND_IF } from '../../../src/wire/operations/keys.ts';
 import { APPEND_ORIGIN } from '../../../src/wire/operations/origins.ts';
 import { SCHEDULE } from '../../../src/wire/operations/schedules.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { SCHEDULE_AFTER } from '../../../src/wire/schedules.ts';
+import { SCHEDULE_AFTER } from '../../../src/wire/schedules/schedules.ts';
 import { EMPTY } from '../../replica/support.ts';
 import { LOG } from '../key-index/support.ts';
 import { appending, creation } from './requests.ts';

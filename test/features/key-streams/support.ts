@@ -10,7 +10,7 @@ import { STREAM_START, type StreamPosition, StreamReader } from '../../../src/fe
 import { emptyRequest } from '../../../src/features/key-streams/state.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
-import { Outcome, type StreamNote, type StreamProperties } from '../../../src/wire/stream.ts';
+import { Outcome, type StreamNote, type StreamProperties } from '../../../src/wire/streams/stream.ts';
 import { KeyedNode, LOG } from '../key-index/support.ts';
 import { appending, creation, valuesOf } from './requests.ts';
 

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { RESULT_SIZE_MAX } from '../../../src/wire/job-outcomes.ts';
+import { RESULT_SIZE_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { freeAddress, run, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
 import { App, cleanUp, pushing } from './app.ts';
 

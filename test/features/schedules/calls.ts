@@ -1,5 +1,5 @@
 // Shorthands for the ops about scheduled records, sent through the typed service.
-import { statusOf } from '../../../src/wire/described-schedules.ts';
+import { statusOf } from '../../../src/wire/schedules/described-schedules.ts';
 import * as ops from '../../../src/wire/operations/schedules.ts';
 import {
   CANCEL_ALL,
@@ -7,7 +7,7 @@ import {
   SCHEDULE_DUPLICATE,
   SCHEDULE_REPLACE,
   timeFieldsOf,
-} from '../../../src/wire/schedules.ts';
+} from '../../../src/wire/schedules/schedules.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
 
 export function schedulesOf(logs: Logs) {

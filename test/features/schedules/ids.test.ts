@@ -6,7 +6,7 @@ import { FilePolicy } from '../../../src/serve/policy.ts';
 import { parseRules } from '../../../src/serve/rules.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import * as wire from '../../../src/wire/schedules.ts';
+import * as wire from '../../../src/wire/schedules/schedules.ts';
 import { numbered } from '../forwards/edge.ts';
 import { schedulesOf } from './calls.ts';
 import { batchOf, JOBS, MINUTE, refusalOf, Shop } from './support.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LOGS } from '../../../src/node/files.ts';
-import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedule-log.ts';
+import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedules/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { numbered } from '../forwards/edge.ts';
 import { World } from '../../replica/support.ts';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ScheduleIndex } from '../../../src/features/schedules/core/schedule-index.ts';
 import { LOGS } from '../../../src/node/files.ts';
-import { ScheduledOutcome } from '../../../src/wire/schedules.ts';
+import { ScheduledOutcome } from '../../../src/wire/schedules/schedules.ts';
 import { World } from '../../replica/support.ts';
 import { filesBelow, putBack } from '../../support/folder-copy.ts';
 import { JOBS, MINUTE, Shop, YEAR } from './support.ts';

@@ -5,7 +5,7 @@ import { recordEnd } from '../../../src/replica/records/unpack.ts';
 import { ScheduleIndex } from '../../../src/features/schedules/core/schedule-index.ts';
 import { decodeEntry, EntryKind, encodeEntry } from '../../../src/features/schedules/core/entries.ts';
 import { Outbox } from '../../../src/features/schedules/core/outbox.ts';
-import { contentOf } from '../../../src/wire/groups.ts';
+import { contentOf } from '../../../src/wire/groups/groups.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 import { batchOf } from './support.ts';

@@ -1,6 +1,6 @@
 // One simulated node with the log `jobs`, and its typed service.
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedule-log.ts';
+import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedules/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN, Site } from '../forwards/edge.ts';
 import { World } from '../../replica/support.ts';

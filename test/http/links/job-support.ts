@@ -1,7 +1,7 @@
 // A task queue whose output is written over HTTP, as a worker in any language can write it.
 import * as assert from 'uvu/assert';
-import { encodeJobId } from '../../../src/wire/job-id.ts';
-import { formatLink } from '../../../src/wire/signed-link.ts';
+import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
+import { formatLink } from '../../../src/wire/streams/signed-link.ts';
 import { withClient } from '../../support/clients.ts';
 import { send } from '../support.ts';
 import { SECRET } from './support.ts';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeJobId } from '../../../src/wire/job-id.ts';
+import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
 import { withClient } from '../../support/clients.ts';
 import { endAll } from '../../support/sidecar.ts';
 import { send } from '../support.ts';

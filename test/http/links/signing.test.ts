@@ -7,7 +7,7 @@ import { LinkSecrets } from '../../../src/access/link-secrets.ts';
 import { signLink } from '../../../src/client/sign-link.ts';
 import { settingsOf } from '../../../src/start/config.ts';
 import { divideDescriptors } from '../../../src/start/descriptor-shares.ts';
-import { parseLink } from '../../../src/wire/signed-link.ts';
+import { parseLink } from '../../../src/wire/streams/signed-link.ts';
 import { blocksOf } from '../../support/manual.ts';
 import { hasProgram, run, skipUnless } from '../../support/sidecar.ts';
 import { SECRET, secretFile } from './support.ts';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { CompactedNode, EXPIRY_MS } from '../../features/compaction/support.ts';
 import { LOG } from '../../features/key-index/support.ts';
 import type { KafkaClient } from '../support/client.ts';

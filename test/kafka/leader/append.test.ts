@@ -10,7 +10,7 @@ import { batchCount, buildBatch } from '../../../src/wire/batch.ts';
 import { NONE, PRODUCERS_MAX } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import { Durability, Op } from '../../../src/wire/ops.ts';
-import { BUDGET_BYTES_MIN } from '../../../src/wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../../../src/wire/streams/stream.ts';
 import { KafkaStory, PART_BYTES } from '../../sim/kafka/story.ts';
 import { encodeBatch } from '../support/batches.ts';
 import { type Produced, produceRequest } from '../support/client.ts';

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LOGS } from '../../../src/node/files.ts';
-import { Settle } from '../../../src/wire/groups.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { filesBelow } from '../../support/folder-copy.ts';
 import { endAll, exitOf, run, spawnSidelog, temporaryFolder } from '../../support/sidecar.ts';
 import { SimDisk } from '../../support/sim-disk.ts';

@@ -8,7 +8,7 @@ import { nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
 import { LogFiles } from '../../../src/node/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
-import { QUEUE_GROUP } from '../../../src/wire/groups.ts';
+import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 import { copyLogs } from '../../support/copy-logs.ts';
 import { endAll, serve, temporaryFolder, until } from '../../support/sidecar.ts';
 

@@ -8,7 +8,7 @@ import * as wire from '../../../src/wire/idempotency.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { emptyResponse, fenceRequest, fenceResponse, produceResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { Outcome } from '../../../src/wire/stream.ts';
+import { Outcome } from '../../../src/wire/streams/stream.ts';
 import type { TestClient } from '../support.ts';
 import { encode, records, World } from '../support.ts';
 

@@ -6,11 +6,11 @@ import { scan } from '../../../src/http/chunk.ts';
 import { ChunkCache, RecordBudget } from '../../../src/replica/records/cache.ts';
 import { chunkOf } from '../../../src/replica/records/chunk.ts';
 import { BatchBuilder, buildBatch, stampBatch } from '../../../src/wire/batch.ts';
-import { contentOf } from '../../../src/wire/groups.ts';
+import { contentOf } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Compression, From } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { buildStreamBatch, NO_NOTE } from '../../../src/wire/stream.ts';
+import { buildStreamBatch, NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { Edge, Endpoint, forwardTo, Hub, numbered } from '../../features/forwards/edge.ts';
 import { ok, Worker } from '../../features/groups/support.ts';
 

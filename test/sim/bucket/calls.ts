@@ -2,7 +2,7 @@
 import { baseOffset, batchSize, buildBatch } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE, RECORD_FIXED_SIZE } from '../../../src/wire/limits.ts';
 import { From } from '../../../src/wire/ops.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import type { Life } from './host.ts';
 
 /** In a batch of one record without a key: after the value's length. */

@@ -3,11 +3,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { contentOf } from '../../../src/wire/groups.ts';
+import { contentOf } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { readRetained, UNCOMPRESSED_ONLY } from '../../../src/wire/session/keyed-logs.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { testSeed } from '../../support/prng.ts';
 import { append, valuesOf } from '../bucket/calls.ts';
 import type { Life } from '../bucket/host.ts';

@@ -12,7 +12,7 @@ import {
 import { SET_KEY_INDEX } from '../../../src/wire/operations/keys.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { BUDGET_BYTES_MIN } from '../../../src/wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../../../src/wire/streams/stream.ts';
 import { demand } from '../core/failure.ts';
 import type { App } from '../delivery/app.ts';
 import type { Context } from './context.ts';

@@ -3,7 +3,7 @@
 import { ModuleWrites } from '../../../src/replica/modules/writes.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { NO_NOTE } from '../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { ADMIN } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { type Context, replicaOn } from './context.ts';

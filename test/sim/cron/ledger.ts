@@ -3,7 +3,7 @@
 // A corrected clock makes the server recompute a cron, which breaks the sequence of its due times. Each
 // warning about that excuses one break.
 import type { LogRecord } from '../../../src/client/types.ts';
-import { CronHeader, type CronInfo } from '../../../src/wire/cron.ts';
+import { CronHeader, type CronInfo } from '../../../src/wire/schedules/cron.ts';
 import { demand } from '../core/failure.ts';
 
 export class Ledger {

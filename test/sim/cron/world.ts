@@ -3,8 +3,8 @@
 // record or be counted.
 import { walkBatches } from '../../../src/client/batches.ts';
 import { CLOCK_ERROR_MS } from '../../../src/features/cron/stats.ts';
-import { CronHeader, type CronInfo } from '../../../src/wire/cron.ts';
-import { Settle } from '../../../src/wire/groups.ts';
+import { CronHeader, type CronInfo } from '../../../src/wire/schedules/cron.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import * as messages from '../../../src/wire/messages.ts';
 import { LIST_CRONS, SET_CRON } from '../../../src/wire/operations/cron.ts';

@@ -8,9 +8,9 @@
 // Answers arrive in any order, so claims are compared by their numbers, which rise in the order of the log.
 import type { LogRecord } from '../../../src/client/types.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
-import type { GroupChanges } from '../../../src/wire/group-settings.ts';
-import { Settle } from '../../../src/wire/groups.ts';
-import type { GroupDetails, JobInfo } from '../../../src/wire/jobs.ts';
+import type { GroupChanges } from '../../../src/wire/groups/group-settings.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
+import type { GroupDetails, JobInfo } from '../../../src/wire/groups/jobs.ts';
 import { demand } from '../core/failure.ts';
 import type { Feeder } from './feeder.ts';
 

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { appendOriginRequest, appendOriginResponse } from '../../../src/wire/origin.ts';
+import { appendOriginRequest, appendOriginResponse } from '../../../src/wire/forwards/origin.ts';
 import { demand } from '../core/failure.ts';
 import { App } from './app.ts';
 import type { Installation, Stage } from './stage.ts';

@@ -1,7 +1,7 @@
 // A world with forwards: an edge delivers one log to a hub and to an HTTP endpoint. Edge and hub are each a
 // node or a cluster with faults of its own. Then the faults end, the backlog must drain, and after a power cut
 // of both every record must be accounted for.
-import type { ForwardStatus } from '../../../src/wire/described-forwards.ts';
+import type { ForwardStatus } from '../../../src/wire/forwards/described-forwards.ts';
 import { ENGINE } from '../../../src/features/forwards/engine.ts';
 import { Forwards } from '../../../src/features/forwards/forwards.ts';
 import { defaultDeadLetterLog, FORWARD_DEFAULTS } from '../../../src/features/forwards/settings.ts';

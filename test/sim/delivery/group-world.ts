@@ -1,8 +1,8 @@
 // A world with groups: workers share a log of one node, or of a cluster of three or five, while things go
 // wrong. Then the faults end, the backlog must drain, and after a power cut every record must be accounted for.
 import { ProtocolError } from '../../../src/wire/errors.ts';
-import * as groups from '../../../src/wire/groups.ts';
-import * as jobs from '../../../src/wire/jobs.ts';
+import * as groups from '../../../src/wire/groups/groups.ts';
+import * as jobs from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { From, Op } from '../../../src/wire/ops.ts';
 import { demand } from '../core/failure.ts';

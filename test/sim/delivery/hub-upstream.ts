@@ -4,7 +4,11 @@ import { batchCount } from '../../../src/wire/batch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import { appendOriginRequest, appendOriginResponse, LETTER_ORIGIN_SUFFIX } from '../../../src/wire/origin.ts';
+import {
+  appendOriginRequest,
+  appendOriginResponse,
+  LETTER_ORIGIN_SUFFIX,
+} from '../../../src/wire/forwards/origin.ts';
 import type { Prng } from '../../support/prng.ts';
 import type { SimProcess } from '../node/process.ts';
 import { App } from './app.ts';

@@ -2,11 +2,11 @@
 // and retries and discards its dead letters, also from a list that is out of date.
 import type { Reader } from '../../../src/wire/bytes.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
-import { alterGroupRequest, type GroupChanges } from '../../../src/wire/group-settings.ts';
-import { retryDeadRequest, retryDeadResponse } from '../../../src/wire/groups.ts';
-import * as search from '../../../src/wire/job-search/messages.ts';
-import * as jobs from '../../../src/wire/jobs.ts';
-import { JobAction, JobState } from '../../../src/wire/jobs.ts';
+import { alterGroupRequest, type GroupChanges } from '../../../src/wire/groups/group-settings.ts';
+import { retryDeadRequest, retryDeadResponse } from '../../../src/wire/groups/groups.ts';
+import * as search from '../../../src/wire/groups/job-search/messages.ts';
+import * as jobs from '../../../src/wire/groups/jobs.ts';
+import { JobAction, JobState } from '../../../src/wire/groups/jobs.ts';
 import type { Layout } from '../../../src/wire/layout.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../../src/wire/limits.ts';
 import { emptyResponse } from '../../../src/wire/messages.ts';

@@ -1,7 +1,7 @@
 // Asks for the outcomes of a group's jobs while it works and after it has drained. The invariant `outcome`:
 // a job is reported as done only if a worker has settled it as done, and every other outcome has its cause.
-import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
-import { jobStatusRequest, jobStatusResponse } from '../../../src/wire/job-status.ts';
+import { JobOutcome } from '../../../src/wire/groups/job-outcomes.ts';
+import { jobStatusRequest, jobStatusResponse } from '../../../src/wire/groups/job-status.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { demand } from '../core/failure.ts';

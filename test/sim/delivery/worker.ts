@@ -1,6 +1,6 @@
 // A worker with every habit: it finishes, fails, gives back, snoozes, gives up, extends, overruns its lease and dies.
-import * as groups from '../../../src/wire/groups.ts';
-import { Outcome, Settle } from '../../../src/wire/groups.ts';
+import * as groups from '../../../src/wire/groups/groups.ts';
+import { Outcome, Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import type { Prng } from '../../support/prng.ts';

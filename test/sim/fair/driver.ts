@@ -1,10 +1,10 @@
 // Applies each action to both the servers and the model, and compares what the servers report with the model.
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
-import { type ClaimedRecord, contentOf, QUEUE_GROUP, Settle } from '../../../src/wire/groups.ts';
+import { type ClaimedRecord, contentOf, QUEUE_GROUP, Settle } from '../../../src/wire/groups/groups.ts';
 import { ANY_REQUEST } from '../../../src/wire/idempotency.ts';
-import { JobOutcome, ResultKind } from '../../../src/wire/job-outcomes.ts';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import { JobOutcome, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import * as ops from '../../../src/wire/operations/groups.ts';

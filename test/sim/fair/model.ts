@@ -1,6 +1,6 @@
 // The reference model of one group. It knows the exact state of every job, and checks each claim against the
 // rules of delivery. It has no rows, pages or lanes, and shares no code with the server.
-import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
+import { JobOutcome } from '../../../src/wire/groups/job-outcomes.ts';
 import { demand } from '../core/failure.ts';
 
 /** Of this many consecutive picks, one may serve a key that does not have the fewest running jobs. */

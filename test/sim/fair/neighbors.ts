@@ -1,6 +1,6 @@
 // The last part of a sequential run. One tenant's jobs crash their workers, and another's fail immediately, so
 // neither has running jobs. The jobs of a third tenant must still get their turns.
-import { Settle } from '../../../src/wire/groups.ts';
+import { Settle } from '../../../src/wire/groups/groups.ts';
 import { demand } from '../core/failure.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { Driver } from './driver.ts';

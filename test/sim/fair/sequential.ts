@@ -1,10 +1,10 @@
 // A run in which one client takes random steps, one at a time, and faults happen between the steps. The state of
 // every job is therefore known exactly, and every response is compared with the model.
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { ATTEMPTS_MAX, GROUP_BY_KEY, Settle } from '../../../src/wire/groups.ts';
+import { ATTEMPTS_MAX, GROUP_BY_KEY, Settle } from '../../../src/wire/groups/groups.ts';
 import { ANY_REQUEST } from '../../../src/wire/idempotency.ts';
-import { JobOutcome } from '../../../src/wire/job-outcomes.ts';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import { JobOutcome } from '../../../src/wire/groups/job-outcomes.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DEFINE_GROUP } from '../../../src/wire/operations/groups.ts';
 import { From } from '../../../src/wire/ops.ts';

@@ -1,5 +1,5 @@
 // Fairness settings for the groups of other simulations.
-import type { GroupChanges } from '../../../src/wire/group-settings.ts';
+import type { GroupChanges } from '../../../src/wire/groups/group-settings.ts';
 import type { Stage } from '../delivery/stage.ts';
 
 const SETTINGS = [{ fair: true }, { fair: true, maxHeldPerKey: 2 }, { maxHeldPerKey: 2 }];

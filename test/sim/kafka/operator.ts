@@ -7,7 +7,7 @@ import * as messages from '../../../src/wire/messages.ts';
 import { SET_BUDGET } from '../../../src/wire/operations/budget.ts';
 import { Durability, Op } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { BUDGET_BYTES_MIN } from '../../../src/wire/stream.ts';
+import { BUDGET_BYTES_MIN } from '../../../src/wire/streams/stream.ts';
 import { App } from '../delivery/app.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';

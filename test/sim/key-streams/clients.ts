@@ -20,7 +20,7 @@ import { emptyRequest } from '../../../src/features/key-streams/state.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
-import { Outcome, type StreamProducer } from '../../../src/wire/stream.ts';
+import { Outcome, type StreamProducer } from '../../../src/wire/streams/stream.ts';
 import { appending, creation, valuesOf } from '../../features/key-streams/requests.ts';
 import { ADMIN, type Stage } from '../delivery/stage.ts';
 import { type StreamHistory, streamName } from './history.ts';

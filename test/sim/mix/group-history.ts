@@ -1,6 +1,6 @@
 // Records what the handlers of one group did, and checks the statuses of its jobs against that record.
-import { JobOutcome, ResultKind, resultsLogOf } from '../../../src/wire/job-outcomes.ts';
-import type { JobStatusResponse } from '../../../src/wire/job-status.ts';
+import { JobOutcome, ResultKind, resultsLogOf } from '../../../src/wire/groups/job-outcomes.ts';
+import type { JobStatusResponse } from '../../../src/wire/groups/job-status.ts';
 import { demand } from '../core/failure.ts';
 import { JOBS, type Job, type JobLog } from './job-log.ts';
 import type { Ack, Mix } from './mix.ts';

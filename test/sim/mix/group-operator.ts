@@ -1,9 +1,9 @@
 // Operates one group of the job log: asks for statuses, cancels jobs, and retries dead ones.
 import { parseResult, resultKey, selectResult } from '../../../src/features/groups/results/result-records.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
-import type { GroupChanges } from '../../../src/wire/group-settings.ts';
-import { JobOutcome, resultsLogOf } from '../../../src/wire/job-outcomes.ts';
-import { JobAction } from '../../../src/wire/jobs.ts';
+import type { GroupChanges } from '../../../src/wire/groups/group-settings.ts';
+import { JobOutcome, resultsLogOf } from '../../../src/wire/groups/job-outcomes.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import * as ops from '../../../src/wire/operations/groups.ts';
 import { JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';

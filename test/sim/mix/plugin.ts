@@ -6,7 +6,7 @@ import { type Patch, plant } from '../../planted/plant.ts';
 import { redirectTimerImports, withSimulatedGlobals } from '../push/time-plugin.ts';
 
 const ADJUSTABLE_LIMIT: Patch = {
-  file: 'src/wire/job-outcomes.ts',
+  file: 'src/wire/groups/job-outcomes.ts',
   find: 'export const OUTCOME_RANGES_MAX = 10_000;',
   replace: `export let OUTCOME_RANGES_MAX = 10_000;
     globalThis.setOutcomeRangesMax = (limit = 10_000) => { OUTCOME_RANGES_MAX = limit; };`,
@@ -27,16 +27,19 @@ export function mixPlugin(bugs: readonly Patch[]): Plugin {
     name: 'mix',
     setup({ onLoad, onResolve }) {
       redirectTimerImports(onResolve);
-      onLoad({ filter: /\/src\/(client\/.*|features\/push\/.*|wire\/job-outcomes)\.ts$/ }, ({ path }) => {
-        const errors: { text: string }[] = [];
-        const source = readFileSync(path, 'utf8');
-        const planted = plant(patches, relative('.', path), source, (text) => errors.push({ text }));
-        return {
-          contents: withSimulatedGlobals(path, planted),
-          loader: 'ts',
-          errors,
-        };
-      });
+      onLoad(
+        { filter: /\/src\/(client\/.*|features\/push\/.*|wire\/groups\/job-outcomes)\.ts$/ },
+        ({ path }) => {
+          const errors: { text: string }[] = [];
+          const source = readFileSync(path, 'utf8');
+          const planted = plant(patches, relative('.', path), source, (text) => errors.push({ text }));
+          return {
+            contents: withSimulatedGlobals(path, planted),
+            loader: 'ts',
+            errors,
+          };
+        },
+      );
     },
   };
 }

@@ -2,11 +2,11 @@
 // keeps moving the dead messages back. When the faults end, moves alone must empty the dead-letter queue.
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
-import type { GroupChanges } from '../../../src/wire/group-settings.ts';
-import { ATTEMPTS_MAX, GROUP_BY_KEY, QUEUE_GROUP } from '../../../src/wire/groups.ts';
+import type { GroupChanges } from '../../../src/wire/groups/group-settings.ts';
+import { ATTEMPTS_MAX, GROUP_BY_KEY, QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 import { ANY_REQUEST } from '../../../src/wire/idempotency.ts';
-import type { GroupDetails } from '../../../src/wire/jobs.ts';
-import { MoveAction, MoveStatus } from '../../../src/wire/move-tasks.ts';
+import type { GroupDetails } from '../../../src/wire/groups/jobs.ts';
+import { MoveAction, MoveStatus } from '../../../src/wire/groups/move-tasks.ts';
 import { DEFINE_GROUP, INSPECT_GROUPS, RETRY_DEAD } from '../../../src/wire/operations/groups.ts';
 import { MOVE_TASKS } from '../../../src/wire/operations/move-tasks.ts';
 import { From } from '../../../src/wire/ops.ts';

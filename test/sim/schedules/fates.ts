@@ -1,5 +1,5 @@
 // What the apps of a world were told about each scheduled record, and what may therefore become of it.
-import { type DescribeScheduledResponse, ScheduledState } from '../../../src/wire/schedules.ts';
+import { type DescribeScheduledResponse, ScheduledState } from '../../../src/wire/schedules/schedules.ts';
 import { demand } from '../core/failure.ts';
 
 export interface Fate {

@@ -2,7 +2,7 @@
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { CLOCK_JUMP_MS } from '../../../src/node/clock.ts';
 import { Op } from '../../../src/wire/ops.ts';
-import * as wire from '../../../src/wire/schedules.ts';
+import * as wire from '../../../src/wire/schedules/schedules.ts';
 import { demand } from '../core/failure.ts';
 import { App } from '../delivery/app.ts';
 import type { Installation, Stage } from '../delivery/stage.ts';

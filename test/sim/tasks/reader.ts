@@ -1,7 +1,7 @@
 // The library's reader of a job's output, connected to a replica that is behind the leader.
 import { followOutput } from '../../../src/client/tasks/output.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
-import { encodeJobId } from '../../../src/wire/job-id.ts';
+import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
 import { checkOutput } from './model.ts';
 
 const POLL_MS_MAX = 300;

@@ -82,7 +82,7 @@ export const fairMutants = [
       code: '[...sizes.values()].sort((a, b) => b.waiting - a.waiting)',
     },
   ]),
-  ...mutantsIn('src/wire/lanes.ts', [
+  ...mutantsIn('src/wire/groups/lanes.ts', [
     {
       name: 'group-lane-key-truncated-early',
       bug: 'a key of 256 bytes is marked as truncated',

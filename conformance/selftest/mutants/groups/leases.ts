@@ -2,7 +2,7 @@
 import { mutantsIn } from '../marked.ts';
 
 export const leaseMutants = [
-  ...mutantsIn('src/wire/groups.ts', [
+  ...mutantsIn('src/wire/groups/groups.ts', [
     {
       name: 'group-unbounded-tokens',
       bug: 'a request can have more than 1,000 tokens',

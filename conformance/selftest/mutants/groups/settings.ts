@@ -58,7 +58,7 @@ export const settingMutants = [
       code: 'true',
     },
   ]),
-  ...mutantsIn('src/wire/group-settings.ts', [
+  ...mutantsIn('src/wire/groups/group-settings.ts', [
     {
       name: 'group-delay-not-lowered',
       bug: 'a low max_delay_ms does not lower delay_ms',

@@ -208,7 +208,7 @@ export const outcomeMutants = [
       code: 'return',
     },
   ]),
-  ...mutantsIn('src/wire/job-outcomes.ts', [
+  ...mutantsIn('src/wire/groups/job-outcomes.ts', [
     {
       name: 'result-limit-exclusive',
       bug: 'a result of exactly result_size_max is dropped',

@@ -48,7 +48,7 @@ export const keyMutants = [
       code: 'idempotencyKey.toString()',
     },
   ]),
-  ...mutantsIn('src/wire/schedules.ts', [
+  ...mutantsIn('src/wire/schedules/schedules.ts', [
     {
       name: 'schedule-key-ignores-flags',
       bug: 'the fingerprint omits AFTER',

@@ -1,7 +1,7 @@
 // Shows or changes the jobs that `sidelog job` was given by id.
 import { type Client, ErrorCode, type ScheduledRecord, SidelogError } from '../../../client/client.ts';
-import type { JOB_ACTIONS } from '../../../wire/described-groups.ts';
-import { decodeJobId, encodeJobId, JobIdError } from '../../../wire/job-id.ts';
+import type { JOB_ACTIONS } from '../../../wire/groups/described-groups.ts';
+import { decodeJobId, encodeJobId, JobIdError } from '../../../wire/groups/job-id.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../../command.ts';
 import { withClient } from '../../connection.ts';
 import { formatTable } from '../../terminal.ts';

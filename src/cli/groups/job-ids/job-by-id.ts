@@ -1,9 +1,14 @@
 // Finds the log and the group of a job id, and follows a delayed job from its schedule into the log.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client, JobStatus } from '../../../client/client.ts';
-import type { JOB_ACTIONS } from '../../../wire/described-groups.ts';
-import { decodeJobId } from '../../../wire/job-id.ts';
-import { foreignJobId, groupOfJobIds, type JobLocation, locateJob } from '../../../wire/job-locator.ts';
+import type { JOB_ACTIONS } from '../../../wire/groups/described-groups.ts';
+import { decodeJobId } from '../../../wire/groups/job-id.ts';
+import {
+  foreignJobId,
+  groupOfJobIds,
+  type JobLocation,
+  locateJob,
+} from '../../../wire/groups/job-locator.ts';
 import { CliError } from '../../command.ts';
 import type { IdOperands } from './operands.ts';
 

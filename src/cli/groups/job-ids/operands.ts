@@ -1,5 +1,5 @@
 // Recognizes the operands `[LOG [GROUP]] ID…` of the `sidelog job` commands.
-import { decodeJobId, JOB_ID_PREFIX, JobIdError } from '../../../wire/job-id.ts';
+import { decodeJobId, JOB_ID_PREFIX, JobIdError } from '../../../wire/groups/job-id.ts';
 import { CliError, type CommandInput, Exit } from '../../command.ts';
 import { checkName } from '../../operands.ts';
 import { FILTER_OPTIONS } from '../search/filter.ts';

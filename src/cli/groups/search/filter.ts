@@ -1,7 +1,7 @@
 // The options with which `sidelog job` commands select jobs.
 import type { JobFilter, SearchedState } from '../../../client/client.ts';
-import { SEARCHED_STATE_NAMES } from '../../../wire/job-search/described.ts';
-import { FILTER_TEXT_SIZE_MAX } from '../../../wire/job-search/messages.ts';
+import { SEARCHED_STATE_NAMES } from '../../../wire/groups/job-search/described.ts';
+import { FILTER_TEXT_SIZE_MAX } from '../../../wire/groups/job-search/messages.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../../wire/limits.ts';
 import { CliError, Exit, type OptionSpecs, type OptionValues } from '../../command.ts';
 import { choiceOption } from '../../connection.ts';

@@ -8,7 +8,7 @@ import type {
   SearchedState,
 } from '../../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../../client/client.ts';
-import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../../wire/jobs.ts';
+import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../../wire/groups/jobs.ts';
 import type { Command, CommandInput, ExitCode } from '../../command.ts';
 import { numberOption } from '../../connection.ts';
 import { type Columns, counted, printRows } from '../../output.ts';

@@ -9,7 +9,7 @@ import type {
   ForwardDeadLetter,
   ForwardDeadLetterPage,
   LetterCounts,
-} from '../../../wire/described-forwards.ts';
+} from '../../../wire/forwards/described-forwards.ts';
 import type { LetterOwner, OwnLetter } from '../letter-format.ts';
 import type { ForwardPosition } from '../position.ts';
 import { LetterLog } from './letter-log.ts';

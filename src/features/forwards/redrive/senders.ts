@@ -2,7 +2,7 @@
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
-import { LETTER_ORIGIN_SUFFIX } from '../../../wire/origin.ts';
+import { LETTER_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
 import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-outcome.ts';
 import { deliveryOf } from '../http-sender.ts';
 import type { OwnLetter } from '../letter-format.ts';

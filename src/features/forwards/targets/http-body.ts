@@ -3,8 +3,8 @@ import { isUtf8 } from 'node:buffer';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { SourceRecord } from '../upstream.ts';
 import { JsonError, readJson } from '../../../text/json.ts';
-import { METHOD_HEADER } from '../../../wire/spooled.ts';
-import { APPEND_TIME_HEADER } from '../../../wire/stamps.ts';
+import { METHOD_HEADER } from '../../../wire/forwards/spooled.ts';
+import { APPEND_TIME_HEADER } from '../../../wire/forwards/stamps.ts';
 import { type Head, ownKeyOf, Unsendable } from './http-request.ts';
 
 /**

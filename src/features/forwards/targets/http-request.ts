@@ -13,8 +13,8 @@ import {
   pathFault,
   QUERY_HEADER,
   type SpoolSettings,
-} from '../../../wire/spooled.ts';
-import { APPEND_TIME_HEADER, NODE_HEADER } from '../../../wire/stamps.ts';
+} from '../../../wire/forwards/spooled.ts';
+import { APPEND_TIME_HEADER, NODE_HEADER } from '../../../wire/forwards/stamps.ts';
 import { TRACE_HEADER, traceparentOf } from '../../../wire/trace.ts';
 
 /** Thrown when the records cannot be turned into a valid request. */

@@ -7,7 +7,7 @@ import { UNSENDABLE } from '../upstream.ts';
 import { UpstreamTimeout } from '../../../outbound/timeout.ts';
 import type { Delivery, HttpAnswer, HttpUpstream, SourceRecord } from '../upstream.ts';
 import { printable } from '../../../text/printable.ts';
-import { DEFAULT_SPOOL, SOURCE_HEADER, type SpoolSettings } from '../../../wire/spooled.ts';
+import { DEFAULT_SPOOL, SOURCE_HEADER, type SpoolSettings } from '../../../wire/forwards/spooled.ts';
 import { bodyOf, haveSameHead, isJoinable, type JoinFormat } from './http-body.ts';
 import { Connections, type Route } from '../../../outbound/http-connections.ts';
 import {

@@ -13,7 +13,7 @@ import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts'
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { inheritedSources } from '../../../serve/sources.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
-import type { GroupConfig } from '../../../wire/group-settings.ts';
+import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { From } from '../../../wire/ops.ts';
 import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';

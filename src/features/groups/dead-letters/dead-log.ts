@@ -10,11 +10,16 @@ import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
 import { ErrorCode, FieldError, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
-import type { GroupConfig } from '../../../wire/group-settings.ts';
-import { alternateLogName, defaultDeadLog, GROUPS_MAX, isDefaultDeadLog } from '../../../wire/groups.ts';
+import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
+import {
+  alternateLogName,
+  defaultDeadLog,
+  GROUPS_MAX,
+  isDefaultDeadLog,
+} from '../../../wire/groups/groups.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
 import { Durability } from '../../../wire/ops.ts';
-import { SERVER_ORIGIN_PREFIX } from '../../../wire/origin.ts';
+import { SERVER_ORIGIN_PREFIX } from '../../../wire/forwards/origin.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import type { GroupRequest } from '../requests.ts';
 

@@ -5,8 +5,8 @@ import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
 import { bytesOf } from '../../../replica/records/chunk.ts';
 import type { DeadLetter } from '../../../wire/dead-letter.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
-import { shortError } from '../../../wire/described-groups.ts';
-import { ATTEMPTS_MAX, contentOf } from '../../../wire/groups.ts';
+import { shortError } from '../../../wire/groups/described-groups.ts';
+import { ATTEMPTS_MAX, contentOf } from '../../../wire/groups/groups.ts';
 import { withContent } from '../records.ts';
 
 /** Identifies a dead letter by its sequence number and its source's log_uid. See `LetterLedger`. */

@@ -2,7 +2,7 @@
 import { RoomFor } from '../../../replica/context.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import { MoveAction } from '../../../wire/move-tasks.ts';
+import { MoveAction } from '../../../wire/groups/move-tasks.ts';
 import type { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';
 import { hasRedrivePolicy, isDeadLetterQueue, withRedrive } from './redrive.ts';
 import type { RequestOf } from '../requests.ts';

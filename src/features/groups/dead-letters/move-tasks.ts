@@ -17,9 +17,9 @@ import {
   QUEUE_GROUP,
   readToken,
   Settle,
-} from '../../../wire/groups.ts';
+} from '../../../wire/groups/groups.ts';
 import { NONE } from '../../../wire/limits.ts';
-import { MoveAction, MoveStatus, type MoveTask } from '../../../wire/move-tasks.ts';
+import { MoveAction, MoveStatus, type MoveTask } from '../../../wire/groups/move-tasks.ts';
 import { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import type { Identity } from '../../../wire/session/ports.ts';

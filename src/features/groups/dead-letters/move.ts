@@ -4,7 +4,7 @@ import { BatchBuilder } from '../../../wire/batch.ts';
 import { ANY_REQUEST, digestOf } from '../../../wire/idempotency.ts';
 import type { RecordBytes } from '../../../wire/record.ts';
 import type { LogRef, Logs } from '../../../wire/session/logs.ts';
-import { Outcome } from '../../../wire/stream.ts';
+import { Outcome } from '../../../wire/streams/stream.ts';
 import { wrongState } from './waiting-letters.ts';
 
 /** A message of a dead-letter queue, with its offset and append time there. */

@@ -3,7 +3,7 @@
 import { type Row, usesFairness } from '../../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
-import type { KeyLimit } from '../../../wire/groups.ts';
+import type { KeyLimit } from '../../../wire/groups/groups.ts';
 import type { Claimant } from '../dispatcher.ts';
 import { mayCrashWorker } from '../isolation.ts';
 import type { JobQueue } from '../job-queue.ts';

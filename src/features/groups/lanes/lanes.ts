@@ -5,8 +5,8 @@
 // it has a ready or unopened job that may start. In a fair group, suspect jobs count too.
 import type { Fairness } from '../../../replica/modules/group-changes.ts';
 import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/group-rows.ts';
-import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups.ts';
-import { ReadAheadPause } from '../../../wire/lanes.ts';
+import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups/groups.ts';
+import { ReadAheadPause } from '../../../wire/groups/lanes.ts';
 import { KeyedQueue } from './keyed-queue.ts';
 import { JobLane } from './lane.ts';
 import { LaneOrder } from './lane-order.ts';

@@ -3,7 +3,7 @@ import { type GroupRows, NO_KEY } from '../../../replica/modules/group-rows.ts';
 import type { Chunk } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
-import { ReadAheadPause } from '../../../wire/lanes.ts';
+import { ReadAheadPause } from '../../../wire/groups/lanes.ts';
 import type { Leader } from '../leader.ts';
 import { READ_AGAIN_MS, type ReadFailures } from '../read-failures.ts';
 import { keyHashOf } from '../records.ts';

@@ -1,7 +1,7 @@
 // Finds the name of a group's results log, which is not stored with the group.
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import type { NodeService } from '../../../serve/service.ts';
-import { resultsLogsOf } from '../../../wire/job-outcomes.ts';
+import { resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { useOf } from '../dead-letters/dead-log.ts';
 
 /**

@@ -1,5 +1,5 @@
 // Reduces an error to its cause, so that failures that differ only in an id or a stack trace count together.
-import type { JobInfo } from '../../../wire/jobs.ts';
+import type { JobInfo } from '../../../wire/groups/jobs.ts';
 import { shortened } from '../../../wire/shortened.ts';
 
 const CAUSE_SIZE_MAX = 200;

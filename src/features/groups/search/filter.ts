@@ -1,8 +1,8 @@
 // Decides whether a job matches the conditions of a search.
 import { bytesOf, type StoredRecord } from '../../../replica/records/chunk.ts';
-import { contentOf } from '../../../wire/groups.ts';
-import { type SearchRequest, stateBit } from '../../../wire/job-search/messages.ts';
-import type { JobInfo, JobState } from '../../../wire/jobs.ts';
+import { contentOf } from '../../../wire/groups/groups.ts';
+import { type SearchRequest, stateBit } from '../../../wire/groups/job-search/messages.ts';
+import type { JobInfo, JobState } from '../../../wire/groups/jobs.ts';
 import { causeOf } from './cause.ts';
 
 const TASK_HEADER = 'task';

@@ -3,9 +3,9 @@
 // Invariant: CHANGE_JOBS evaluates no filter. It changes only the jobs that its selection lists.
 import { RoomFor } from '../../../replica/context.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
-import { sortedCauses } from '../../../wire/job-search/described.ts';
-import { JobOrder, type SearchRequest } from '../../../wire/job-search/messages.ts';
-import { JOBS_LISTED_DEFAULT, JobAction, JobState } from '../../../wire/jobs.ts';
+import { sortedCauses } from '../../../wire/groups/job-search/described.ts';
+import { JobOrder, type SearchRequest } from '../../../wire/groups/job-search/messages.ts';
+import { JOBS_LISTED_DEFAULT, JobAction, JobState } from '../../../wire/groups/jobs.ts';
 import { CHANGE_JOBS, FIND_JOBS, SUMMARIZE_JOBS } from '../../../wire/operations/job-search.ts';
 import { From } from '../../../wire/ops.ts';
 import type { Dispatcher } from '../dispatcher.ts';
@@ -19,7 +19,13 @@ import { JobFilter } from './filter.ts';
 import { ListPage, type Page, SummaryPage } from './pages.ts';
 import { Progress } from './progress.ts';
 import { PageScan, type ScanResult } from './scan.ts';
-import { CURSOR, type Cursor, NO_TOKEN, SELECTION, type Selection } from '../../../wire/job-search/tokens.ts';
+import {
+  CURSOR,
+  type Cursor,
+  NO_TOKEN,
+  SELECTION,
+  type Selection,
+} from '../../../wire/groups/job-search/tokens.ts';
 
 type Search = GroupRequest<SearchRequest>;
 

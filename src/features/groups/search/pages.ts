@@ -1,7 +1,7 @@
 // Collects the matches of a search into one response, as a list or as counts.
 import { Writer } from '../../../wire/bytes.ts';
-import * as wire from '../../../wire/job-search/messages.ts';
-import { JOBS_LISTED_MAX, type JobInfo } from '../../../wire/jobs.ts';
+import * as wire from '../../../wire/groups/job-search/messages.ts';
+import { JOBS_LISTED_MAX, type JobInfo } from '../../../wire/groups/jobs.ts';
 import { shortened } from '../../../wire/shortened.ts';
 import { PAGE_SIZE_MAX } from '../jobs.ts';
 import { causeOf } from './cause.ts';

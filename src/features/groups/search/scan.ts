@@ -5,7 +5,7 @@
 import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
 import { LogRecords, READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import { type JobInfo, JobState } from '../../../wire/jobs.ts';
+import { type JobInfo, JobState } from '../../../wire/groups/jobs.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { deadJob } from '../jobs.ts';
 import type { Leader } from '../leader.ts';
@@ -13,7 +13,7 @@ import type { LedGroup } from '../log-groups.ts';
 import type { LetterView } from '../dead-letters/waiting-letters.ts';
 import { factsOf, type JobFilter } from './filter.ts';
 import type { Page } from './pages.ts';
-import { CURSOR, type Cursor, NO_TOKEN, SELECTION } from '../../../wire/job-search/tokens.ts';
+import { CURSOR, type Cursor, NO_TOKEN, SELECTION } from '../../../wire/groups/job-search/tokens.ts';
 
 /** A page ends when it has examined this many jobs, read this many bytes, or taken this long. */
 export const SCANNED_MAX = 20_000;

@@ -11,7 +11,7 @@ import { emptyRequest } from '../../../features/key-streams/state.ts';
 import { batchCount } from '../../../wire/batch.ts';
 import { ErrorCode, hasCode } from '../../../wire/errors.ts';
 import { NONE } from '../../../wire/limits.ts';
-import { NO_NOTE, Outcome } from '../../../wire/stream.ts';
+import { NO_NOTE, Outcome } from '../../../wire/streams/stream.ts';
 import type { Call } from '../../call.ts';
 import { checkConditions, isConditional, preconditionFailed } from '../../conditions.ts';
 import { HttpError } from '../../http-error.ts';

@@ -1,4 +1,4 @@
-// Builds a job's permanent id in the browser. wire/job-id.ts defines the format, but needs Node's Buffer and zlib.
+// Builds a job's permanent id in the browser. wire/groups/job-id.ts defines the format, but needs Node's Buffer and zlib.
 // Both are tested with the same vectors.
 
 const KIND_APPENDED = '01';

@@ -1,5 +1,5 @@
 // The screen of a job id. It shows a delayed job, and redirects to the job's page once the job is in its log.
-import type { ResolvedJobId } from '../../../wire/job-locator.ts';
+import type { ResolvedJobId } from '../../../wire/groups/job-locator.ts';
 import { Failure, request } from '../../api.ts';
 import { badge, byId, type Child, element, facts, heading, show } from '../../dom.ts';
 import { hrefOf, linkTo, type Route, routeTo } from '../../route.ts';

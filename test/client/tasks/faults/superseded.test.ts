@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LEASE_MS_MIN } from '../../../../src/wire/groups.ts';
+import { LEASE_MS_MIN } from '../../../../src/wire/groups/groups.ts';
 import { readAll } from '../../../support/clients.ts';
 import { serve } from '../../../support/sidecar.ts';
 import { admin, eventually, JOURNAL, testEachLanguage } from './app.ts';

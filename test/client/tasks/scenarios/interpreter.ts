@@ -1,7 +1,7 @@
 // Runs a scenario with the TypeScript library. interpreter.py is its twin.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JobError, type Queue } from '../../../../src/client/client.ts';
-import { encodeJobId } from '../../../../src/wire/job-id.ts';
+import { encodeJobId } from '../../../../src/wire/groups/job-id.ts';
 import { gate } from '../queues.ts';
 import type { Call, Observation, Scenario } from './language.ts';
 

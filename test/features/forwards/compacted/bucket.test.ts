@@ -6,7 +6,7 @@ import { Forwards } from '../../../../src/features/forwards/forwards.ts';
 import type { SidelogUpstream } from '../../../../src/features/forwards/upstream.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../../src/wire/streams/stream.ts';
 import { append, valuesOf } from '../../../sim/bucket/calls.ts';
 import { Story } from '../../../sim/bucket/story.ts';
 import { testSeed } from '../../../support/prng.ts';

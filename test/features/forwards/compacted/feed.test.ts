@@ -5,7 +5,7 @@ import { LocalUpstream } from '../../../../src/features/forwards/sidelog-target/
 import { CopyOrder } from '../../../../src/node/backup/copy-order.ts';
 import { linksOf } from '../../../../src/node/backup/feeds.ts';
 import { buildBatch } from '../../../../src/wire/batch.ts';
-import { compactedTargetAlert } from '../../../../src/wire/forward-states.ts';
+import { compactedTargetAlert } from '../../../../src/wire/forwards/forward-states.ts';
 import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
 import { ADMIN, Edge } from '../edge.ts';
 import {

@@ -4,8 +4,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DRAIN_AFTER_MS } from '../../../../src/features/groups/isolation.ts';
 import { WAITING_LANES_MAX } from '../../../../src/features/groups/lanes/lanes.ts';
-import { Blocked, hashOfKey, IN_FLIGHT_PER_GROUP_MAX } from '../../../../src/wire/groups.ts';
-import { JobState } from '../../../../src/wire/jobs.ts';
+import { Blocked, hashOfKey, IN_FLIGHT_PER_GROUP_MAX } from '../../../../src/wire/groups/groups.ts';
+import { JobState } from '../../../../src/wire/groups/jobs.ts';
 import { AGAIN, numbered, RELEASE, textOf, Worker } from '../support.ts';
 import { Queue } from './support.ts';
 

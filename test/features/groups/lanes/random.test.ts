@@ -1,8 +1,8 @@
 // Random requests to a group whose fairness settings change, checked against a list of its jobs.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { JobOutcome } from '../../../../src/wire/job-outcomes.ts';
-import { JobAction } from '../../../../src/wire/jobs.ts';
+import { JobOutcome } from '../../../../src/wire/groups/job-outcomes.ts';
+import { JobAction } from '../../../../src/wire/groups/jobs.ts';
 import { Prng, testSeed } from '../../../support/prng.ts';
 import { AGAIN, DEAD, DONE, OK, ok, RELEASE, replicaOf, textOf } from '../support.ts';
 import { Queue } from './support.ts';

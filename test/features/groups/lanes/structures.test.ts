@@ -6,7 +6,7 @@ import { OffsetRanges } from '../../../../src/features/groups/lanes/offset-range
 import { OffsetList } from '../../../../src/replica/modules/offset-list.ts';
 import { PAGE_JOBS, SkippedJobs } from '../../../../src/replica/modules/skipped-jobs.ts';
 import { Reader, Writer } from '../../../../src/wire/bytes.ts';
-import { IN_FLIGHT_PER_GROUP_MAX } from '../../../../src/wire/groups.ts';
+import { IN_FLIGHT_PER_GROUP_MAX } from '../../../../src/wire/groups/groups.ts';
 import { Prng, testSeed } from '../../../support/prng.ts';
 
 const test = suite('groups/lanes/structures');

@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GROUPS } from '../../../../src/replica/modules/groups.ts';
-import { ALL_STATES } from '../../../../src/wire/job-search/messages.ts';
-import { JobAction } from '../../../../src/wire/jobs.ts';
+import { ALL_STATES } from '../../../../src/wire/groups/job-search/messages.ts';
+import { JobAction } from '../../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { CLAIM, CREATE_GROUP, INSPECT_GROUPS, SETTLE } from '../../../../src/wire/operations/groups.ts';
 import { CHANGE_JOBS, FIND_JOBS } from '../../../../src/wire/operations/job-search.ts';

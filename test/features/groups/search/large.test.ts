@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { SCANNED_MAX } from '../../../../src/features/groups/search/scan.ts';
-import { OPEN_PER_GROUP_MAX } from '../../../../src/wire/groups.ts';
+import { OPEN_PER_GROUP_MAX } from '../../../../src/wire/groups/groups.ts';
 import { endAll, serve } from '../../../support/sidecar.ts';
 import { job, offsetsOf, Queue, range } from './support.ts';
 

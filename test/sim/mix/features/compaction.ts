@@ -2,12 +2,12 @@
 // find the latest write of each key that no rollback has undone.
 import { walkBatches } from '../../../../src/client/batches.ts';
 import { buildBatch } from '../../../../src/wire/batch.ts';
-import { contentOf } from '../../../../src/wire/groups.ts';
+import { contentOf } from '../../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { From } from '../../../../src/wire/ops.ts';
 import { readRetained, UNCOMPRESSED_ONLY } from '../../../../src/wire/session/keyed-logs.ts';
 import type { Logs } from '../../../../src/wire/session/logs.ts';
-import { NO_NOTE } from '../../../../src/wire/stream.ts';
+import { NO_NOTE } from '../../../../src/wire/streams/stream.ts';
 import { demand } from '../../core/failure.ts';
 import type { Feature, Mix } from '../mix.ts';
 import type { Span, Timeline } from '../timeline.ts';

@@ -1,5 +1,5 @@
 // A cron that appends jobs. Each due time must be appended once, or counted as missed by the next run.
-import { CronHeader } from '../../../../src/wire/cron.ts';
+import { CronHeader } from '../../../../src/wire/schedules/cron.ts';
 import { ErrorCode } from '../../../../src/wire/errors.ts';
 import { DELETE_CRON, SET_CRON } from '../../../../src/wire/operations/cron.ts';
 import { cronRequest, encoded } from '../../../features/cron/requests.ts';

@@ -1,7 +1,7 @@
 // Two producers that read a key and append to it conditionally. A read must return every retained record of
 // the key, and an append must fail if the key has changed since the read.
 import { buildBatch } from '../../../../src/wire/batch.ts';
-import { contentOf } from '../../../../src/wire/groups.ts';
+import { contentOf } from '../../../../src/wire/groups/groups.ts';
 import { APPEND_IF } from '../../../../src/wire/operations/keys.ts';
 import { readRetained, UNCOMPRESSED_ONLY } from '../../../../src/wire/session/keyed-logs.ts';
 import { demand } from '../../core/failure.ts';

@@ -1,11 +1,17 @@
 // An SQS queue and its dead-letter queue. Messages keep failing, and move tasks and `retry-dead` keep moving
 // them back. Every acknowledged message must stay in one of the queues until a consumer deletes it.
 import { buildBatch } from '../../../../src/wire/batch.ts';
-import type { GroupChanges } from '../../../../src/wire/group-settings.ts';
-import { ATTEMPTS_MAX, contentOf, GROUP_BY_KEY, QUEUE_GROUP, Settle } from '../../../../src/wire/groups.ts';
+import type { GroupChanges } from '../../../../src/wire/groups/group-settings.ts';
+import {
+  ATTEMPTS_MAX,
+  contentOf,
+  GROUP_BY_KEY,
+  QUEUE_GROUP,
+  Settle,
+} from '../../../../src/wire/groups/groups.ts';
 import { ANY_REQUEST } from '../../../../src/wire/idempotency.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
-import { MoveAction } from '../../../../src/wire/move-tasks.ts';
+import { MoveAction } from '../../../../src/wire/groups/move-tasks.ts';
 import * as ops from '../../../../src/wire/operations/groups.ts';
 import { MOVE_TASKS } from '../../../../src/wire/operations/move-tasks.ts';
 import { From } from '../../../../src/wire/ops.ts';

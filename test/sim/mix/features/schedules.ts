@@ -7,7 +7,7 @@ import {
   SCHEDULE,
   STATISTICS_ONLY,
 } from '../../../../src/wire/operations/schedules.ts';
-import { SCHEDULE_AFTER, ScheduledOutcome } from '../../../../src/wire/schedules.ts';
+import { SCHEDULE_AFTER, ScheduledOutcome } from '../../../../src/wire/schedules/schedules.ts';
 import { demand } from '../../core/failure.ts';
 import { JOBS, type JobLog } from '../job-log.ts';
 import type { Feature, Mix } from '../mix.ts';

@@ -7,8 +7,8 @@ import {
   GROUP_BY_KEY,
   Outcome,
   Settle,
-} from '../../../../src/wire/groups.ts';
-import { ResultKind, resultsLogOf } from '../../../../src/wire/job-outcomes.ts';
+} from '../../../../src/wire/groups/groups.ts';
+import { ResultKind, resultsLogOf } from '../../../../src/wire/groups/job-outcomes.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { CLAIM, SETTLE } from '../../../../src/wire/operations/groups.ts';
 import { COMPLETE } from '../../../../src/wire/operations/outcomes.ts';

@@ -1,10 +1,10 @@
 // The wire format of consumer groups, in which workers share the records of a log: requests, responses, claim
 // tokens, and the defaults and limits of the settings. The log's leader handles all of these requests.
-import type { Codec } from './bytes.ts';
-import { readU32, readU64, writeU32, writeU64 } from './bytes.ts';
-import { crc32 } from './checksum.ts';
+import type { Codec } from '../bytes.ts';
+import { readU32, readU64, writeU32, writeU64 } from '../bytes.ts';
+import { crc32 } from '../checksum.ts';
 import type { JobResult } from './job-outcomes.ts';
-import type { Field, Values } from './layout.ts';
+import type { Field, Values } from '../layout.ts';
 import {
   answer,
   answerFlags,
@@ -27,11 +27,11 @@ import {
   u64OrNone,
   unusedU64,
   usedIf,
-} from './layout.ts';
-import { ID_SIZE } from './limits.ts';
-import { logUidTlv } from './messages.ts';
-import { From } from './ops.ts';
-import { RecordReader } from './record.ts';
+} from '../layout.ts';
+import { ID_SIZE } from '../limits.ts';
+import { logUidTlv } from '../messages.ts';
+import { From } from '../ops.ts';
+import { RecordReader } from '../record.ts';
 
 // Limits
 

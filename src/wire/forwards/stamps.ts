@@ -1,9 +1,9 @@
 // The headers that a forward with `stamp` adds to a record: the sending node, and the append time on that
 // node. Each hop in a chain appends its own pair after the existing headers, so the sending node vouches only
 // for the last pair.
-import { Writer } from './bytes.ts';
-import { U16_MAX } from './limits.ts';
-import { encodeRecord, RecordReader } from './record.ts';
+import { Writer } from '../bytes.ts';
+import { U16_MAX } from '../limits.ts';
+import { encodeRecord, RecordReader } from '../record.ts';
 
 export const NODE_HEADER = 'sidelog-node';
 /** The value is Unix ms in decimal. */

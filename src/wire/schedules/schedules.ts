@@ -20,10 +20,10 @@ import {
   u32,
   u64,
   u64OrNone,
-} from './layout.ts';
-import type { Field, Values } from './layout.ts';
-import { digestOf, idempotencyKeyField } from './idempotency.ts';
-import { logUidTlv } from './messages.ts';
+} from '../layout.ts';
+import type { Field, Values } from '../layout.ts';
+import { digestOf, idempotencyKeyField } from '../idempotency.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** The maximum number of pending records per log. */
 export const PENDING_MAX = 1_000_000;

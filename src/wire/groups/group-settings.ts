@@ -1,14 +1,14 @@
 // The settings of a group: their defaults, how a change is applied to them, and DEFINE_GROUP and ALTER_GROUP,
 // which carry all of them. CREATE_GROUP (groups.ts) carries only those that active version 2 can store.
-import { ErrorCode, FieldError } from './errors.ts';
+import { ErrorCode, FieldError } from '../errors.ts';
 import { GROUP_SETTING_TABLE as TABLE } from './group-setting-table.ts';
 import type { GroupSettingValues, NumericSetting } from './group-setting-table.ts';
 import type { CreateGroupRequest, GroupSettings } from './groups.ts';
 import { defaultDeadLog, GROUP_BY_KEY, groupStart, nameOrEmpty } from './groups.ts';
-import type { Field, Layout, Values } from './layout.ts';
-import { answer, checked, id16, layout, list, name, oneOf, str, struct, tlv, u16, u32 } from './layout.ts';
-import { NAME_SIZE_MAX } from './limits.ts';
-import { logUidTlv } from './messages.ts';
+import type { Field, Layout, Values } from '../layout.ts';
+import { answer, checked, id16, layout, list, name, oneOf, str, struct, tlv, u16, u32 } from '../layout.ts';
+import { NAME_SIZE_MAX } from '../limits.ts';
+import { logUidTlv } from '../messages.ts';
 
 export const LABELS_MAX = 100;
 /** The maximum total size of a group's label keys and values, in bytes. */

@@ -1,9 +1,9 @@
 // The fairness settings and lane statistics of a group in INSPECT_GROUPS (docs/protocol-groups.md#fair-groups). A lane is
 // the set of a group's unfinished jobs that have the same key.
 import { isUtf8 } from 'node:buffer';
-import type { Codec } from './bytes.ts';
+import type { Codec } from '../bytes.ts';
 import { flag } from './group-settings.ts';
-import { struct, u8, u32, type Values } from './layout.ts';
+import { struct, u8, u32, type Values } from '../layout.ts';
 
 /** These two limits keep the lanes within the 4 KiB of an ext block. */
 export const LANES_SHOWN_MAX = 10;

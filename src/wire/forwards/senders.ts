@@ -1,7 +1,19 @@
 // SENDERS, a private op (docs/protocol.md §15): who last moved each origin cursor of a log, and when.
-import { answer, layout, list, name, oneOf, str, struct, u8, u64, u64OrNone, type Values } from './layout.ts';
-import { NONE } from './limits.ts';
-import { logUidTlv } from './messages.ts';
+import {
+  answer,
+  layout,
+  list,
+  name,
+  oneOf,
+  str,
+  struct,
+  u8,
+  u64,
+  u64OrNone,
+  type Values,
+} from '../layout.ts';
+import { NONE } from '../limits.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** A forward or other client that appends to a log with an origin cursor. */
 export interface Sender {

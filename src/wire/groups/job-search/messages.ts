@@ -2,11 +2,11 @@
 import { optional } from '../group-settings.ts';
 import { ERROR_SIZE_MAX } from '../groups.ts';
 import { JOBS_LISTED_MAX, JobAction, JobState, jobFields } from '../jobs.ts';
-import type { Field, Values } from '../layout.ts';
-import { answer, answerFlags, bytes, bytesUpTo, checked, layout, list, name, oneOf } from '../layout.ts';
-import { str, struct, u8, u16, u32, u64 } from '../layout.ts';
-import { RECORD_KEY_SIZE_MAX } from '../limits.ts';
-import { logUidTlv } from '../messages.ts';
+import type { Field, Values } from '../../layout.ts';
+import { answer, answerFlags, bytes, bytesUpTo, checked, layout, list, name, oneOf } from '../../layout.ts';
+import { str, struct, u8, u16, u32, u64 } from '../../layout.ts';
+import { RECORD_KEY_SIZE_MAX } from '../../limits.ts';
+import { logUidTlv } from '../../messages.ts';
 
 /** The maximum size of a filter's task name, error text or cause, in bytes. */
 export const FILTER_TEXT_SIZE_MAX = ERROR_SIZE_MAX;

@@ -14,9 +14,9 @@ import {
   tlv,
   u64,
   u64OrNone,
-} from './layout.ts';
-import type { Field, Values } from './layout.ts';
-import { logUidTlv } from './messages.ts';
+} from '../layout.ts';
+import type { Field, Values } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** The maximum number of client origins per log. Above it, the least recently moved origin is evicted. */
 export const ORIGINS_MAX = 10_000;

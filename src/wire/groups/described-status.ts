@@ -1,6 +1,6 @@
 // A job's status as the client, the HTTP API and the command show it, and the requests that obtain it.
 import { type JobDescription, jobOf, OUTCOME_OF_JOB_NAMES } from './described-groups.ts';
-import { ErrorCode, hasCode } from './errors.ts';
+import { ErrorCode, hasCode } from '../errors.ts';
 import { JobOutcome, type JobResult, NO_RESULT, ResultKind } from './job-outcomes.ts';
 import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from './job-status.ts';
 import { type JobInfo, outcomeOfState } from './jobs.ts';

@@ -13,10 +13,10 @@ import {
   laneInfo,
   NO_FAIRNESS,
 } from './lanes.ts';
-import type { Layout, Values } from './layout.ts';
-import { answer, checked, id16, layout, list, listOf, name, oneOf, str, struct, tlv } from './layout.ts';
-import { u16, u32, u64, u64OrNone } from './layout.ts';
-import { logUidTlv } from './messages.ts';
+import type { Layout, Values } from '../layout.ts';
+import { answer, checked, id16, layout, list, listOf, name, oneOf, str, struct, tlv } from '../layout.ts';
+import { u16, u32, u64, u64OrNone } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** The maximum number of workers that INSPECT_GROUPS returns for a group. */
 export const WORKERS_SHOWN_MAX = 50;

@@ -2,9 +2,9 @@
 import { boundedList, type Settlement, token } from './groups.ts';
 import { JobOutcome, type JobResult, ResultKind } from './job-outcomes.ts';
 import { jobInfo, oneJob } from './jobs.ts';
-import type { Values } from './layout.ts';
-import { answer, bytes, layout, list, name, oneOf, str, struct, tlv, u16, u32, u64 } from './layout.ts';
-import { logUidTlv } from './messages.ts';
+import type { Values } from '../layout.ts';
+import { answer, bytes, layout, list, name, oneOf, str, struct, tlv, u16, u32, u64 } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** The server responds after this time even if the request allows more. The client then asks again. */
 export const STATUS_WAIT_MS_MAX = 5_000;

@@ -1,7 +1,7 @@
 // FORWARD_CONTROL, the private op (docs/protocol.md §15) behind `sidelog forward` and `client.forwards`. The
 // tail of the response is JSON with the same fields as /v1/forwards over HTTP.
-import { answerWithTail, checked, layout, listOf, str, tlv, u8, u32, u64, u64OrNone } from './layout.ts';
-import type { Values } from './layout.ts';
+import { answerWithTail, checked, layout, listOf, str, tlv, u8, u32, u64, u64OrNone } from '../layout.ts';
+import type { Values } from '../layout.ts';
 
 export const ForwardAction = {
   LIST: 1,

@@ -1,6 +1,6 @@
 // The codec of job ids (docs/reference/tasks.md). An id contains the whole log_uid, under which a server never
 // reuses an offset or a schedule id, and a checksum, so that a typo cannot select another job.
-import { crc32 } from './checksum.ts';
+import { crc32 } from '../checksum.ts';
 
 export interface AppendedJobRef {
   readonly kind: 'appended';

@@ -1,8 +1,8 @@
 // The message move tasks of an SQS dead-letter queue, and the private op that starts, cancels and lists them.
 import { nameOrEmpty } from './groups.ts';
-import type { Values } from './layout.ts';
-import { answer, layout, list, name, oneOf, str, struct, u16, u64 } from './layout.ts';
-import { logUidTlv } from './messages.ts';
+import type { Values } from '../layout.ts';
+import { answer, layout, list, name, oneOf, str, struct, u16, u64 } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** A queue remembers this many tasks. */
 export const MOVE_TASKS_MAX = 10;

@@ -1,5 +1,5 @@
 // The statistics and states of scheduled records, in the form used by JSON output, the client and the status.
-import { NONE } from './limits.ts';
+import { NONE } from '../limits.ts';
 import type { DescribeScheduledResponse, ScheduleStats } from './schedules.ts';
 import { SCHEDULE_CANCELED, SCHEDULE_DUPLICATE, SCHEDULE_REPLACED } from './schedules.ts';
 

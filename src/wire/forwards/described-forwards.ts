@@ -1,7 +1,7 @@
 // Forwards and their dead letters as the server reports them to the client, the HTTP API and the dashboard.
 // This is plain data that can be shown as JSON, and it contains no secret.
 import type { FORWARD_STATES } from './forward-states.ts';
-import type { ForwardStatistics } from './statistics.ts';
+import type { ForwardStatistics } from '../statistics.ts';
 
 export type ForwardState = (typeof FORWARD_STATES)[number];
 

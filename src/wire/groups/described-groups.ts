@@ -8,9 +8,9 @@ import { JobOutcome } from './job-outcomes.ts';
 import { detailsOf, JobAction, JobState, outcomeOfState } from './jobs.ts';
 import type { JobInfo, ListJobsResponse } from './jobs.ts';
 import { type LaneDescription, laneOf, type ReadAheadPauseName, readAheadPauseName } from './lanes.ts';
-import { NONE } from './limits.ts';
-import { shortened } from './shortened.ts';
-import type { GroupStatistics } from './statistics.ts';
+import { NONE } from '../limits.ts';
+import { shortened } from '../shortened.ts';
+import type { GroupStatistics } from '../statistics.ts';
 
 export const ACTIONS = {
   done: Settle.DONE,

@@ -2,10 +2,10 @@
 //
 // Invariant: a token's offsets are used only under the log_uids and for the group that it was issued for. An
 // offset is never reused under one log_uid (I8), so a selection cannot come to mean other jobs.
-import { type Codec, Reader, Writer } from '../bytes.ts';
-import { crc32 } from '../checksum.ts';
-import { ErrorCode, FieldError } from '../errors.ts';
-import { listOf, str, struct, u64, type Values } from '../layout.ts';
+import { type Codec, Reader, Writer } from '../../bytes.ts';
+import { crc32 } from '../../checksum.ts';
+import { ErrorCode, FieldError } from '../../errors.ts';
+import { listOf, str, struct, u64, type Values } from '../../layout.ts';
 
 const CHECKSUM_SIZE = 4;
 

@@ -1,6 +1,6 @@
 // Resolves a job id to an offset or a scheduled record, for the command, the HTTP API and the dashboard.
-import type { ScheduledStatus } from './described-schedules.ts';
-import { ErrorCode, hasCode } from './errors.ts';
+import type { ScheduledStatus } from '../schedules/described-schedules.ts';
+import { ErrorCode, hasCode } from '../errors.ts';
 import { decodeJobId, JobIdError } from './job-id.ts';
 import { TASK_GROUP } from './task-format.ts';
 

@@ -1,5 +1,5 @@
 // The messages about crons (docs/protocol-schedules.md). A cron appends a record to its log on a schedule.
-import type { Values } from './layout.ts';
+import type { Values } from '../layout.ts';
 import {
   answer,
   answerFlags,
@@ -15,9 +15,9 @@ import {
   struct,
   u64,
   u64OrNone,
-} from './layout.ts';
-import { NAME_SIZE_MAX } from './limits.ts';
-import { logUidTlv } from './messages.ts';
+} from '../layout.ts';
+import { NAME_SIZE_MAX } from '../limits.ts';
+import { logUidTlv } from '../messages.ts';
 
 /** The maximum number of crons in one log. */
 export const CRONS_MAX = 1_000;

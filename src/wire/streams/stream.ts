@@ -8,15 +8,15 @@
 //   producer  str id  u64 epoch  u64 seq
 //
 // The ops below are private (docs/protocol.md §15): only this node's own HTTP side asks them.
-import { batchEnd, BatchBuilder, producerId } from './batch.ts';
-import { Reader, Writer } from './bytes.ts';
-import type { Codec } from './bytes.ts';
-import { FieldError } from './errors.ts';
-import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, tlv, u64, u64OrNone, u8 } from './layout.ts';
-import type { Field, Values } from './layout.ts';
-import { BATCH_HEADER_SIZE, U64_MAX } from './limits.ts';
-import { logUidAnswerTlv, logUidTlv } from './messages.ts';
-import { RecordReader } from './record.ts';
+import { batchEnd, BatchBuilder, producerId } from '../batch.ts';
+import { Reader, Writer } from '../bytes.ts';
+import type { Codec } from '../bytes.ts';
+import { FieldError } from '../errors.ts';
+import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, tlv, u64, u64OrNone, u8 } from '../layout.ts';
+import type { Field, Values } from '../layout.ts';
+import { BATCH_HEADER_SIZE, U64_MAX } from '../limits.ts';
+import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
+import { RecordReader } from '../record.ts';
 
 export const NOTED_PRODUCER = U64_MAX;
 const NOTE_HEADER = 'stream';

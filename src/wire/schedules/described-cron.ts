@@ -1,6 +1,6 @@
 // A cron as the client library, the command and the HTTP API show it.
 import type { CronInfo } from './cron.ts';
-import { NONE } from './limits.ts';
+import { NONE } from '../limits.ts';
 
 /** Times are Unix milliseconds on the server's clock. */
 export interface CronStatus {

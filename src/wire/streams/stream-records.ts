@@ -1,6 +1,6 @@
 // Recognizes the records that streams under a key store (docs/internals/keys.md), for code that must not
 // expose them as plain records.
-import { RecordReader } from './record.ts';
+import { RecordReader } from '../record.ts';
 
 /** The first header of every record that a stream under a key stores. */
 export const STREAM_HEADER = 'sidelog-stream';
