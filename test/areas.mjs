@@ -20,7 +20,7 @@ export const AREAS = {
   wire: {
     // Without its slash, the entry also covers the subfolders that belong to features.
     sources: ['src/wire'],
-    tests: ['test/wire/', 'test/session/', 'test/fuzz/'],
+    tests: ['test/wire/', 'test/fuzz/'],
     simulations: ['worlds'],
     steps: ['conformance', 'fuzz', 'node-26'],
   },
@@ -34,15 +34,15 @@ export const AREAS = {
   },
   raft: {
     sources: ['src/raft/', 'src/replica/group/', 'src/replica/catch-up/'],
-    tests: ['test/raft/', 'test/raft-driver/'],
-    slow: ['test/raft-driver/catch-up', 'test/raft-driver/catch-up-flow'],
-    long: ['test/raft-driver/soak'],
+    tests: ['test/raft/'],
+    slow: ['test/raft/driver/catch-up', 'test/raft/driver/catch-up-flow'],
+    long: ['test/raft/driver/soak'],
     simulations: ['worlds', 'links-3', 'links-5', 'partial', 'planted-bugs'],
     steps: ['chaos'],
   },
   replica: {
     sources: ['src/replica/', 'src/serve/'],
-    tests: ['test/replica/', 'test/replica-state/', 'test/serve/'],
+    tests: ['test/replica/', 'test/serve/'],
     slow: ['test/replica/clock', 'test/replica/logs'],
     simulations: ['worlds', 'mix', 'planted-bugs'],
     steps: ['conformance', 'crash'],
@@ -173,7 +173,7 @@ export const AREAS = {
       'src/cli/serve/',
       'src/cli/run/',
     ],
-    tests: ['test/config/', 'test/files/', 'test/light/'],
+    tests: ['test/start/', 'test/files/', 'test/light/'],
     slow: ['test/cli/serve', 'test/cli/serve-check', 'test/cli/server-log'],
     long: ['test/files/bounds'],
     steps: ['node-26'],
@@ -334,7 +334,7 @@ export const AREAS = {
     sources: ['src/features/key-streams/', 'src/http/streams/', 'src/wire/streams/'],
     tests: [
       'test/features/key-streams/',
-      'test/durable-streams/',
+      'test/external/durable-streams/',
       'test/http/streams',
       'test/http/streams/',
       'test/http/many-streams',
@@ -498,7 +498,7 @@ export const AREAS = {
   python: {
     sources: ['clients/python/', 'examples/clients/sidelog.py', 'examples/clients/pyproject.toml'],
     tests: ['test/libraries/'],
-    slow: ['test/clients/python', 'test/libraries/guides', 'test/libraries/python'],
+    slow: ['test/libraries/examples/python', 'test/libraries/guides', 'test/libraries/python'],
     steps: ['python', 'released-python', 'clients', 'capabilities', 'python-tasks', 'released-libraries'],
   },
   django: {
@@ -509,14 +509,14 @@ export const AREAS = {
   go: {
     sources: ['clients/go/', 'examples/clients/go/'],
     tests: ['test/libraries/tables'],
-    slow: ['test/clients/go'],
+    slow: ['test/libraries/examples/go'],
     long: ['test/libraries/go'],
     steps: ['go', 'clients', 'capabilities', 'released-libraries'],
   },
   examples: {
     sources: ['examples/'],
-    tests: ['test/apps/', 'test/clients/'],
-    slow: ['test/apps/event-sourcing', 'test/clients/rust'],
+    tests: ['test/apps/', 'test/libraries/examples/'],
+    slow: ['test/apps/event-sourcing', 'test/libraries/examples/rust'],
     long: [
       'test/apps/bucket-service',
       'test/apps/chat',
@@ -526,7 +526,7 @@ export const AREAS = {
       'test/apps/http-push',
       'test/apps/orders',
       'test/apps/shared-queue',
-      'test/clients/java',
+      'test/libraries/examples/java',
     ],
   },
 

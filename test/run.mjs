@@ -24,7 +24,7 @@ const LONG_TEST_TIMEOUT_MS = 1_200_000;
  */
 const END_TIMEOUT_MS = 90_000;
 /** Begun first, so that none of them runs on alone at the end. */
-const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'clients/', 'cluster/', 'faults/', 'cli/'];
+const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'libraries/', 'cluster/', 'faults/', 'cli/'];
 const SLOWEST_SHOWN = 5;
 
 process.chdir(join(import.meta.dirname, '..'));

@@ -15,7 +15,7 @@ import { makeCertificate } from '../support/certificate.ts';
 import { hasTerminal } from '../support/terminal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { Op } from '../../src/wire/ops.ts';
-import { frame, hello, PREFACE } from '../session/support.ts';
+import { frame, hello, PREFACE } from '../wire/session/support.ts';
 
 const test = suite('cli/serve');
 

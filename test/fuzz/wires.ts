@@ -12,10 +12,10 @@ import { ProtocolError } from '../../src/wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../../src/wire/limits.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { exchange, makeEnd } from '../peers/wire.ts';
-import { ALL, encoded } from '../raft-driver/messages.ts';
+import { ALL, encoded } from '../raft/driver/messages.ts';
 import { records, World } from '../replica/support.ts';
 import type { TestClient } from '../replica/support.ts';
-import { frame } from '../session/support.ts';
+import { frame } from '../wire/session/support.ts';
 import { REQUESTS } from '../support/requests.ts';
 import type { Target } from './fuzzer.ts';
 

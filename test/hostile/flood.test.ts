@@ -7,7 +7,7 @@ import { buildBatch } from '../../src/wire/batch.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { produceRequest, subscribeRequest } from '../../src/wire/messages.ts';
 import { From, Op } from '../../src/wire/ops.ts';
-import { encode, frame } from '../session/support.ts';
+import { encode, frame } from '../wire/session/support.ts';
 import { endAll, residentBytes, serve, skipUnless } from '../support/sidecar.ts';
 import { answered, openSession } from './support.ts';
 

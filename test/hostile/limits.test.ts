@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { endAll, serve, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
-import { hello, PREFACE } from '../session/support.ts';
+import { hello, PREFACE } from '../wire/session/support.ts';
 import { open, openSession, untilClosed } from './support.ts';
 
 const test = suite('hostile/limits');

@@ -15,7 +15,7 @@ import type { Certificate } from '../support/certificate.ts';
 import { Prng } from '../support/prng.ts';
 import { endAll, residentBytes, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
-import { EMPTY_EXT, frame, hello, pingFrame, PREFACE } from '../session/support.ts';
+import { EMPTY_EXT, frame, hello, pingFrame, PREFACE } from '../wire/session/support.ts';
 import { Bystander, boundedMemory, FOR_EVER, open, openSession, untilClosed } from './support.ts';
 
 const test = suite('hostile/port');

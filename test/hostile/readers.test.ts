@@ -10,7 +10,7 @@ import { From, Op } from '../../src/wire/ops.ts';
 import { fetchRequest, produceRequest, subscribeRequest } from '../../src/wire/messages.ts';
 import { endAll, exitOf, residentBytes, serve, skipUnless, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
-import { encode, frame, hello, PREFACE } from '../session/support.ts';
+import { encode, frame, hello, PREFACE } from '../wire/session/support.ts';
 import { Bystander, boundedMemory, FOR_EVER, open, openSession } from './support.ts';
 
 const test = suite('hostile/readers');

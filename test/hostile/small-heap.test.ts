@@ -9,7 +9,7 @@ import { From, Op } from '../../src/wire/ops.ts';
 import {
   describeLogRequest, fetchRequest, findOffsetRequest, listLogsRequest, listPositionsRequest, putPositionRequest,
 } from '../../src/wire/messages.ts';
-import { encode, frame } from '../session/support.ts';
+import { encode, frame } from '../wire/session/support.ts';
 import { endAll, memoryFolder, serve } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
 import { answered, Bystander, boundedMemory, open, openSession } from './support.ts';

@@ -9,7 +9,7 @@ import { FrameReader } from '../../src/wire/frame.ts';
 import { FLAG_MORE } from '../../src/wire/ops.ts';
 import { residentBytes } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
-import { hello, PREFACE } from '../session/support.ts';
+import { hello, PREFACE } from '../wire/session/support.ts';
 
 /** Never idle: the test decides when a connection ends. */
 export const FOR_EVER = 0xffff_ffff;

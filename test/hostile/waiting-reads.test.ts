@@ -5,7 +5,7 @@ import { ErrorCode } from '../../src/wire/errors.ts';
 import { FrameReader } from '../../src/wire/frame.ts';
 import { subscribeRequest } from '../../src/wire/messages.ts';
 import { From, Op } from '../../src/wire/ops.ts';
-import { encode, frame } from '../session/support.ts';
+import { encode, frame } from '../wire/session/support.ts';
 import { endAll, serve, until } from '../support/sidecar.ts';
 import { openSession } from './support.ts';
 

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { execute } from '../clients/foreign.ts';
+import { execute } from './examples/foreign.ts';
 import { endAll, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
 import { LIBRARIES } from './support.ts';
 

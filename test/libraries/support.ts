@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { succeed } from '../clients/foreign.ts';
+import { succeed } from './examples/foreign.ts';
 import * as real from '../support/sidecar.ts';
 
 export const LIBRARIES = resolve('examples/clients');

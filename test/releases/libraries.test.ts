@@ -4,7 +4,7 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { succeed } from '../clients/foreign.ts';
+import { succeed } from '../libraries/examples/foreign.ts';
 import { endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 import { current, hasVersion3, testEachRelease } from './release.ts';
 

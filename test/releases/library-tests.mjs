@@ -54,7 +54,8 @@ const uvu = (names) => ({
 const pytest = { paths: ['clients/python/tests'], command: ['python3', '-B', '-m', 'pytest', '-q'] };
 const SUITES = {
   typescript: uvu(TYPESCRIPT_TESTS),
-  python: uvu([...PYTHON_TESTS, 'clients/python']),
+  // The folder was test/clients/ until 0.7.
+  python: uvu([...PYTHON_TESTS, 'clients/python', 'libraries/examples/python']),
   'gevent-python': { ...uvu(PYTHON_TESTS), hasGevent: true },
   pytest,
   'gevent-pytest': { ...pytest, hasGevent: true },

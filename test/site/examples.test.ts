@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CACHE } from '../../.ci/cache.mjs';
-import { execute } from '../clients/foreign.ts';
+import { execute } from '../libraries/examples/foreign.ts';
 import { endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('site/examples');

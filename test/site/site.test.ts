@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { METRICS } from '../../src/monitor/metrics/scrape.ts';
 import * as errorTables from '../../reference/errors.ts';
 import { EVENTS } from '../../src/text/events/events.ts';
-import { succeed } from '../clients/foreign.ts';
+import { succeed } from '../libraries/examples/foreign.ts';
 import { Browser, hasBrowser } from '../page/browser.ts';
 import { globSync } from '../support/glob.mjs';
 import { hasProgram, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';

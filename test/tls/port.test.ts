@@ -15,7 +15,7 @@ import { makeCertificate } from '../support/certificate.ts';
 import type { Certificate } from '../support/certificate.ts';
 import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
-import { hello, PREFACE, PREFACE_OK } from '../session/support.ts';
+import { hello, PREFACE, PREFACE_OK } from '../wire/session/support.ts';
 
 const test = suite('tls/port');
 

@@ -4,7 +4,7 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import { Queue } from '../../../../src/client/client.ts';
-import { succeed } from '../../../clients/foreign.ts';
+import { succeed } from '../../../libraries/examples/foreign.ts';
 import { LIBRARIES } from '../../../libraries/support.ts';
 import { Browser, hasBrowser } from '../../../page/browser.ts';
 import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder } from '../../../support/sidecar.ts';
