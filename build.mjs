@@ -7,8 +7,8 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
-import { compactBundle } from './build-compact.mjs';
-import { sourceRules } from './build-rules.mjs';
+import { compactBundle } from './tools/build-compact.mjs';
+import { sourceRules } from './tools/build-rules.mjs';
 import { buildConformance } from './conformance/build.mjs';
 import { packPage } from './src/page/build.mjs';
 
@@ -86,7 +86,7 @@ async function chunksOf(entryPoints, options) {
  * which `//!` keeps. Values are copied, so no source may export a variable that changes. Imports without names
  * go, since each chunk requires what it uses; so no source may be imported for its effects alone. A Node module
  * that is imported as a namespace is required directly, because esbuild would create a getter for each of its exports.
- * build-rules.mjs enforces both rules for the sources.
+ * tools/build-rules.mjs enforces both rules for the sources.
  */
 function asCommonJs(chunk) {
   const required = (_, names, path) => `const ${names.replaceAll(' as ', ': ')} = require(${path});`;
@@ -140,6 +140,6 @@ if (process.argv.includes('--all')) {
   await buildConformance();
   await buildClientModule();
   writeBundledLicenses();
-  const { buildDeclarations } = await import('./build-declarations.mjs');
+  const { buildDeclarations } = await import('./tools/build-declarations.mjs');
   buildDeclarations('dist/types');
 }

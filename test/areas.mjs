@@ -546,7 +546,7 @@ export const AREAS = {
     simulations: ['worlds', 'planted-bugs', 'same-traces'],
   },
   releases: {
-    sources: ['release/'],
+    sources: ['tools/release/'],
     tests: ['test/releases/'],
     slow: [
       'test/releases/data',
@@ -578,7 +578,7 @@ export const AREAS = {
     steps: ['release'],
   },
   docs: {
-    sources: ['docs/', 'site/', 'README.md'],
+    sources: ['docs/', 'tools/site/', 'README.md'],
     tests: ['test/manual/', 'test/site/'],
     slow: ['test/manual/guides', 'test/manual/readme'],
     long: ['test/site/examples', 'test/site/site'],
@@ -587,7 +587,7 @@ export const AREAS = {
     sources: [
       '.ci/',
       'bench/',
-      'reference/',
+      'tools/reference/',
       'CHANGELOG.md',
       'CONTRIBUTING.md',
       'SECURITY.md',

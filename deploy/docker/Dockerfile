@@ -10,7 +10,8 @@ FROM node:26-slim AS build
 WORKDIR /sidelog
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY build.mjs build-compact.mjs build-rules.mjs tsconfig.json ./
+COPY build.mjs tsconfig.json ./
+COPY tools/build-compact.mjs tools/build-rules.mjs tools/
 COPY conformance/build.mjs conformance/specification.mjs conformance/
 COPY src src
 RUN node build.mjs

@@ -1,10 +1,10 @@
 // The build refuses the sources that its chunks would change the meaning of.
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { violationsOf } from '../../build-rules.mjs';
+import { violationsOf } from '../../tools/build-rules.mjs';
 import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('light/build-rules');
@@ -30,7 +30,7 @@ test('private variables, constants and named imports are allowed', () => {
 
 test('the build fails, and names the file, the line and the rule', () => {
   const cwd = temporaryFolder();
-  const scripts = readdirSync('.').filter((name) => /^build.*\.mjs$/.test(name));
+  const scripts = ['build.mjs', 'tools/build-compact.mjs', 'tools/build-rules.mjs'];
   const inputs = [...scripts, 'package.json', 'conformance/build.mjs', 'conformance/specification.mjs'];
   for (const path of [...inputs, 'src/page', 'src/text', 'src/wire']) {
     cpSync(path, join(cwd, path), { recursive: true });

@@ -12,7 +12,7 @@ const test = suite('light/compact');
 
 test('indentation and comments are removed from code, and kept in template literals', async () => {
   // The module is imported at run time, because it uses esbuild, which cannot be bundled.
-  const { compact } = await import(pathToFileURL('build-compact.mjs').href);
+  const { compact } = await import(pathToFileURL('tools/build-compact.mjs').href);
   const source = `
     /**
      * A comment.

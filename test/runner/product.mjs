@@ -9,13 +9,14 @@ const RECORD = 'build/product.digest';
 
 function inputs() {
   const root = readdirSync('.').filter((name) =>
-    /^(build.*\.mjs|package.*\.json|tsconfig.*\.json)$/.test(name),
+    /^(build\.mjs|package.*\.json|tsconfig.*\.json)$/.test(name),
   );
+  const buildHelpers = globSync('tools', '.mjs').filter((path) => path.startsWith('tools/build-'));
   const specification = globSync('docs', '.md').filter((path) => path.startsWith('docs/protocol'));
   const suite = globSync('conformance', '').filter((path) => !/\.test\.ts$|\/__pycache__\//.test(path));
   // The suite's self-test imports these.
   const helpers = ['test/planted', 'test/support'].flatMap((folder) => globSync(folder, '.ts'));
-  return [...root, ...specification, ...suite, ...helpers, ...globSync('src', '')];
+  return [...root, ...buildHelpers, ...specification, ...suite, ...helpers, ...globSync('src', '')];
 }
 
 /** The executable of `npm run build:sea` and the bundles of tests are in the same folders, but are not outputs. */

@@ -7,7 +7,7 @@ import { hasProgram, run, skipUnless, temporaryFolder } from '../support/sidecar
 
 const test = suite('site/command');
 
-const build = (...args) => run(args, { program: [process.execPath, 'site/build.mjs'] });
+const build = (...args) => run(args, { program: [process.execPath, 'tools/site/build.mjs'] });
 
 test('the build refuses a directory that has other files', async () => {
   if (!skipUnless(hasProgram('go') && hasProgram('python3'), 'it needs go and python3')) return;
@@ -22,7 +22,7 @@ test('the build refuses a directory that has other files', async () => {
 test('an unknown option prints the usage', async () => {
   const { code, stderr } = await build('--output');
   assert.is(code, 1);
-  assert.match(stderr, 'usage: node site/build.mjs');
+  assert.match(stderr, 'usage: node tools/site/build.mjs');
 });
 
 test.run();

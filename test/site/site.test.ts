@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { METRICS } from '../../src/monitor/metrics/scrape.ts';
-import * as errorTables from '../../reference/errors.ts';
+import * as errorTables from '../../tools/reference/errors.ts';
 import { EVENTS } from '../../src/text/events/events.ts';
 import { succeed } from '../libraries/examples/foreign.ts';
 import { Browser, hasBrowser } from '../page/browser.ts';
@@ -34,7 +34,7 @@ let base: string;
 test.before(async () => {
   if (!canRun) return;
   const env = { NODE_EXTRA_CA_CERTS: process.env.NPM_EXTRA_CA_CERTS };
-  await succeed([process.execPath, 'site/build.mjs', '--out', folder], { env });
+  await succeed([process.execPath, 'tools/site/build.mjs', '--out', folder], { env });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   base = `http://127.0.0.1:${server.address().port}${BASE_PATH}`;
   browser = await Browser.start();

@@ -6,7 +6,7 @@ import { FEATURE_BITS } from '../../conformance/wire/layouts.ts';
 import { LocalCode } from '../../src/client/errors.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { FEATURE, FEATURE_TABLE, FEATURES_KNOWN } from '../../src/wire/features.ts';
-import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from '../../reference/errors.ts';
+import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from '../../tools/reference/errors.ts';
 import { globSync } from '../support/glob.mjs';
 
 const test = suite('tidy/declarations');

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import { FILES, GENERATED_FOLDER, referencePages } from '../../reference/page.ts';
+import { FILES, GENERATED_FOLDER, referencePages } from '../../tools/reference/page.ts';
 
 const test = suite('tidy/reference');
 let scrape = '';

@@ -14,7 +14,7 @@ interface Source {
   readonly code: string;
 }
 
-const sources = ['src', 'test', 'conformance', 'bench', 'reference'].flatMap((folder) => globSync(folder, '.ts')).map(load);
+const sources = ['src', 'test', 'conformance', 'bench', 'tools/reference'].flatMap((folder) => globSync(folder, '.ts')).map(load);
 const product = sources.filter(({ path }) => path.startsWith('src/'));
 
 function load(path: string): Source {

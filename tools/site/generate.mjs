@@ -8,7 +8,7 @@ import { readNavigation } from './navigation.mjs';
 import { relativeUrl } from './paths.mjs';
 import { collectRepository } from './repository.mjs';
 import { searchEntries } from './search-entries.mjs';
-import { requireTool, TOOL_MODULES } from './tools/index.mjs';
+import { requireTool, TOOL_MODULES } from './packages/index.mjs';
 
 /** @import { Article, CopiedFile, Page } from './types.d.ts' */
 
@@ -21,7 +21,7 @@ const { Eleventy } = requireTool(join(TOOL_MODULES, '@11ty/eleventy/src/Eleventy
  */
 function copyAssets(output, files) {
   for (const { path, url } of files) cpSync(path, join(output, url));
-  cpSync('site/theme/assets', join(output, 'assets'), { recursive: true });
+  cpSync('tools/site/theme/assets', join(output, 'assets'), { recursive: true });
   /** @type {(path: string) => string} */
   const read = (path) => readFileSync(join(TOOL_MODULES, 'minisearch', path), 'utf8');
   const code = read('dist/umd/index.js').replace(/^\/\/# sourceMappingURL.*/m, '');
@@ -77,7 +77,7 @@ export async function generate(output) {
     }
   }
 
-  await new Eleventy('site/theme', relative('.', output), {
+  await new Eleventy('tools/site/theme', relative('.', output), {
     config,
     configPath: false,
     quietMode: true,

@@ -1,4 +1,4 @@
-"""Prints the Python library's API as JSON (see site/README.md).
+"""Prints the Python library's API as JSON (see tools/site/README.md).
 
 It parses the sources, because the fields of classes are documented in comments.
 """

@@ -30,7 +30,7 @@ export const site = {
 
   build({ version, source, out }) {
     const name = `sidelog-site-${version}`;
-    run(source, [process.execPath, 'site/build.mjs', '--out', join('build', name)]);
+    run(source, [process.execPath, 'tools/site/build.mjs', '--out', join('build', name)]);
     run(source, ['tar', '-czf', join(out, `${name}.tar.gz`), '-C', 'build', name]);
     return `${name}.tar.gz`;
   },

@@ -1,4 +1,4 @@
-// This program prints the Go library's API and examples as JSON (see site/README.md).
+// This program prints the Go library's API and examples as JSON (see tools/site/README.md).
 package main
 
 import (

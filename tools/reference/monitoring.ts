@@ -1,6 +1,6 @@
 // The tables of metrics and status warnings in the generated reference.
-import { METRICS } from '../src/monitor/metrics/scrape.ts';
-import { WARNINGS } from '../src/monitor/warnings.ts';
+import { METRICS } from '../../src/monitor/metrics/scrape.ts';
+import { WARNINGS } from '../../src/monitor/warnings.ts';
 
 const code = (text) => `\`${text}\``;
 const row = (cells) => `| ${cells.join(' | ')} |`;

@@ -1,7 +1,7 @@
 // The reference's log events, error codes and feature bits. Each is a table row that begins with its name.
-import { EVENTS_BY_AREA } from '../src/text/events/events.ts';
-import * as wire from '../src/wire/errors.ts';
-import { FEATURE_TABLE } from '../src/wire/features.ts';
+import { EVENTS_BY_AREA } from '../../src/text/events/events.ts';
+import * as wire from '../../src/wire/errors.ts';
+import { FEATURE_TABLE } from '../../src/wire/features.ts';
 import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './errors.ts';
 import { code, sentence, table } from './markdown.ts';
 

@@ -11,21 +11,21 @@ export const LIBRARIES = [
   {
     title: 'TypeScript',
     language: 'typescript',
-    reader: [process.execPath, 'site/api/typescript.mjs'],
+    reader: [process.execPath, 'tools/site/api/typescript.mjs'],
     examples: 'examples/api/typescript',
     note: 'Each example is a complete program.',
   },
   {
     title: 'Python',
     language: 'python',
-    reader: ['python3', 'site/api/python.py'],
+    reader: ['python3', 'tools/site/api/python.py'],
     examples: 'examples/api/python',
     note: 'Each example is a complete program.',
   },
   {
     title: 'Go',
     language: 'go',
-    reader: ['go', 'run', 'site/api/golang.go'],
+    reader: ['go', 'run', 'tools/site/api/golang.go'],
     note: 'In the examples, `ctx` is a context, `client` is the result of `Connect`, and `check` exits on an error.',
   },
 ].map((library) => ({ ...library, url: `api/${library.language}/index.html` }));

@@ -1,8 +1,8 @@
 // The reference's commands. Unlike `--help`, the page explains a shared option or note only once.
-import { flagOf, listed, usageLine } from '../src/cli/command.ts';
-import { allCommands } from '../src/cli/commands.ts';
-import { CONNECTION_OPTIONS } from '../src/cli/connection.ts';
-import { SERVER_OPTIONS } from '../src/cli/serve.ts';
+import { flagOf, listed, usageLine } from '../../src/cli/command.ts';
+import { allCommands } from '../../src/cli/commands.ts';
+import { CONNECTION_OPTIONS } from '../../src/cli/connection.ts';
+import { SERVER_OPTIONS } from '../../src/cli/serve.ts';
 import { code } from './markdown.ts';
 
 const COMMANDS = await allCommands();

@@ -1,6 +1,6 @@
 // The meaning and remedy of every error code, for the reference. The program does not import this file, so its
 // text is in no bundle. test/tidy/declarations.test.ts compares it with the codes in use.
-import type { ErrorCode } from '../src/wire/errors.ts';
+import type { ErrorCode } from '../../src/wire/errors.ts';
 
 export interface ErrorExplanation {
   readonly meaning: string;

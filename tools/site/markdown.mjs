@@ -1,5 +1,5 @@
 // Renders Markdown and highlights code.
-import { requireTool } from './tools/index.mjs';
+import { requireTool } from './packages/index.mjs';
 
 /** @import { ParsedElement } from './types.d.ts' */
 

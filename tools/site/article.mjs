@@ -1,7 +1,7 @@
 // Adapts a rendered page to the site: rewrites its links, and adds anchors to headings, table rows and rules.
 import { parseHtml } from './markdown.mjs';
 import { relativeUrl, repositoryLinks, urlOf } from './paths.mjs';
-import { requireTool } from './tools/index.mjs';
+import { requireTool } from './packages/index.mjs';
 
 /** @import { Article, ParsedElement, Slugs } from './types.d.ts' */
 

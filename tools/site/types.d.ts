@@ -1,4 +1,4 @@
-// The types that the site's scripts share. Package names, here and in the scripts, refer to tools/package.json.
+// The types that the site's scripts share. Package names, here and in the scripts, refer to packages/package.json.
 export type ParsedElement = import('node-html-parser').HTMLElement;
 export type Slugs = import('github-slugger').default;
 

@@ -21,7 +21,7 @@ import { ROOT, run } from './commands.mjs';
  * @typedef {object} Trial
  * @property {string} version
  * @property {string} file The path of the built file.
- * @property {string} folder A folder outside the checkout, which holds only a copy of release/trials/.
+ * @property {string} folder A folder outside the checkout, which holds only a copy of tools/release/trials/.
  * @property {string} server The `sidelog` command that the npm package's trial installs.
  *
  * @typedef {object} Artifact
@@ -89,7 +89,7 @@ async function release(work) {
   for (const [index, artifact] of ARTIFACTS.entries()) {
     console.log(`trying ${names[index]}`);
     const folder = join(work, artifact.name);
-    cpSync(join(ROOT, 'release/trials'), folder, { recursive: true });
+    cpSync(join(ROOT, 'tools/release/trials'), folder, { recursive: true });
     await artifact.tryOut({ version, file: join(out, names[index]), folder, server });
   }
 

@@ -1,10 +1,10 @@
-// Prints the TypeScript library's API as JSON (see site/README.md). It reads the declarations that the package
+// Prints the TypeScript library's API as JSON (see tools/site/README.md). It reads the declarations that the package
 // ships, using TypeScript 5, because TypeScript 7 has no stable compiler API.
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildDeclarations } from '../../build-declarations.mjs';
-import { requireTool } from '../tools/index.mjs';
+import { requireTool } from '../packages/index.mjs';
 
 /** @import { ApiField, ApiItem } from '../types.d.ts' */
 /** @import TS from 'typescript' */

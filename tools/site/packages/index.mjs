@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { CACHE } from '../../.ci/cache.mjs';
+import { CACHE } from '../../../.ci/cache.mjs';
 
 const lock = readFileSync(join(import.meta.dirname, 'package-lock.json'));
 const folder = resolve(CACHE, `site-${createHash('sha256').update(lock).digest('hex').slice(0, 12)}`);

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-// Builds the documentation site. site/README.md describes its parts.
+// Builds the documentation site. tools/site/README.md describes its parts.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 
-const USAGE = 'usage: node site/build.mjs [--out DIR]\nThe default directory is build/site.';
-const ROOT = resolve(import.meta.dirname, '..');
+const USAGE = 'usage: node tools/site/build.mjs [--out DIR]\nThe default directory is build/site.';
+const ROOT = resolve(import.meta.dirname, '../..');
 /** Identifies a directory that an earlier build wrote, and that this build may therefore replace. */
 const MARKER = '.sidelog-site';
 
