@@ -31,7 +31,7 @@ function repository() {
   const run = (program, ...args) => spawnSync(program, args, { cwd, env, encoding: 'utf8' });
   const runner = (...args) => run(process.execPath, 'test/run.mjs', ...args);
   const listed = (...args) => runner('--list', ...args).stdout.match(/.+/g) ?? [];
-  for (const path of ['.ci', 'test/run.mjs', 'test/areas.mjs', 'test/runner', 'test/support/glob.mjs']) {
+  for (const path of ['.ci', 'test/run.mjs', 'test/areas.mjs', 'test/runner', 'test/support']) {
     cpSync(path, join(cwd, path), { recursive: true, filter: (source) => !source.endsWith('.test.ts') });
   }
   for (const path of [CRON, SLOW_CRON, RAFT, TIDY, 'src/raft/election.ts']) write(path, path);

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { afterPatience } from './patience.mjs';
 
 /** The program under test. SIDELOG_BUILT names another file than that of `npm run build`. */
 export const BUILT = resolve(process.env.SIDELOG_BUILT ?? 'dist/sidelog.cjs');
@@ -51,16 +52,18 @@ export async function endAll() {
 export async function whenReady(child, timeoutMs = READY_TIMEOUT_MS) {
   const output = { stdout: '', stderr: '' };
   child.stderr?.on('data', (chunk) => (output.stderr += chunk));
-  let timer;
+  let cancelTimeout;
   const line = await new Promise((done, fail) => {
-    timer = setTimeout(() => fail(new Error(`not ready after ${timeoutMs} ms: ${output.stderr}`)), timeoutMs);
+    cancelTimeout = afterPatience(timeoutMs, (ms) =>
+      fail(new Error(`not ready after ${ms} ms: ${output.stderr}`)),
+    );
     child.stdout?.on('data', (chunk) => {
       output.stdout += chunk;
       const end = output.stdout.indexOf('\n');
       if (end >= 0) done(output.stdout.slice(0, end));
     });
     child.once('close', (code) => fail(new Error(`ended with ${code}: ${output.stderr}`)));
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => cancelTimeout());
   const ready = JSON.parse(line);
   const { address } = ready;
   const end = (signal = 'SIGTERM') => {

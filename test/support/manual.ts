@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { afterPatience } from './patience.mjs';
 import { BUILT, cleanEnvironment, exitOf, temporaryFolder } from './sidecar.ts';
 
 const TIMEOUT_MS = 150_000;
@@ -43,9 +44,9 @@ export async function runScript(script, folder, variables = {}) {
   shell.stdout.on('data', (chunk) => (output.stdout += chunk));
   shell.stderr.on('data', (chunk) => (output.stderr += chunk));
   const closed = new Promise((resolve) => shell.once('close', resolve));
-  const timer = setTimeout(() => shell.kill('SIGKILL'), TIMEOUT_MS);
+  const cancelTimeout = afterPatience(TIMEOUT_MS, () => shell.kill('SIGKILL'));
   const code = await exitOf(shell);
-  clearTimeout(timer);
+  cancelTimeout();
   const leftRunning = endGroup(shell.pid);
   await closed;
   return { ...output, code, leftRunning };

@@ -6,11 +6,14 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { BUILT, endAll, exitOf, launch, temporaryFolderIn, whenReady } from './launcher.mjs';
+import { afterPatience, patienceMs } from './patience.mjs';
 
 export { BUILT, endAll, exitOf };
 
 /** No command of the tests takes longer. */
 const RUN_TIMEOUT_MS = 30_000;
+const POLL_MS_MIN = 10;
+const POLL_MS_MAX = 100;
 
 /** A folder that is gone after the tests. */
 export function temporaryFolder(): string {
@@ -97,13 +100,13 @@ export function spawnSidelog(args: readonly string[], options: RunOptions = {}):
 /** Runs `sidelog ARGS` to its end; one that does not end is killed (code null). */
 export async function run(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const child = spawnSidelog(args, options);
-  const timer = setTimeout(() => child.kill('SIGKILL'), RUN_TIMEOUT_MS);
+  const cancelTimeout = afterPatience(RUN_TIMEOUT_MS, () => child.kill('SIGKILL'));
   const ended = exitOf(child);
   const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(options.input ?? '');
   const code = await ended;
-  clearTimeout(timer);
+  cancelTimeout();
   const bytes = await stdout;
   return { code, bytes, stdout: bytes.toString('utf8'), stderr: (await stderr).toString('utf8') };
 }
@@ -171,13 +174,15 @@ export function hasProgram(name: string): boolean {
   return (process.env['PATH'] ?? '').split(':').some((folder) => existsSync(join(folder, name)));
 }
 
-/** Waits until `holds` returns something; for what no event tells. */
+/** Waits until `holds` returns something; for what no event tells. The limit grows with the host's load. */
 export async function until<T>(holds: () => T | null | undefined | false | Promise<T | null | undefined | false>, timeoutMs = 10_000): Promise<T> {
   const started = performance.now();
   for (;;) {
     const value = await holds();
     if (value !== null && value !== undefined && value !== false) return value;
-    if (performance.now() - started > timeoutMs) throw new Error(`did not come true in ${timeoutMs} ms: ${holds.toString()}`);
-    await new Promise((done) => setTimeout(done, 10));
+    const waitedMs = Math.round(performance.now() - started);
+    if (waitedMs > timeoutMs && waitedMs > patienceMs(timeoutMs)) throw new Error(`did not come true in ${waitedMs} ms: ${holds.toString()}`);
+    // A check may be a request or a whole command, so a long wait polls less often.
+    await new Promise((done) => setTimeout(done, Math.min(POLL_MS_MAX, POLL_MS_MIN + waitedMs / 10)));
   }
 }
