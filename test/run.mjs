@@ -1,22 +1,24 @@
-// Builds the product if its sources have changed, and the selected test files. Runs each file in a process of its
-// own, several at a time (runner/pool.mjs), and ends with one line `N passed, N failed, N skipped`, counted from what
-// the suites printed. `--help` lists the options.
-import { spawn, spawnSync } from 'node:child_process';
+// Builds the product if its sources have changed, and the selected test files. Runs several files at a time
+// (runner/pool.mjs), and ends with one line `N passed, N failed, N skipped`, counted from what the suites printed.
+// `--help` lists the options.
+import { spawnSync } from 'node:child_process';
 import { readArguments } from './runner/arguments.mjs';
+import { codeCacheVariables, usesCodeCache } from './runner/code-cache.mjs';
 import { countsOf } from './runner/counts.mjs';
-import { commandFor } from './runner/isolation.mjs';
+import { isIsolated } from './runner/isolation.mjs';
 import { runAll } from './runner/pool.mjs';
-import { endedChildrenMs } from './runner/processor-time.mjs';
+import { TestProcesses } from './runner/processes.mjs';
+import { endedChildrenMs, totalProcessorMs } from './runner/processor-time.mjs';
 import { buildIfChanged } from './runner/product.mjs';
 import { tierOf } from './runner/selection.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
-import { watchForHang } from './runner/watchdog.mjs';
-import { existsSync } from 'node:fs';
+import { temporaryFolderIn } from './support/launcher.mjs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** A test that runs longer than this hangs: its file is killed and counts as failed. */
 const TEST_TIMEOUT_MS = 240_000;
-/** The same for the long tier. Some of its tests need minutes of processor time, and share two cores with five others. */
+/** The same for the long tier. Some of its tests need minutes of processor time. */
 const LONG_TEST_TIMEOUT_MS = 1_200_000;
 /**
  * A file that has printed its totals and then does not end has left something open, often after a failure.
@@ -41,20 +43,33 @@ if (flags.includes('build-only')) process.exit(product === 'all' ? 0 : 1);
 // Most selected tests need only the program, so they still run, and the failed build counts as one failure.
 if (product === 'nothing' || (product === 'program' && !isSelection)) fail('build');
 
-const outputs = sources.map((path) => `build/${path.replace(/\.ts$/, '.mjs')}`);
+const outputOf = (source) => `build/${source.replace(/\.ts$/, '.mjs')}`;
+const sharing = flags.includes('built') ? new Set() : await (await import('./runner/bundle.mjs')).bundle(sources);
+const isShared = (source) => sharing.has(source) && !isIsolated(source);
 
-if (!flags.includes('built')) {
-  const { bundle } = await import('./runner/bundle.mjs');
-  await bundle(sources);
-}
+const startCounter = join(temporaryFolderIn(), 'starts');
+const environment = {
+  ...process.env,
+  ...codeCacheVariables(),
+  TEST_START_COUNTER: startCounter,
+  FORCE_COLOR: '0',
+  NO_COLOR: '1',
+  // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
+  // Only npm gets them, for a registry that needs them.
+  NODE_EXTRA_CA_CERTS: undefined,
+  NPM_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS,
+};
+const processes = new TestProcesses();
+process.on('exit', () => void processes.killAll());
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 
 const totals = { passed: 0, failed: product === 'all' ? 0 : 1, skipped: 0 };
 const times = [];
-const isFirst = (path) => FIRST.some((part) => path.includes(part));
-const built = outputs.filter((path) => existsSync(path));
-const queue = [...built.filter(isFirst), ...built.filter((path) => !isFirst(path))];
+const rankOf = (source) => (isShared(source) ? 2 : 0) + (FIRST.some((part) => source.includes(part)) ? 0 : 1);
+const queue = sources.filter((source) => existsSync(outputOf(source))).sort((a, b) => rankOf(a) - rankOf(b));
 endedChildrenMs(); // of the builds
 await runAll(queue, runAndCount);
+await processes.killAll();
 
 if (!isSelection) {
   const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
@@ -62,54 +77,26 @@ if (!isSelection) {
 }
 if (notes.length > 0) console.log(`\n${notes.join('\n')}`);
 if (product !== 'all') console.log('\nFAIL node build.mjs --all; its errors are at the top');
-console.log(`\n${process.version}, ${((Date.now() - started) / 1000).toFixed(1)} s`);
+console.log(`\n${costs().join(', ')}`);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 // An exit would cut off what a pipe has not taken yet.
 const hasRunNothing = sources.length > 0 && totals.passed + totals.skipped === 0;
 process.stdout.write('', () => process.exit(totals.failed > 0 || hasRunNothing ? 1 : 0));
 
-async function runAndCount(path) {
+async function runAndCount(source) {
   const began = Date.now();
-  const { code, output, timedOut } = await run(path);
+  const path = outputOf(source);
+  const tier = tierOf(source);
+  const limits = { testMs: tier === 'long' ? LONG_TEST_TIMEOUT_MS : TEST_TIMEOUT_MS, endMs: END_TIMEOUT_MS };
+  const env = { ...environment };
+  // A shared process keeps its environment, and its files start neither the program nor a release.
+  if (!isShared(source)) env.TEST_TIER = tier;
+  if (!isShared(source) && !usesCodeCache(source)) delete env.TEST_CODE_CACHE;
+  const { code, output, hang, cpuMs } = await processes.run(path, { env, limits, isShared: isShared(source) });
   const ms = Date.now() - began;
-  const cpuMs = endedChildrenMs();
   times.push({ path, ms: cpuMs ?? ms });
-  count(path, code, output, timedOut, cpuMs === null ? `${ms} ms` : `${ms} ms, processor ${cpuMs} ms`);
-}
-
-/** Runs one built test file; resolves with its exit code and everything it printed. */
-function run(path) {
-  return new Promise((resolve) => {
-    const child = spawn(...commandFor(path), {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      // No test needs the host's authorities, and reading them doubles the time that each start of Node 20 takes.
-      // Only npm gets them, for a registry that needs them.
-      env: {
-        ...process.env,
-        FORCE_COLOR: '0',
-        NO_COLOR: '1',
-        NODE_EXTRA_CA_CERTS: undefined,
-        NPM_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS,
-      },
-    });
-    let output = '';
-    let timedOut = '';
-    const isLong = tierOf(sources[outputs.indexOf(path)]) === 'long';
-    const limits = { testMs: isLong ? LONG_TEST_TIMEOUT_MS : TEST_TIMEOUT_MS, endMs: END_TIMEOUT_MS };
-    const watchdog = watchForHang(limits, (reason) => {
-      timedOut = reason;
-      child.kill('SIGKILL');
-    });
-    child.stdout.on('data', (chunk) => {
-      output += chunk;
-      watchdog.sawOutput(String(chunk));
-    });
-    child.stderr.on('data', (chunk) => (output += chunk));
-    child.on('close', (code) => {
-      watchdog.stop();
-      resolve({ code, output, timedOut });
-    });
-  });
+  const time = cpuMs === null ? `${ms} ms` : `${ms} ms, processor ${cpuMs} ms`;
+  count(path, code, output, hang, isShared(source) ? `${time}, shared` : time);
 }
 
 function count(path, code, output, timedOut, time) {
@@ -122,8 +109,16 @@ function count(path, code, output, timedOut, time) {
   for (const reason of reasons) console.log(`     # skipped: ${path.replace(/^build\/|\.test\.mjs$/g, '')}: ${reason}`);
   if (failed > 0) {
     if (timedOut) console.log(`     ${timedOut}`);
-    console.log(withSourcePlaces(output, path).replace(/^/gm, '     '));
+    console.log(withSourcePlaces(output).replace(/^/gm, '     '));
   }
+}
+
+function costs() {
+  const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`;
+  const cpuMs = totalProcessorMs();
+  const starts = statSync(startCounter, { throwIfNoEntry: false })?.size ?? 0;
+  const processor = cpuMs === null ? [] : [`processor ${seconds(cpuMs)}`];
+  return [process.version, seconds(Date.now() - started), ...processor, `${starts} starts of the program`];
 }
 
 function step(name, [command, ...args]) {

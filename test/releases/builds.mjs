@@ -27,6 +27,9 @@ export function hasHistory() {
 
 /** Returns the folder that has the release's sources and its `dist`. */
 export function buildRelease(commit) {
+  if (process.env.TEST_TIER === 'quick') {
+    throw new Error('`npm test` must not need an earlier release: list this file as slow in test/areas.mjs');
+  }
   const folder = join(CACHE, 'releases', commit);
   if (existsSync(folder)) return folder;
   mkdirSync(join(CACHE, 'releases'), { recursive: true });

@@ -5,8 +5,12 @@ import { spawnSync } from 'node:child_process';
 const ISOLATED = /\/bucket\/stores\/(credentials|providers|settings|identity-commands)\.test\./;
 const UNSHARE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 
+export function isIsolated(path) {
+  return ISOLATED.test(path);
+}
+
 /** Returns the program and the arguments that run a built test file. */
 export function commandFor(path) {
-  const isIsolated = ISOLATED.test(path) && spawnSync('unshare', [...UNSHARE, 'true']).status === 0;
-  return isIsolated ? ['unshare', [...UNSHARE, process.execPath, path]] : [process.execPath, [path]];
+  const unshares = isIsolated(path) && spawnSync('unshare', [...UNSHARE, 'true']).status === 0;
+  return unshares ? ['unshare', [...UNSHARE, process.execPath, path]] : [process.execPath, [path]];
 }

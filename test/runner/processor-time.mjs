@@ -17,3 +17,10 @@ export function endedChildrenMs() {
   reportedMs += ms;
   return ms;
 }
+
+/** The processor time of this process and of all its children that have ended; null where there is no /proc. */
+export function totalProcessorMs() {
+  if (endedChildrenMs() === null) return null;
+  const { user, system } = process.cpuUsage();
+  return reportedMs + (user + system) / 1000;
+}
