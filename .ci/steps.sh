@@ -1,11 +1,11 @@
-# What `.ci/run` and `.ci/long` share: how a step is chosen, run, timed and counted.
+# What `.ci/run` and `.ci/long` share: how a command is run, timed and counted.
 #
-#   step NAME COMMAND...      runs it now
-#   beside NAME COMMAND...    runs it now, in the background
-#   compute NAME COMMAND...   queues it in the background, where it gets the processor time that the others leave.
-#                             For a command that takes one core and has no time limits.
-#   fetch NAME...             runs fetch_NAME of .ci/fetch/ for each, side by side
-#   finish                    waits for all, prints times, skips and counts, and ends the script
+#   record NAME COMMAND...          runs it now
+#   record_quietly NAME COMMAND...  the same, but prints its output in one piece when it has ended
+#   on_spare_core COMMAND...        queues it in the background until a core has no other such command
+#   fetch NAME...                   installs what is missing, with the functions of .ci/fetch/
+#   build, build_simulator          build once, and end the script if that fails
+#   finish                          waits for all, prints times, skips and counts, and ends the script
 #
 # A command that runs tests ends with a line `N passed, N failed` or `N passed, N failed, N skipped`.
 set -uo pipefail
@@ -13,37 +13,43 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/fetch/common.sh
 for file in .ci/fetch/*.sh; do [[ $file == */common.sh ]] || source "$file"; done
 
-chosen=" $* "
-names=$(sed -nE 's/^ *(step|beside|compute) ([a-z0-9-]+) .*/\2/p' "$script")
-for name; do
-  if ! grep -qxF -- "$name" <<< "$names"; then
-    echo "usage: $script ${usage:-[STEP...]}"$'\n'"steps:" $names >&2
-    exit 2
-  fi
-done
+# A command in the background ignores Ctrl-C, and would outlive the script.
+kill_trees() {
+  local pid children
+  for pid; do
+    children=$(pgrep -P "$pid")
+    kill "$pid" 2> /dev/null
+    kill_trees $children
+  done
+}
 
 results=$(mktemp -d)
-trap 'kill $(jobs -p) 2> /dev/null; rm -rf "$results"' EXIT
+trap 'kill_trees $(jobs -p); rm -rf "$results"' EXIT
 trap 'exit 130' INT TERM
 touch "$results/counts" "$results/skips"
 
-# One line in this pipe for each core that no `compute` has taken.
+# One line in this pipe for each core that `on_spare_core` has not taken.
 mkfifo "$results/cores"
 exec 3<> "$results/cores"
 for ((core = $(getconf _NPROCESSORS_ONLN); core > 0; core--)); do echo >&3; done
 
-is_chosen() {
-  [[ -z ${chosen// /} || $chosen == *" $1 "* ]]
+# Runs a command, and writes the processor time of its processes to the file $1. It must run in a subshell.
+with_processor_time() {
+  "${@:2}"
+  local status=$?
+  times > "$1"
+  return "$status"
 }
 
 # Shows a command's output and time, and notes its counts. Returns its status.
 record() {
-  local name=$1 log=$results/$1.log began=$SECONDS passed=0 failed=0 skipped=0
+  local name=$1 log=$results/$1.log began=$SECONDS passed=0 failed=0 skipped=0 processor
   local counts='^([0-9]+) passed, ([0-9]+) failed(, ([0-9]+) skipped)?$'
   shift
   echo "== $name"
-  "$@" 2>&1 3>&- | tee "$log"
+  with_processor_time "$results/$name.times" "$@" 2>&1 3>&- 4>&- | tee "$log"
   local status=${PIPESTATUS[0]}
+  processor=$(awk -F '[ms ]+' 'END { printf "%d", 60 * ($1 + $3) + $2 + $4 }' "$results/$name.times")
   if [[ $(grep -aE "$counts" "$log" | tail -n 1) =~ $counts ]]; then
     passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]} skipped=${BASH_REMATCH[4]:-0}
   fi
@@ -53,57 +59,93 @@ record() {
   fi
   ((status == 0 || failed > 0)) || failed=1
   echo "== $name: $((SECONDS - began)) s$( ((failed == 0)) || echo ", FAILED with status $status")"
-  echo "$name $((SECONDS - began)) $passed $failed $skipped" >> "$results/counts"
+  echo "$name $((SECONDS - began)) ${processor:-0} $passed $failed $skipped" >> "$results/counts"
   return "$status"
 }
 
-# The same beside other commands: its output comes in one piece, when it has ended.
 record_quietly() {
   record "$@" > "$results/$1.out"
+  local status=$?
   cat "$results/$1.out"
+  return "$status"
 }
 
-step() {
-  is_chosen "$1" || return 0
-  record "$@"
-}
-
-beside() {
-  is_chosen "$1" || return 0
-  record_quietly "$@" &
-}
-
-compute() {
-  is_chosen "$1" || return 0
+on_spare_core() {
   {
     read -r -u 3
-    record_quietly "$1" nice -n 19 "${@:2}"
+    "$@"
     echo >&3
   } &
 }
 
-# A judge that cannot be had fails the run, unless the caller has asked to do without.
+has_run() {
+  awk -v name="$1" '$1 == name { found = 1 } END { exit !found }' "$results/counts"
+}
+
+has_failed() {
+  awk -v name="$1" '$1 == name && $5 > 0 { found = 1 } END { exit !found }' "$results/counts"
+}
+
+# A program that cannot be fetched fails the run, unless the caller has asked to do without.
 fetch_or_skip() {
-  "fetch_$1" && return
+  "$@" && return
   [[ -n ${SIDELOG_CI_ALLOW_MISSING:-} && -z ${CI:-} ]] && echo "# skipped: it could not be fetched" && return
-  echo "$1 could not be fetched. To run the rest on your own machine, set SIDELOG_CI_ALLOW_MISSING=1."
+  echo "${*#fetch_} could not be fetched. To run the rest on your own machine, set SIDELOG_CI_ALLOW_MISSING=1."
   return 1
 }
 
-fetch() {
-  local name
-  mkdir -p "$cache"
-  for name; do record_quietly "fetch-$name" fetch_or_skip "$name" & done
-  wait
+fetch_once() {
+  has_run "fetch-$1" || record_quietly "fetch-$1" fetch_or_skip "fetch_$1"
 }
 
+# A name is a program in `debian_programs`, or has a function fetch_NAME. Fails if one of them is missing afterwards.
+fetch() {
+  local name wanted=" $* " programs=() pids=() status=0
+  mkdir -p "$cache"
+  for name in "${debian_programs[@]%:*}"; do
+    [[ $wanted != *" $name "* ]] || has "$name" || programs+=("$name")
+  done
+  ((${#programs[@]} == 0)) || record_quietly fetch-programs fetch_or_skip fetch_programs "${programs[@]}" || status=1
+  for name in "${fetched_first[@]}"; do [[ $wanted != *" $name "* ]] || fetch_once "$name"; done
+  for name in $(printf '%s\n' "$@" | sort -u); do
+    [[ " ${debian_programs[*]%:*} ${fetched_last[*]} " != *" $name "* ]] || continue
+    fetch_once "$name" &
+    pids+=($!)
+  done
+  ((${#pids[@]} == 0)) || wait "${pids[@]}"
+  for name in "${fetched_last[@]}"; do [[ $wanted != *" $name "* ]] || fetch_once "$name"; done
+  for name; do ! has_failed "fetch-$name" || status=1; done
+  return "$status"
+}
+
+# The steps after the build start the program with the runner's code cache.
+build() {
+  has_run build && return
+  record build node test/run.mjs --build-only || finish
+  eval "$(node test/runner/code-cache.mjs)"
+}
+
+build_simulator() {
+  has_run build-simulator || record build-simulator node test/sim/run.mjs --build-only || finish
+}
+
+# For a command that downloads nothing. Node would read the host's extra authorities at each start.
+offline() {
+  env -u NODE_EXTRA_CA_CERTS "$@"
+}
+
+# finish [NOTE]
 finish() {
   wait
   echo
-  awk '{ printf "%-24s %5d s %6d passed %4d failed %4d skipped\n", $1, $2, $3, $4, $5 }' "$results/counts"
+  awk '{ printf "%-28s %5d s %5d s processor %6d passed %4d failed %4d skipped\n", $1, $2, $3, $4, $5, $6 }' \
+    "$results/counts"
   [[ ! -s $results/skips ]] || { echo $'\nSkipped:' && sort -u "$results/skips"; }
-  echo $'\n'"$script took $((SECONDS / 60)) min $((SECONDS % 60)) s"
-  awk '{ passed += $3; failed += $4; skipped += $5 }
+  [[ -z ${1:-} ]] || echo $'\n'"$1"
+  local processor
+  processor=$(awk '{ sum += $3 } END { print sum + 0 }' "$results/counts")
+  echo $'\n'"$script took $((SECONDS / 60)) min $((SECONDS % 60)) s, and $processor s of processor time"
+  awk '{ passed += $4; failed += $5; skipped += $6 }
     END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 }' "$results/counts"
   exit
 }

@@ -9,6 +9,7 @@
  * @property {string[]} tests Folders and single files. `npm test` runs those that are not `slow` or `long`.
  * @property {string[]} [slow] Files that take more than about ten seconds. `.ci/run` adds them.
  * @property {string[]} [long] Tests at scale, and those that need large programs. `.ci/long` runs them.
+ * @property {string[]} [needs] What `.ci/long` fetches for the long tests, by its name in `.ci/fetch/`.
  * @property {string[]} [simulations] The simulator's modes, by the names of their steps in `.ci/long`.
  * @property {string[]} [steps] Other steps of `.ci/run` and `.ci/long`, such as external suites.
  */
@@ -69,6 +70,7 @@ export const AREAS = {
       'test/external/kafka/pipelines/debezium',
       'test/external/kafka/pipelines/edge',
     ],
+    needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long', 'debezium', 'releases'],
   },
   idempotency: {
     sources: [
@@ -156,6 +158,7 @@ export const AREAS = {
       'test/releases/older-backups',
       'test/sim/backup-bugs',
     ],
+    needs: ['releases'],
     simulations: ['mix', 'operator'],
   },
   startup: {
@@ -193,6 +196,7 @@ export const AREAS = {
     sources: ['src/monitor/'],
     tests: ['test/monitor/'],
     long: ['test/deploy/monitoring'],
+    needs: ['promtool'],
   },
 
   // Features
@@ -218,6 +222,7 @@ export const AREAS = {
     tests: ['test/features/groups/lanes/'],
     slow: ['test/features/groups/lanes/neighbors'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
+    needs: ['releases'],
     simulations: ['fair'],
   },
   'job-search': {
@@ -225,6 +230,7 @@ export const AREAS = {
     tests: ['test/features/groups/search/'],
     slow: ['test/features/groups/search/interfaces'],
     long: ['test/features/groups/search/large', 'test/releases/job-search'],
+    needs: ['releases'],
   },
   push: {
     sources: ['src/features/push/', 'src/start/push/', 'src/wiring/push/'],
@@ -236,6 +242,7 @@ export const AREAS = {
       'test/sim/push',
       'test/sim/push-tenants',
     ],
+    needs: ['webservers', 'apps'],
   },
   forwards: {
     sources: [
@@ -262,6 +269,7 @@ export const AREAS = {
       'test/features/forwards/http/proof',
       'test/features/forwards/kills',
     ],
+    needs: ['releases'],
     simulations: ['forwards', 'mix'],
     steps: ['exporters', 'recipes'],
   },
@@ -300,6 +308,7 @@ export const AREAS = {
     tests: ['test/features/cron/'],
     slow: ['test/features/cron/interfaces'],
     long: ['test/features/cron/cronsim'],
+    needs: ['cronsim'],
     simulations: ['cron'],
   },
   compaction: {
@@ -327,6 +336,7 @@ export const AREAS = {
       'test/libraries/follow-key',
       'test/releases/follow-key',
     ],
+    needs: ['go', 'gocache', 'releases'],
     simulations: ['key-index'],
     steps: ['eventsourcing'],
   },
@@ -342,6 +352,7 @@ export const AREAS = {
     ],
     slow: ['test/features/key-streams/cutoffs'],
     long: ['test/features/key-streams/operating', 'test/http/streams/clients'],
+    needs: ['chromium', 'stream_clients'],
     simulations: ['key-streams'],
     steps: ['streams'],
   },
@@ -359,6 +370,7 @@ export const AREAS = {
       'test/releases/bucket',
       'test/releases/bucket-handover',
     ],
+    needs: ['helm', 'stores', 'go', 'node26', 'emulators', 'releases'],
     simulations: ['bucket', 'rollouts'],
   },
   'object-stores': {
@@ -370,6 +382,7 @@ export const AREAS = {
       'test/features/bucket/stores/real-nodes',
       'test/features/bucket/stores/real-stores',
     ],
+    needs: ['stores', 'go', 'node26', 'emulators'],
   },
   pool: {
     sources: ['src/features/pool/', 'src/pooled.ts', 'src/wiring/pool/'],
@@ -430,12 +443,14 @@ export const AREAS = {
     tests: ['test/http/links/'],
     slow: ['test/http/links/cluster-jobs'],
     long: ['test/http/links/browser', 'test/http/links/lifecycle'],
+    needs: ['chromium', 'helm', 'webservers'],
   },
   sqs: {
     sources: ['src/http/sqs/', 'src/wire/groups/move-tasks.ts'],
     tests: ['test/http/sqs/', 'test/external/sqs/'],
     slow: ['test/http/sqs/fair', 'test/http/sqs/nodes', 'test/http/sqs/rules-one-node'],
     long: ['test/http/sqs/rules-cluster', 'test/releases/sqs'],
+    needs: ['releases'],
     simulations: ['queues'],
     steps: ['sqs', 'sqs-moto', 'sqs-spring', 'sqs-countdown', 'sqs-cluster'],
   },
@@ -444,6 +459,7 @@ export const AREAS = {
     tests: ['test/page/'],
     slow: ['test/page/compaction', 'test/page/jobs', 'test/page/page', 'test/page/work'],
     long: ['test/page/job-ids', 'test/page/on-call'],
+    needs: ['chromium'],
   },
 
   // Libraries
@@ -458,6 +474,7 @@ export const AREAS = {
       'test/client/job-waits',
     ],
     long: ['test/client/fake-timers'],
+    needs: ['test_runners'],
     steps: ['clients', 'capabilities', 'released-libraries'],
   },
   workers: {
@@ -465,6 +482,7 @@ export const AREAS = {
     tests: ['test/client/groups/'],
     slow: ['test/client/groups/examples', 'test/client/groups/guide'],
     long: ['test/client/groups/older-server'],
+    needs: ['releases'],
     steps: ['capabilities', 'released-libraries'],
   },
   tasks: {
@@ -493,6 +511,7 @@ export const AREAS = {
       'test/releases/tasks',
       'test/sim/tasks/bugs',
     ],
+    needs: ['go', 'gocache', 'chromium', 'releases', 'pythontools', 'task_guides', 'test_runners'],
     steps: ['python', 'python-tasks', 'django'],
   },
   python: {
@@ -511,6 +530,7 @@ export const AREAS = {
     tests: ['test/libraries/tables'],
     slow: ['test/libraries/examples/go'],
     long: ['test/libraries/go'],
+    needs: ['go', 'gocache', 'releases'],
     steps: ['go', 'clients', 'capabilities', 'released-libraries'],
   },
   examples: {
@@ -527,6 +547,18 @@ export const AREAS = {
       'test/apps/orders',
       'test/apps/shared-queue',
       'test/libraries/examples/java',
+    ],
+    needs: [
+      'go',
+      'gocache',
+      'javac',
+      'chromium',
+      'helm',
+      'promtool',
+      'stores',
+      'containers',
+      'app_dependencies',
+      'apps',
     ],
   },
 
@@ -563,6 +595,7 @@ export const AREAS = {
       'test/releases/surface-complete',
       'test/releases/versions',
     ],
+    needs: ['go', 'gocache', 'releases', 'pythontools'],
     steps: ['release', 'released-libraries'],
   },
   deploy: {
@@ -575,6 +608,7 @@ export const AREAS = {
       'test/deploy/private-network',
     ],
     long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install'],
+    needs: ['helm', 'containers'],
     steps: ['release'],
   },
   docs: {
@@ -582,6 +616,7 @@ export const AREAS = {
     tests: ['test/manual/', 'test/site/'],
     slow: ['test/manual/guides', 'test/manual/readme'],
     long: ['test/site/examples', 'test/site/site'],
+    needs: ['go', 'chromium', 'pythontools', 'site'],
   },
   conventions: {
     sources: [
@@ -596,6 +631,7 @@ export const AREAS = {
       'test/run.mjs',
     ],
     tests: ['test/tidy/', 'test/runner/'],
+    slow: ['test/runner/scripts'],
     steps: ['lint'],
   },
 };

@@ -27,19 +27,30 @@ debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl ope
   script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc mvn:maven
   kcat:kcat)
 
+# What most tests expect of a developer's machine.
+basics=(curl openssl ip script python3 cc)
+
+# `fetch` runs these one at a time, because they use apt or others build on them. The rest run side by side.
+fetched_first=(postgresql promtool webservers codegen debezium recipes node26 containers)
+# These build on the rest.
+fetched_last=(django_tests app_dependencies)
+
+# absent_packages PROGRAM...
 absent_packages() {
   local pair
-  for pair in "${debian_programs[@]}"; do has "${pair%:*}" || echo "${pair#*:}"; done
+  for pair in "${debian_programs[@]}"; do
+    [[ " $* " != *" ${pair%:*} "* ]] || has "${pair%:*}" || echo "${pair#*:}"
+  done
 }
 
-# Comes before the other fetches, which may need Python or Go.
+# fetch_programs PROGRAM... comes before the other fetches, which may need Python or Go.
 fetch_programs() {
-  if [[ -n $(absent_packages) && $EUID -eq 0 ]] && has apt-get; then
+  if [[ $EUID -eq 0 ]] && has apt-get; then
     timeout 60 apt-get update -qq
     DEBIAN_FRONTEND=noninteractive timeout 600 \
-      apt-get install -qq -y --no-install-recommends $(absent_packages) > /dev/null
+      apt-get install -qq -y --no-install-recommends $(absent_packages "$@") > /dev/null
   fi
-  [[ -z $(absent_packages) ]] || { echo "missing packages:" $(absent_packages) && return 1; }
+  [[ -z $(absent_packages "$@") ]] || { echo "missing packages:" $(absent_packages "$@") && return 1; }
 }
 
 # Go compiles its standard library at first use. That is better done now than within a test's time limit.

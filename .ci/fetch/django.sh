@@ -6,7 +6,6 @@ fetch_django() {
   local folder=$cache/django
   local packages=("django==$django_version" asgiref==3.14.0 gunicorn==27.0.1 'psycopg[binary]==3.3.11'
     hatchling==1.33.0 psycopg-pool==3.3.4 pytest==9.2.0 mypy==2.5.0 django-stubs==6.1.4)
-  install_postgresql || return
   [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
   rm -rf "$folder"
   if python3 -c 'import sys; sys.exit(sys.version_info < (3, 12))'; then
@@ -28,7 +27,7 @@ fetch_django_tests() {
     rm "$folder/$name.tar.gz" && touch "$folder/tests/complete"
 }
 
-install_postgresql() {
+fetch_postgresql() {
   if has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null; then return 0; fi
   [[ $EUID -eq 0 ]] && has apt-get || { echo "missing package: postgresql" && return 1; }
   timeout 60 apt-get update -qq

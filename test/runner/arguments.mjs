@@ -1,20 +1,21 @@
 // Turns the runner's command line into its flags and the test files to run.
 import { writeFileSync } from 'node:fs';
+import { AREAS } from '../areas.mjs';
 import { globSync } from '../support/glob.mjs';
 import { changedSince } from './changes.mjs';
-import { Selection, tierOf } from './selection.mjs';
+import { areasOf, Selection, tierOf } from './selection.mjs';
 
-const USAGE = `usage: node test/run.mjs [OPTION...] [WORD... | --changed [BASE]]
+const USAGE = `usage: node test/run.mjs [OPTION...] [WORD... | --changed [BASE] | --area AREA]
   WORD...                   the files whose path contains one of the words, of any tier
   --changed [BASE]          the files of the areas that differ from the commit BASE (default: HEAD)
+  --area AREA               the files of one row of test/areas.mjs
   --quick, --slow, --long   without words: only the files of these tiers (test/areas.mjs)
   --all                     type-check the sources first
   --built                   build nothing, and run what the last call built
   --build-only              build the product if its sources have changed, and run nothing
-  --list                    print the selected files, and run nothing
-  --list-steps              with --changed: print the steps of .ci/long for these areas, and run nothing`;
+  --list                    print the selected files, and run nothing`;
 const TIERS = ['quick', 'slow', 'long'];
-const FLAGS = [...TIERS, 'changed', 'all', 'built', 'build-only', 'list', 'list-steps'];
+const FLAGS = [...TIERS, 'changed', 'area', 'all', 'built', 'build-only', 'list'];
 
 function refuse(problem) {
   console.error(`${problem}\n${USAGE}`);
@@ -28,13 +29,13 @@ export function readArguments(args) {
   const words = args.filter((arg) => !arg.startsWith('-'));
   const unknown = args.find((arg) => arg.startsWith('-') && !FLAGS.includes(arg.slice(2)));
   if (unknown !== undefined) refuse(`unknown option ${unknown}`);
-  if (flags.includes('list-steps') && !flags.includes('changed')) refuse('--list-steps needs --changed');
 
   const all = [...globSync('test', '.test.ts'), ...globSync('conformance', '.test.ts')].sort();
   const tiers = TIERS.filter((tier) => flags.includes(tier));
   const isInTiers = (path) => tiers.length === 0 || tiers.includes(tierOf(path));
   let chosen = { sources: all.filter(isInTiers), notes: [] };
   if (flags.includes('changed')) chosen = chooseChanged(all, words, flags, isInTiers);
+  else if (flags.includes('area')) chosen = chooseArea(chosen.sources, words);
   else if (words.length > 0) chosen = chooseByWords(all, words);
   if (flags.includes('list')) {
     for (const note of chosen.notes) console.error(note);
@@ -49,6 +50,13 @@ function chooseByWords(all, words) {
   return { sources: all.filter((path) => words.some((word) => path.includes(word))), notes: [] };
 }
 
+function chooseArea(files, words) {
+  if (words.length !== 1 || !Object.hasOwn(AREAS, words[0])) {
+    refuse(`--area must name one row of test/areas.mjs, not "${words.join(' ')}"`);
+  }
+  return { sources: files.filter((path) => areasOf(path).includes(words[0])), notes: [] };
+}
+
 function chooseChanged(all, [base = 'HEAD', ...others], flags, isInTiers) {
   if (others.length > 0) refuse('--changed accepts one commit, and no other words');
   const paths = changedSince(base);
@@ -61,7 +69,6 @@ function chooseChanged(all, [base = 'HEAD', ...others], flags, isInTiers) {
     process.exit(0);
   }
   const selection = new Selection(paths);
-  if (flags.includes('list-steps')) print(selection.longSteps);
   const selected = all.filter((path) => selection.hasTest(path));
   const { areas, sharedPath, gateSteps, longSteps } = selection;
   const commands = [];

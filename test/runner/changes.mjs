@@ -9,8 +9,13 @@ const git = (...args) => spawnSync('git', args, { encoding: 'utf8', maxBuffer: 1
  */
 export function changedSince(base) {
   const fork = git('merge-base', '--end-of-options', base, 'HEAD');
-  if (fork.status !== 0) return null;
-  const tracked = git('diff', '--name-only', '--no-renames', '--relative', '-z', fork.stdout.trim(), '--');
+  return fork.status === 0 ? differingFrom(fork.stdout.trim()) : null;
+}
+
+/** The same for the paths that differ from `commit` itself. */
+export function differingFrom(commit) {
+  const options = ['--name-only', '--no-renames', '--relative', '-z'];
+  const tracked = git('diff', ...options, '--end-of-options', commit, '--');
   const untracked = git('ls-files', '--others', '--exclude-standard', '-z');
   if (tracked.status !== 0 || untracked.status !== 0) return null;
   return `${tracked.stdout}${untracked.stdout}`.split('\0').filter((path) => path !== '');

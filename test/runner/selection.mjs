@@ -4,8 +4,6 @@ import { AREAS } from '../areas.mjs';
 
 /** Its checks read the whole tree, so every change selects it. */
 const ALWAYS = 'conventions';
-/** `.ci/long` runs these only when they are named, or with SIDELOG_CI_FULL=1. */
-const ON_REQUEST = ['conformance-mutants'];
 
 const ROWS = Object.entries(AREAS).map(([name, row]) => ({
   name,
@@ -47,7 +45,8 @@ export function tierOf(path) {
 
 /** Returns the names of the steps of `.ci/run` or `.ci/long`, in their order. */
 export function stepsIn(script) {
-  return readFileSync(script, 'utf8').match(/(?<=^ *(?:step|beside|compute) )[a-z0-9-]+(?= )/gm);
+  const text = readFileSync(script, 'utf8');
+  return [...new Set(text.match(/(?<=^ *(?:step|beside|compute) )[a-z0-9-]+(?=[ .])/gm))];
 }
 
 /** The checks that a set of changed paths calls for. A path without an area may affect anything. */
@@ -74,6 +73,12 @@ export class Selection {
   get longSteps() {
     const names = this.#rows.flatMap(({ simulations, steps }) => [...simulations, ...steps]);
     if (this.#rows.some(({ long }) => long.length > 0)) names.push('tests');
-    return stepsIn('.ci/long').filter((step) => names.includes(step) && !ON_REQUEST.includes(step));
+    return stepsIn('.ci/long').filter((step) => names.includes(step));
+  }
+
+  /** A piece of `.ci/long` is named STEP or STEP.PART. The parts of the step `tests` are the areas. */
+  hasPiece(piece) {
+    const [step, part] = piece.split('.');
+    return step === 'tests' ? this.areas.includes(part) : this.longSteps.includes(step);
   }
 }

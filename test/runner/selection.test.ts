@@ -1,10 +1,9 @@
 // What `--changed` selects. The commands run in a small repository that has the real runner, table and scripts.
-import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { temporaryFolder } from '../support/sidecar.ts';
+import { sampleRepository } from './repository.ts';
 import { areasOf, Selection, stepsIn, tierOf } from './selection.mjs';
 
 const test = suite('runner/selection');
@@ -14,31 +13,7 @@ const SLOW_CRON = 'test/features/cron/interfaces.test.ts';
 const RAFT = 'test/raft/quorum.test.ts';
 const TIDY = 'test/tidy/tidy.test.ts';
 
-function repository() {
-  const cwd = temporaryFolder();
-  // A variable such as GIT_DIR would redirect the commands to another repository.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')));
-  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.invalid'];
-  const git = (...args) => execFileSync('git', [...identity, ...args], { cwd, env, stdio: 'pipe' });
-  const write = (path, text = '') => {
-    mkdirSync(dirname(join(cwd, path)), { recursive: true });
-    writeFileSync(join(cwd, path), text);
-  };
-  const commit = () => {
-    git('add', '--all');
-    git('commit', '--no-gpg-sign', '--no-verify', '--message', 'change');
-  };
-  const run = (program, ...args) => spawnSync(program, args, { cwd, env, encoding: 'utf8' });
-  const runner = (...args) => run(process.execPath, 'test/run.mjs', ...args);
-  const listed = (...args) => runner('--list', ...args).stdout.match(/.+/g) ?? [];
-  for (const path of ['.ci', 'test/run.mjs', 'test/areas.mjs', 'test/runner', 'test/support']) {
-    cpSync(path, join(cwd, path), { recursive: true, filter: (source) => !source.endsWith('.test.ts') });
-  }
-  for (const path of [CRON, SLOW_CRON, RAFT, TIDY, 'src/raft/election.ts']) write(path, path);
-  git('init', '--initial-branch=main');
-  commit();
-  return { cwd, git, write, commit, run, runner, listed };
-}
+const repository = () => sampleRepository([CRON, SLOW_CRON, RAFT, TIDY, 'src/raft/election.ts']);
 
 test('a path belongs to the rows of its nearest folder, and to those that name it', () => {
   assert.equal(areasOf('src/http/server.ts'), ['http']);
@@ -62,10 +37,7 @@ test('an area selects its simulations, external suites and long tests', () => {
 test('a path without a row selects everything', () => {
   const selection = new Selection(['src/features/cron/a.ts', 'test/support/sidecar.ts']);
   assert.ok(selection.hasTest(RAFT) && selection.hasTest('test/new/a.test.ts'));
-  assert.equal(
-    selection.longSteps,
-    stepsIn('.ci/long').filter((step) => step !== 'conformance-mutants'),
-  );
+  assert.equal(selection.longSteps, stepsIn('.ci/long'));
 });
 
 test('--changed finds new, committed, moved and deleted files', () => {
@@ -108,6 +80,9 @@ test('a mistake in the arguments runs nothing, and says what is wrong', () => {
     [runner('--changed', 'main', 'raft/'), 'accepts one commit'],
     [runner('raft/', 'crom/'), 'no test file has a path that contains crom/'],
     [run('.ci/long', '--changed', 'mian'), 'not "mian"'],
+    [runner('--area', 'crom'), 'not "crom"'],
+    [run('.ci/long', '--minutes', 'ten'), 'not "ten"'],
+    [run('.ci/long', 'tests.crom'), 'no step or piece named "tests.crom"'],
     [run('.ci/run', '--changed', 'main'), 'usage: .ci/run [STEP...]'],
   ];
   for (const [{ status, stderr }, text] of mistakes) {
@@ -119,8 +94,8 @@ test('a mistake in the arguments runs nothing, and says what is wrong', () => {
 test('.ci/long --changed runs nothing if no long check applies', () => {
   const { run, write } = repository();
   write('CHANGELOG.md');
-  const { status, stdout } = run('.ci/long', '--changed', 'main');
-  assert.equal([status, stdout], [0, 'No long check applies to these changes.\n']);
+  const { status, stdout, stderr } = run('.ci/long', '--changed', 'main');
+  assert.equal([status, stdout + stderr], [0, 'No long check applies to these changes.\n']);
 });
 
 test.run();

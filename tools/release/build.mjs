@@ -1,5 +1,6 @@
 // Builds the files of a release from the current commit, installs and tries each one in a temporary folder, and
 // writes them with their checksums to build/release/. It publishes nothing.
+import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,6 +38,14 @@ const USAGE = `usage: npm run release
 
 Builds the current commit's npm package, wheel, Go module, executable, chart and site in build/release/.
 It needs git, tar, Python 3 with venv, Go, and access to their package registries.`;
+
+/** @returns {void} */
+function warnUnlessChecked() {
+  const { status, stdout } = spawnSync('bash', ['.ci/long', '--status'], { cwd: ROOT, encoding: 'utf8' });
+  if (status === 0) return;
+  const summary = stdout?.trim().split('\n').at(-1) || 'the results of the long checks cannot be read';
+  console.error(`warning: ${summary}; run .ci/long --resume before you publish this release`);
+}
 
 /**
  * A clone keeps untracked and ignored files out of the release.
@@ -108,6 +117,7 @@ const work = mkdtempSync(join(tmpdir(), 'sidelog-release-'));
 process.once('SIGINT', () => {});
 try {
   await release(work);
+  warnUnlessChecked();
 } catch (error) {
   console.error(`release: ${error.message}`);
   process.exitCode = 1;

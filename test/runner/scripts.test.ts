@@ -1,0 +1,120 @@
+// What `.ci/run` and `.ci/long` run, fetch and record. Their own steps are replaced with small ones.
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { sampleRepository } from './repository.ts';
+
+const test = suite('runner/scripts');
+
+const STUBS = `
+install_packages() { :; }
+build() { :; }
+build_simulator() { :; }
+fetch() { (($# == 0)) || echo "fetch $*" >> .git/calls; }`;
+/** A piece fails while the file .git/NAME exists. Two minutes pass before the last one. */
+const PIECES = `
+pieces() {
+  local piece=(sh -c 'echo $0 >> .git/calls; test ! -e .git/$0')
+  needs
+  step tests.cron "\${piece[@]}" tests.cron
+  step chaos "\${piece[@]}" chaos
+  SECONDS=120
+  compute fair "\${piece[@]}" fair
+}`;
+
+function repository() {
+  const sample = sampleRepository(['src/raft/election.ts', 'src/features/cron/engine.ts']);
+  const edit = (path, pattern, replace) =>
+    sample.write(path, readFileSync(join(sample.cwd, path), 'utf8').replace(pattern, replace));
+  edit('.ci/long', /^arguments=/m, (line) => `${STUBS}${PIECES}\n${line}`);
+  edit('.ci/run', /^record packages/m, (line) => `${STUBS}\n${line}`);
+  edit(
+    '.ci/run',
+    /^step (lint|quick|slow) .*?(?= \|\||$)/gm,
+    (_, name) => `step ${name} test ! -e .git/${name}`,
+  );
+  sample.commit();
+  /** Returns the script's status, its output, and what it ran and fetched. */
+  const script = (...args) => {
+    const path = join(sample.cwd, '.git/calls');
+    rmSync(path, { force: true });
+    const { status, stdout, stderr } = sample.run(...args);
+    const calls = existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : [];
+    return { status, output: stdout + stderr, calls };
+  };
+  const long = (...args) => {
+    const result = script('.ci/long', ...args);
+    return { ...result, calls: result.calls.filter((call) => !call.startsWith('fetch ')) };
+  };
+  const fail = (name) => writeFileSync(join(sample.cwd, '.git', name), '');
+  return { ...sample, edit, script, long, fail };
+}
+
+test('the gate stops after a failed lint or npm test, and has not yet fetched for the other steps', () => {
+  const { script, fail } = repository();
+  fail('quick');
+  const afterQuick = script('.ci/run');
+  assert.is(afterQuick.status, 1);
+  assert.not.match(afterQuick.output, '== slow');
+  assert.not.match(afterQuick.calls.join(), /releases|helm|kafka/);
+  fail('lint');
+  const afterLint = script('.ci/run');
+  assert.equal([afterLint.status, afterLint.calls], [1, []]);
+  assert.not.match(afterLint.output, '== quick');
+});
+
+test('a named step fetches what it needs, and nothing for other steps', () => {
+  const { script } = repository();
+  assert.equal(script('.ci/run', 'lint').calls, []);
+  const { status, calls } = script('.ci/run', 'slow');
+  assert.is(status, 0);
+  assert.match(calls.join(), 'releases');
+  assert.not.match(calls.join(), /schemathesis|django/);
+});
+
+test('--resume continues where --minutes stopped, and then --status passes', () => {
+  const { long, commit } = repository();
+  assert.equal(long('--minutes', '1', '--resume').calls, ['tests.cron', 'chaos']);
+  const partial = long('--status');
+  assert.is(partial.status, 1);
+  assert.match(partial.output, /^fair +not run$/m);
+  commit();
+  assert.equal(long('--resume').calls, ['fair']);
+  assert.is(long('--status').status, 0);
+  assert.equal(long('--resume').calls, []);
+});
+
+test('a result stops counting when an area that the piece covers changes, or when its command does', () => {
+  const { long, write, edit, commit } = repository();
+  long();
+  write('CHANGELOG.md', 'changed');
+  assert.is(long('--status').status, 0);
+  write('src/raft/election.ts', 'changed');
+  assert.match(long('--status').output, /^chaos +outdated/m);
+  edit('.ci/long', '" fair', '" fair more');
+  commit();
+  assert.equal(long('--resume').calls, ['chaos', 'fair']);
+});
+
+test('a piece that covers uncommitted changes is not recorded', () => {
+  const { long, write, git } = repository();
+  write('src/features/cron/engine.ts', 'changed');
+  assert.match(long().output, '1 of them cover uncommitted changes');
+  git('checkout', 'src');
+  assert.equal(long('--resume').calls, ['tests.cron']);
+});
+
+test('a failed piece fails --status, and only a run that names it repeats it', () => {
+  const { long, fail, cwd } = repository();
+  fail('chaos');
+  assert.is(long().status, 1);
+  rmSync(join(cwd, '.git/chaos'));
+  const resumed = long('--resume');
+  assert.equal([resumed.status, resumed.calls], [1, []]);
+  assert.match(long('--status').output, /^chaos +failed/m);
+  assert.equal(long('chaos').calls, ['chaos']);
+  assert.is(long('--status').status, 0);
+});
+
+test.run();
