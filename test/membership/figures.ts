@@ -57,6 +57,9 @@ export interface Trouble {
   readonly slow: number;
 }
 
+/** Two stalls without this pause would be one longer stall, after which a member is rightly called dead. */
+const RECOVERY_MS = 2_000;
+
 export interface Calm {
   /** How often a living member was called dead. */
   readonly wronglyDead: number;
@@ -71,9 +74,10 @@ export function calm(count: number, ms: number, { loss, slow }: Trouble, seed: n
   const world = World.settled(count, { seed, loss, settings });
   const random = new Prng(seed);
   const endMs = world.nowMs + ms;
+  const hasRecovered = (n: number): boolean => world.nowMs >= world.members.get(n)!.stalledUntilMs + RECOVERY_MS;
   while (world.nowMs < endMs) {
     world.run(1_000);
-    for (let n = 1; n <= slow; n++) if (!world.isStalled(n) && random.chance(1 / 20)) world.stall(n, random.between(500, 3_000));
+    for (let n = 1; n <= slow; n++) if (hasRecovered(n) && random.chance(1 / 20)) world.stall(n, random.between(500, 3_000));
   }
   const wronglyDead = new Set<string>();
   // Of one mistake many members hear: it counts once in 30 s.

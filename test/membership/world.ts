@@ -127,10 +127,6 @@ export class World {
     this.members.get(n)!.stalledUntilMs = this.nowMs + ms;
   }
 
-  isStalled(n: number): boolean {
-    return this.nowMs < this.members.get(n)!.stalledUntilMs;
-  }
-
   /** The states in which a member sees all, itself too. */
   view(n: number): NodeState[] {
     return this.members.get(n)!.swim.list().map(({ state }) => state);
