@@ -3,10 +3,10 @@
 // server-mutants.ts patched in. Nothing of this is in a product build or in the sources themselves.
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import type { Plugin } from 'esbuild';
 import { bugs } from '../../test/planted/bugs.ts';
-import { misfits, planting, PRELUDE } from '../../test/planted/plant.ts';
+import { planting, PRELUDE } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
+import { faultDiskPlugin } from './fault-disk-plugin.ts';
 import { patches } from './server-mutants.ts';
 
 export const TEST_BUILD = 'build/conformance/sidelog-faults.cjs';
@@ -37,26 +37,15 @@ globalThis.sidelogMutant = process.env.SIDELOG_MUTANT ?? '';
   };
 }`;
 
-const all: readonly Patch[] = [...bugs, ...SCENERY, ...patches];
+export const SERVER_PATCHES: readonly Patch[] = [...bugs, ...SCENERY, ...patches];
 
-/** Every fault whose place the sources do not have any more, with the line that it may have become. */
-export function lostPlaces(): string[] {
-  return misfits(all);
-}
-
-/** Rejects when the scenery has no place; a fault without one is left out (see `lostPlaces`). */
+/** Rejects unless every patch has exactly one place in a source that the server loads. */
 export async function buildTestServer(root: string): Promise<string> {
   const { build } = await import('esbuild');
   const outfile = resolve(root, TEST_BUILD);
-  const faultDisk: Plugin = {
-    name: 'fault-disk',
-    setup: ({ onResolve }) =>
-      onResolve({ filter: /node-disk\.ts$/ }, ({ importer }) =>
-        importer.endsWith('fault-disk.ts') ? undefined : { path: resolve(root, 'conformance/selftest/fault-disk.ts') }),
-  };
   const { outputFiles } = await build({
     write: false, absWorkingDir: root, entryPoints: ['src/main.ts'], outfile, bundle: true, platform: 'node', target: 'node20.19', format: 'cjs', keepNames: true,
-    sourcemap: 'inline', define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDisk, planting(all, root, (patch) => !SCENERY.includes(patch))], logLevel: 'warning',
+    sourcemap: 'inline', define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDiskPlugin(root), planting(SERVER_PATCHES, root)], logLevel: 'warning',
   });
   // Renamed into place: a server of another run may be reading the file.
   mkdirSync(dirname(outfile), { recursive: true });

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
-import { plant, planting } from '../../test/planted/plant.ts';
+import { located, plant, planting } from '../../test/planted/plant.ts';
 import type { Program } from '../clients/adapter.ts';
 import type { ClientFault } from '../clients/faults/fault.ts';
 import { GO_HELPERS, GO_LIBRARY, goFaults } from '../clients/faults/go.ts';
@@ -52,7 +52,8 @@ export async function buildTypeScript(
   return { command: [process.execPath, outfile] };
 }
 
-async function buildPython(faults: readonly ClientFault[]): Promise<Program> {
+async function buildPython(written: readonly ClientFault[]): Promise<Program> {
+  const faults = located(written);
   const folder = folderFor('python', faults);
   cpSync(PYTHON_LIBRARY, join(folder, 'sidelog'), { recursive: true });
   for (const file of new Set(faults.map((fault) => fault.file))) {
@@ -65,7 +66,8 @@ async function buildPython(faults: readonly ClientFault[]): Promise<Program> {
   return { command: [stdout.trim(), `${ADAPTERS}/python.py`], env: { PYTHONPATH: folder } };
 }
 
-async function buildGo(faults: readonly ClientFault[]): Promise<Program> {
+async function buildGo(written: readonly ClientFault[]): Promise<Program> {
+  const faults = located(written);
   const folder = folderFor('go', faults);
   for (const part of [GO_LIBRARY, `${ADAPTERS}/go`]) cpSync(part, join(folder, part), { recursive: true });
   writeFileSync(join(folder, GO_LIBRARY, 'faults.go'), GO_HELPERS);

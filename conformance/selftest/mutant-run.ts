@@ -10,6 +10,7 @@ import type { HookName, HookVars, Hooks } from '../engine/hooks.ts';
 import type { CaseResult, Report } from '../engine/result.ts';
 import { parseTarget } from '../engine/target.ts';
 import type { Target } from '../engine/target.ts';
+import { unlessBroken } from './broken-mutants.ts';
 import { makeMutation } from './mutations.ts';
 import { freePorts, OwnCluster } from './own-cluster.ts';
 import { OwnServer } from './own-server.ts';
@@ -139,7 +140,8 @@ export async function runOnCluster(name: string | Mutation | null, cases: readon
       proxies.push(proxy);
       endpoint.port = await proxy.listen();
     }
-    return await runOn(parseTarget(manifest, folder, mutation === null ? cluster : new HiddenHooks(cluster)), cases, options);
+    const report = await runOn(parseTarget(manifest, folder, mutation === null ? cluster : new HiddenHooks(cluster)), cases, options);
+    return mutant === undefined ? report : { ...report, cases: unlessBroken(report.cases, cluster.nodes) };
   } finally {
     for (const proxy of proxies) await proxy.close();
     await cluster.destroy();
@@ -160,7 +162,7 @@ export async function runMutant(name: string, chosen: readonly Case[], program: 
       const server = newServer(program, name, kind);
       try {
         await server.start();
-        results.push(...(await runOn(targetOf(server), own, options)).cases);
+        results.push(...unlessBroken((await runOn(targetOf(server), own, options)).cases, [server]));
       } finally {
         await server.destroy();
       }

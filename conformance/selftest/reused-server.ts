@@ -5,6 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Case } from '../engine/case.ts';
 import type { CaseResult } from '../engine/result.ts';
+import { referenceErrorOf, unlessBroken } from './broken-mutants.ts';
 import { baseOf, behindProxy, kindOf, newServer, runOn, type TryOptions, targetOf } from './mutant-run.ts';
 import type { OwnServer } from './own-server.ts';
 import { isOfExtension } from './plan.ts';
@@ -36,10 +37,10 @@ export class ReusedServer {
     try {
       if (kindOf(mutant) !== 'server') return await behindProxy(mutant, cases, server, options);
       await switchMutant(server, mutant.slice('srv:'.length));
-      return (await runOn(targetOf(server), cases, options)).cases;
+      return unlessBroken((await runOn(targetOf(server), cases, options)).cases, [server]);
     } finally {
       await switchMutant(server, '');
-      if (server.state().pid !== pid) await this.stop();
+      if (server.state().pid !== pid || referenceErrorOf([server]) !== null) await this.stop();
       else await sweep({ host: '127.0.0.1', port }).catch(() => this.stop());
     }
   }

@@ -8,7 +8,6 @@ import { Prng } from '../engine/prng.ts';
 import type { CaseResult, Report } from '../engine/result.ts';
 import { parseTarget } from '../engine/target.ts';
 import { everyFeature } from '../wire/layouts.ts';
-import { lostPlaces } from './build-server.ts';
 import { brokenPromises, nullPasses, survivors, unknownMutants, untried, vacuous } from './gates.ts';
 import type { Gate } from './gates.ts';
 import { baseOf, kindOf, runMutant, runOn, runOnCluster, startBases, stopBases, targetOf } from './mutant-run.ts';
@@ -66,7 +65,7 @@ export async function selftest(program: string, options: SelftestOptions): Promi
 
 function judge({ mode, only, found }: SelftestOptions, faults: ReadonlySet<string>): Gate[] {
   const promised = plan();
-  const gates: Gate[] = [{ name: 'every fault of our server has its place in the sources', problems: lostPlaces() }, unknownMutants(promised, faults), survivors(found.matrix, promised), brokenPromises(found.matrix, promised)];
+  const gates: Gate[] = [unknownMutants(promised, faults), survivors(found.matrix, promised), brokenPromises(found.matrix, promised)];
   for (const { name, problems } of found.pristine) gates.push({ name: `${name} fails nothing`, problems });
   for (const [server, statuses] of found.nulls) gates.push(nullPasses(nullServers.find(({ name }) => name === server)!.what, statuses));
   if (mode === 'quick' || only !== null) return gates;

@@ -1,5 +1,5 @@
 // The named faults of our server, for the test build alone: each is a change of one place in its
-// sources, switched on by name. A place that no longer fits fails the selftest, which says so. Cases also
+// sources, switched on by name. A place that no longer fits fails the test build, which says so. Cases also
 // use planted bugs of the simulator (test/planted/bugs.ts).
 import { bugs } from '../../test/planted/bugs.ts';
 import { namesIn } from '../../test/planted/plant.ts';

@@ -43,6 +43,7 @@ planted bugs
   --mutant NAME      switch one on
   --mutants          look for each in the seed that test/planted/README.md names, then in up to ${SEEDS_MAX} seeds,
                      or in --seeds K; with --mutant a,b only for these
+  --part I/N         with --mutants: look only for every N-th bug, starting with the I-th
   --renew-table      with --mutants: write the seeds that showed them into that table
 how it is run
   --node PATH        on another Node
@@ -54,6 +55,12 @@ how it is run
 
 /** Said in one line, with exit code 2. */
 export class UsageError extends Error {}
+
+/** One of `count` parts of the planted bugs. `index` starts at 1. */
+export interface Part {
+  readonly index: number;
+  readonly count: number;
+}
 
 export interface Arguments extends WorldWishes {
   /** The first one, when it is not a list. */
@@ -69,11 +76,12 @@ export interface Arguments extends WorldWishes {
   /** '' = none; with `mutants` a list. */
   mutant: string;
   mutants: boolean;
+  part: Part;
   renewTable: boolean;
   help: boolean;
 }
 
-const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus']);
+const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus', 'part']);
 const ALONE = new Set([...WORLD_KINDS, 'links', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
@@ -105,9 +113,20 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     quiet: values.has('quiet'),
     mutant: mutants.join(','),
     mutants: values.has('mutants'),
+    part: partOf(values),
     renewTable: values.has('renew-table'),
     help: values.has('help'),
   };
+}
+
+function partOf(values: Map<string, string>): Part {
+  const text = values.get('part');
+  if (text === undefined) return { index: 1, count: 1 };
+  if (!values.has('mutants')) throw new UsageError('--part requires --mutants');
+  const match = /^(\d+)\/(\d+)$/.exec(text);
+  const part = { index: Number(match?.[1]), count: Number(match?.[2]) };
+  if (part.index >= 1 && part.index <= part.count) return part;
+  throw new UsageError(`--part must be I/N, with I from 1 to N, not ${text}`);
 }
 
 function focusOf(values: Map<string, string>): Focus | undefined {

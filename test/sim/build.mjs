@@ -12,10 +12,10 @@ export async function buildSim() {
   // The bugs are TypeScript, which the oldest supported Node does not read: they are built first.
   await buildWhole({
     ...COMMON,
-    stdin: { contents: "export * from './bugs.ts'; export * from './plant.ts'; export * from '../sim/mix/plugin.ts'; export * from '../sim/fair/limits.ts';", resolveDir: 'test/planted' },
+    stdin: { contents: "export * from './plant.ts'; export * from '../sim/patches.ts';", resolveDir: 'test/planted' },
     outfile: 'build/sim/bugs.mjs',
   });
-  const { bugs, LANE_LIMIT_PATCHES, mixPlugin, planting, PRELUDE } = await import(pathToFileURL('build/sim/bugs.mjs').href);
+  const { PRELUDE, simulatorPlugins } = await import(pathToFileURL('build/sim/bugs.mjs').href);
   await buildWhole({
     ...COMMON,
     entryPoints: ['test/sim/main.ts'],
@@ -23,7 +23,7 @@ export async function buildSim() {
     sourcemap: 'linked',
     define: { __SIDELOG_VERSION__: '"sim"' },
     banner: { js: PRELUDE },
-    plugins: [mixPlugin(bugs), planting([...bugs, ...LANE_LIMIT_PATCHES])],
+    plugins: simulatorPlugins(),
   });
 }
 

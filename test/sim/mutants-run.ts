@@ -5,8 +5,10 @@
 // Invariant: a world that fails counts only when the same world without the planted bug passes; one that
 // fails without it, too, is a bug of ours, and fails the run. A planted bug also makes another world out of
 // a seed, which may meet a bug of ours that the first one had not met: so a world that only stands still
-// counts for those alone that are there to show in this way.
+// counts for those alone that are there to show in this way. A ReferenceError never counts: it shows that the
+// patch no longer fits the sources.
 import { readFileSync, writeFileSync } from 'node:fs';
+import type { Part } from './arguments.ts';
 import type { Violation } from './core/failure.ts';
 import { FOCUSES } from './focus.ts';
 import { MUTANTS } from './mutants.ts';
@@ -20,14 +22,18 @@ const TABLE = 'test/planted/README.md';
 /** Seeds between two signs of life. */
 const SEEDS_PER_WORD = 25;
 
-export type MutantWishes = WorldWishes & { readonly mutant: string; readonly renewTable: boolean; readonly seeds: number };
+export type MutantWishes = WorldWishes & { readonly mutant: string; readonly renewTable: boolean; readonly seeds: number; readonly part: Part };
+
+/** Runs one world with the named bug, or with none if the name is ''. */
+type RunWorld = (seed: number, wishes: WorldWishes, mutant: string) => Promise<Violation | null>;
 
 /** The exit code is 1 when one was not found, or when a world fails without any of them. */
-export async function runMutants(wishes: MutantWishes): Promise<number> {
+export async function runMutants(wishes: MutantWishes, run: RunWorld = runWorld): Promise<number> {
   const asked = wishes.mutant === '' ? null : wishes.mutant.split(',');
-  const wanted = MUTANTS.filter(({ name }) => asked === null || asked.includes(name));
+  const { index, count } = wishes.part;
+  const wanted = MUTANTS.filter(({ name }) => asked === null || asked.includes(name)).filter((_, i) => i % count === index - 1);
   const table = readTable(readFileSync(TABLE, 'utf8'));
-  const search = new Search(wishes);
+  const search = new Search(wishes, run);
   let missed = 0;
   let stale = 0;
   for (const mutant of wanted) {
@@ -53,11 +59,13 @@ class Search {
   /** Worlds that fail without a planted bug. */
   ownFailures = 0;
   readonly #wishes: WorldWishes;
+  readonly #run: RunWorld;
   /** Whether a world passes as it is, by nodes and seed. */
   readonly #passes = new Map<string, boolean>();
 
-  constructor(wishes: WorldWishes) {
+  constructor(wishes: WorldWishes, run: RunWorld) {
     this.#wishes = wishes;
+    this.#run = run;
   }
 
   /** The first of `seeds` that shows the bug and nothing else, with the rule that it broke. */
@@ -68,6 +76,10 @@ class Search {
       const { faults } = optionsOf(seed, wishes);
       if (!needs.every((kind) => faults[kind] > 0)) continue;
       const violation = await this.#run(seed, wishes, name);
+      if (violation !== null && /\bReferenceError\b/.test(violation.message)) {
+        console.log(`the patch of ${name} must be adapted to the sources; seed ${seed}: ${violation.message}`);
+        return null;
+      }
       if (violation === null || (violation.rule === 'liveness' && standstill !== true)) continue;
       if (await this.#passesWithout(seed, wishes)) return { seed, rule: ruleOf(violation) };
     }
@@ -87,15 +99,15 @@ class Search {
     }
     return violation === null;
   }
+}
 
-  async #run(seed: number, wishes: WorldWishes, mutant: string): Promise<Violation | null> {
-    const target = globalThis as { sidelogMutant?: string };
-    target.sidelogMutant = mutant;
-    try {
-      return (await worldOf(seed, wishes, null).run()).violation;
-    } finally {
-      delete target.sidelogMutant;
-    }
+async function runWorld(seed: number, wishes: WorldWishes, mutant: string): Promise<Violation | null> {
+  const target = globalThis as { sidelogMutant?: string };
+  target.sidelogMutant = mutant;
+  try {
+    return (await worldOf(seed, wishes, null).run()).violation;
+  } finally {
+    delete target.sidelogMutant;
   }
 }
 

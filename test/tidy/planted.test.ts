@@ -1,18 +1,32 @@
 // Planted bugs and faults are changes of the sources' lines: whoever changes such a line hears of it here.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { lostPlaces } from '../../conformance/selftest/build-server.ts';
-import { bugs } from '../planted/bugs.ts';
+import { typescriptFaults } from '../../conformance/clients/faults/typescript.ts';
+import { SERVER_PATCHES } from '../../conformance/selftest/build-server.ts';
+import { coincidences, undeclaredNames } from '../planted/audit.ts';
+import { lagBugs } from '../planted/lag-bugs.ts';
 import { misfits } from '../planted/plant.ts';
+import { poolBugs } from '../planted/pool-bugs.ts';
+import { pushBugs } from '../planted/push-bugs.ts';
+import { taskBugs } from '../planted/task-bugs.ts';
+import { SIMULATOR_PATCHES } from '../sim/patches.ts';
 
 const test = suite('planted bugs');
 
+/** The patches of each test build. */
+const BUILDS = [SERVER_PATCHES, SIMULATOR_PATCHES, lagBugs, poolBugs, pushBugs, taskBugs, typescriptFaults];
+const ADVICE = 'the source has changed: adapt the patch, so that the bug is still the same';
+
 test('each has its place in the sources, exactly once', () => {
-  assert.equal(lostPlaces(), [], 'the line has changed: adapt test/planted/bugs.ts or conformance/selftest/mutants-*.ts, so that the bug is still the same');
+  assert.equal(BUILDS.flatMap((patches) => misfits(patches)), [], ADVICE);
 });
 
-test('one that has lost its place is named', () => {
-  assert.match(misfits([{ ...bugs[0]!, find: 'no such line' }])[0]!, /is there 0 times/);
+test('each uses only names that are declared at its place', async () => {
+  for (const patches of BUILDS) assert.equal(await undeclaredNames(patches), [], ADVICE);
+});
+
+test('none has followed its text to a line that merely looks the same', () => {
+  assert.equal(BUILDS.flatMap((patches) => coincidences(patches)), [], ADVICE);
 });
 
 test.run();

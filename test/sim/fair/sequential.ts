@@ -24,7 +24,7 @@ const FILLER_BATCHES = 16;
 /** A claim that can get a job must get it long before this time. */
 const LONG_WAIT_MS = 20_000;
 
-/** Defined by ../mix/plugin.ts. Without an argument, it restores the limit that ships. */
+/** Defined by ../mix/patches.ts. Without an argument, it restores the limit that ships. */
 declare function setOutcomeRangesMax(limit?: number): void;
 
 type Step = () => Promise<unknown>;

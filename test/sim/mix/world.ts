@@ -40,9 +40,9 @@ const DEPLOYMENTS: ((mix: Mix) => Deployment)[] = [
 const KAFKA_EVERY = 3;
 const FAULTY_SECONDS = 40;
 
-/** Defined by plugin.ts. Without an argument, it restores the limit that ships. */
+/** Defined by patches.ts. Without an argument, it restores the limit that ships. */
 declare function setOutcomeRangesMax(limit?: number): void;
-/** Defined by plugin.ts. */
+/** Defined by patches.ts. */
 declare function resetWorkerScheduler(): void;
 
 export class MixWorld {

@@ -1,28 +1,10 @@
 // Builds the simulation of pushes: with the planted bugs, and with the client and the push on simulated time.
-import { readFileSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { build, type Plugin } from 'esbuild';
-import { PRELUDE, plant } from '../../planted/plant.ts';
+import { build } from 'esbuild';
+import { PRELUDE } from '../../planted/plant.ts';
 import { pushBugs } from '../../planted/push-bugs.ts';
-import { redirectTimerImports, withSimulatedGlobals } from './time-plugin.ts';
-
-const simulated: Plugin = {
-  name: 'simulated-time',
-  setup({ onLoad, onResolve }) {
-    redirectTimerImports(onResolve);
-    onLoad({ filter: /\/src\/(client|features\/push)\/.*\.ts$/ }, ({ path }) => {
-      const errors: { text: string }[] = [];
-      const source = readFileSync(path, 'utf8');
-      const planted = plant(pushBugs, relative('.', path), source, (text) => errors.push({ text }));
-      return {
-        contents: withSimulatedGlobals(path, planted),
-        loader: 'ts',
-        errors,
-      };
-    });
-  },
-};
+import { plantingOnSimulatedTime } from './time-plugin.ts';
 
 /** Builds a file of this folder, and resolves with its exports. */
 export async function buildModule(name: string) {
@@ -36,7 +18,7 @@ export async function buildModule(name: string) {
     packages: 'external',
     define: { __SIDELOG_VERSION__: '"sim"' },
     banner: { js: PRELUDE },
-    plugins: [simulated],
+    plugins: plantingOnSimulatedTime(pushBugs),
   });
   return import(pathToFileURL(outfile).href);
 }
