@@ -12,14 +12,14 @@ import { SOURCE_HEADER } from '../wire/forwards/spooled.ts';
 import { TRACE_HEADER, traceparentOf } from '../wire/trace.ts';
 import { TransientSet } from '../wire/transient-set.ts';
 import { answer, API_PATH, refuse, STREAM_PATH } from './answer.ts';
-import { Budget, oldSpaceSize } from './budget.ts';
+import { Budget, oldSpaceSize } from '../memory-gate/budget.ts';
 import { Call, nameInPath } from './call.ts';
 import type { ApiPorts, Methods, Shared } from './call.ts';
 import { Encodings } from './encodings.ts';
 import { refuseLoop } from './forwards/loop.ts';
 import { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow, unauthorized } from './http-error.ts';
-import { ReaderGate } from './readers/gate.ts';
+import { MemoryGate } from '../memory-gate/gate.ts';
 import type { SqsFront } from './sqs/port.ts';
 
 const INCOMING_SIZE_MAX = 32 * 1024 * 1024;
@@ -52,7 +52,7 @@ export class Api {
       ports,
       spool: this.spool,
       incoming: new Budget(4 * ports.maxBatch, INCOMING_SIZE_MAX, ports.memoryBudget),
-      gate: new ReaderGate(outgoing),
+      gate: new MemoryGate(outgoing),
       encodings: new Encodings(outgoing),
       waiting: 0,
       waitingMax: Math.floor(this.#callsMax * WAITING_SHARE),

@@ -12,14 +12,15 @@ import type { Admission, Identity } from '../wire/session/ports.ts';
 import { answer, beginAnswer } from './answer.ts';
 import { readBody, TOO_MUCH_AT_ONCE } from './body.ts';
 import type { Receiver } from './body.ts';
-import { type Budget, SMALL_SIZE } from './budget.ts';
+import { type Budget, SMALL_SIZE } from '../memory-gate/budget.ts';
 import { WORK_MS_MAX } from './deadlines.ts';
 import type { Encoded, Encoder, Encodings } from './encodings.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
 import { HttpError, notNow, quoted, unauthorized } from './http-error.ts';
 import type { Headers } from './http-error.ts';
-import type { ReaderGate } from './readers/gate.ts';
-import { Ticket } from './readers/ticket.ts';
+import type { MemoryGate } from '../memory-gate/gate.ts';
+import type { Ticket } from '../memory-gate/ticket.ts';
+import { ResponseTicket } from './readers/response-ticket.ts';
 import type { SqsFront } from './sqs/port.ts';
 import { sizeOfParts, writeParts } from './write-parts.ts';
 
@@ -56,7 +57,7 @@ export interface Shared {
   /** The budget for request bodies and the batches built from them. */
   readonly incoming: Budget;
   /** Divides the budget for responses that their clients have not read yet. */
-  readonly gate: ReaderGate;
+  readonly gate: MemoryGate;
   readonly encodings: Encodings;
   /** The number of requests that are waiting for records, and its limit. */
   waiting: number;
@@ -120,7 +121,7 @@ export class Call implements Receiver {
   }
 
   get ticket(): Ticket {
-    this.#ticket ??= new Ticket(this.#shared.gate, this);
+    this.#ticket ??= new ResponseTicket(this.#shared.gate, this);
     return this.#ticket;
   }
 

@@ -6,7 +6,7 @@
 import { baseOffset, batchSize, bodyCrc } from '../wire/batch.ts';
 import { Writer } from '../wire/bytes.ts';
 import type { ReadResult } from '../wire/session/logs.ts';
-import type { Account } from './budget.ts';
+import type { Account } from '../memory-gate/budget.ts';
 import { type Chunk, chunkOf, type ScannedRecord, scan, weightOf } from './chunk.ts';
 
 /** How the records of one log become the bytes of a response. */

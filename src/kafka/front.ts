@@ -1,7 +1,7 @@
 // What all Kafka connections of a node share: limits, memory, group members, statistics and the server's log.
 // The node presents itself as the only broker, and each log as a topic with one partition.
-import { Budget } from '../http/budget.ts';
-import { ReaderGate } from '../http/readers/gate.ts';
+import { Budget } from '../memory-gate/budget.ts';
+import { MemoryGate } from '../memory-gate/gate.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { WorkPace } from './connection/pace.ts';
@@ -43,7 +43,7 @@ export class KafkaFront {
    * The memory for requests that are being received, for batches that await their commit, and for unsent responses.
    * A connection may hold memory of one kind while it waits for a later kind, but never for an earlier one.
    */
-  readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', ReaderGate>>;
+  readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
   readonly pace: WorkPace;
   readonly members: Members;
   readonly notices: Notices;
@@ -54,8 +54,8 @@ export class KafkaFront {
   constructor(options: KafkaOptions) {
     const { service, maxBatch, maxFrame, waitingReads, subscriptionsPerClientMax } = options;
     const { context } = service.parts;
-    const gate = (bytesMax: number): ReaderGate =>
-      new ReaderGate(new Budget(BATCHES_MIN * maxBatch, bytesMax, context.memoryBudget, 'kafka'));
+    const gate = (bytesMax: number): MemoryGate =>
+      new MemoryGate(new Budget(BATCHES_MIN * maxBatch, bytesMax, context.memoryBudget, 'kafka'));
     this.options = options;
     this.service = service;
     this.requestSizeMax = Math.max(REQUEST_SIZE_MAX, maxFrame);

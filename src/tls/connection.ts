@@ -10,7 +10,7 @@ import type { ConnectedSession, Identity, SessionHost } from '../wire/session/po
 import { isTls } from './node-tls.ts';
 import { shownBy } from './shown.ts';
 import type { Shown } from './shown.ts';
-import { SHUTDOWN_STALL_MS, StallTimer } from './stall-timer.ts';
+import { SHUTDOWN_STALL_MS, SocketOutput, StallTimer } from './stall-timer.ts';
 import type { Turn } from './turn.ts';
 
 /** Bytes per write to the socket. TLS encrypts on the main thread, so it writes less per turn. */
@@ -125,7 +125,8 @@ export class Connection implements SessionHost {
   /** Closes the connection if its client has stopped reading. Called in each tick of a shutdown. */
   closeIfStalled(nowMs: number): void {
     this.#stall ??= new StallTimer();
-    if (this.#stall.sample(this.#socket, nowMs) >= SHUTDOWN_STALL_MS) this.destroy();
+    const output = new SocketOutput({ socket: this.#socket });
+    if (this.#stall.sample(output, nowMs) >= SHUTDOWN_STALL_MS) this.destroy();
   }
 
   /** The socket is gone. */

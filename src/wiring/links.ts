@@ -1,7 +1,7 @@
 // Connects the link port, the secret file and the running node. This module is loaded only with `--link-listen`.
 // With a bucket, one instance serves all the nodes that the process starts.
 import { type LinkSecrets, linkSecretSource } from '../access/link-secrets.ts';
-import { oldSpaceSize } from '../http/budget.ts';
+import { oldSpaceSize } from '../memory-gate/budget.ts';
 import type { ApiPorts } from '../http/call.ts';
 import type { LinkStatistics } from '../monitor/reports/links.ts';
 import { LinkPort } from '../http/links/port.ts';

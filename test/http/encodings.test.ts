@@ -1,7 +1,7 @@
 // Which reads share an encoding, and how encodings are charged to the budget.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Budget } from '../../src/http/budget.ts';
+import { Budget } from '../../src/memory-gate/budget.ts';
 import { Encodings } from '../../src/http/encodings.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 

@@ -1,7 +1,7 @@
 // The memory budget of a whole node, on a simulated disk and clock.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Budget } from '../../src/http/budget.ts';
+import { Budget } from '../../src/memory-gate/budget.ts';
 import { MemoryBudget, planMemory } from '../../src/node/memory-budget.ts';
 import { processMemoryLimit } from '../../src/start/memory-limit.ts';
 import { records, sized, type TestClient, valuesOf, World } from '../replica/support.ts';

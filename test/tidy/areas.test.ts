@@ -32,6 +32,11 @@ test('every source file has a row', () => {
   assert.equal(areasOf('src/features/new/index.ts'), []);
 });
 
+test('a change to the memory gate selects both of the fronts that use it', () => {
+  const areas = areasOf('src/memory-gate/gate.ts');
+  assert.ok(areas.includes('http') && areas.includes('kafka'), String(areas));
+});
+
 test('every test file has exactly one row', () => {
   assert.equal(
     files.filter((path) => areasOf(path).length !== 1),

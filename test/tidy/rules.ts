@@ -4,7 +4,7 @@
 /** All of src, from the top down. An import, also of a type, stays in its layer or goes down. */
 export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
-  'kafka/', 'http/', 'monitor/', 'page/', 'start/', 'features/bucket/stores/',
+  'kafka/', 'http/', 'memory-gate/', 'monitor/', 'page/', 'start/', 'features/bucket/stores/',
   'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
   'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
@@ -46,8 +46,9 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'kafka/': ['kafka/', 'http/budget.ts', 'http/readers/', 'tls/stall-timer.ts', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
-  'http/': ['http/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
+  'kafka/': ['kafka/', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
+  'memory-gate/': ['memory-gate/', 'tls/stall-timer.ts', 'node/memory-budget.ts'],
+  'http/': ['http/', 'memory-gate/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'monitor/': [
     'monitor/', 'page/sight.ts', 'page/format.ts', 'page/push-state.ts', 'start/config.ts', 'start/start-checks.ts',
     'features/', 'tls/', 'node/', 'membership/', 'peers/', 'replica/', 'text/', 'wire/',

@@ -6,12 +6,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { parseLink, type SignedLink } from '../../wire/streams/signed-link.ts';
-import { Budget } from '../budget.ts';
+import { Budget } from '../../memory-gate/budget.ts';
 import { type ApiPorts, Call, type Shared } from '../call.ts';
 import { Encodings } from '../encodings.ts';
 import { SpoolWatch } from '../forwards/spool-watch.ts';
 import { HttpError, httpErrorOf, notNow } from '../http-error.ts';
-import { ReaderGate } from '../readers/gate.ts';
+import { MemoryGate } from '../../memory-gate/gate.ts';
 import { refuseAndClose, UNAVAILABLE } from './port.ts';
 import { readLink } from './read.ts';
 
@@ -69,7 +69,7 @@ export class LinkReaders {
       ports: { ...ports, isAdmin: () => false, identify, whenWithdrawn: undefined, redact },
       spool: new SpoolWatch([], ports.logger),
       incoming: new Budget(0, 0),
-      gate: new ReaderGate(outgoing),
+      gate: new MemoryGate(outgoing),
       encodings: new Encodings(outgoing),
       waiting: 0,
       // The port limits the connections, and each has one request at a time.

@@ -7,7 +7,7 @@ import { WORK_MS_MAX } from '../deadlines.ts';
 import { errorEvent, eventHeaders, RETRY_FIELD } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import { waitAtGate } from '../readers/event-wait.ts';
-import { SHORT_PAGE_SIZE } from '../readers/ticket.ts';
+import { SHORT_PAGE_SIZE } from '../../memory-gate/ticket.ts';
 import { type KeyReader, sizeOfPage } from './key-reader.ts';
 
 /** Runs `send`, and ends the response. An error becomes an event if the headers have already been sent. */

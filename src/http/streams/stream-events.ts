@@ -14,7 +14,7 @@ import { endUnfinished, errorEvent, RETRY_FIELD } from '../event-source.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import type { Headers } from '../http-error.ts';
 import { isOpen, waitAtGate } from '../readers/event-wait.ts';
-import { SHORT_PAGE_SIZE } from '../readers/ticket.ts';
+import { SHORT_PAGE_SIZE } from '../../memory-gate/ticket.ts';
 import { EventEncoder } from './stream-encoders.ts';
 import { dataEvent, formatOf } from './stream-format.ts';
 import { formatOffset, nextCursor } from './stream-offset.ts';

@@ -1,7 +1,6 @@
 // One connection's share of one of the node's three budgets for Kafka (front.ts).
-import type { ReaderGate } from '../../http/readers/gate.ts';
-import { Ticket } from '../../http/readers/ticket.ts';
-import type { SendingSocket } from '../../tls/stall-timer.ts';
+import type { MemoryGate } from '../../memory-gate/gate.ts';
+import { type Holder, Ticket } from '../../memory-gate/ticket.ts';
 
 const STALLED = 'a connection stalled in a request or a response while other clients waited for its memory';
 
@@ -13,24 +12,30 @@ export interface MemoryUser {
   evict(reason: string): void;
 }
 
+/** The state of the transfer for which a connection holds memory. */
+export type Progress = Pick<Holder, 'isWaitingForPeer' | 'bytesMoved'>;
+
+/** For memory that is held while the node works, so that the client cannot delay its release. */
+export const NEVER_STALLS: Progress = { isWaitingForPeer: false, bytesMoved: 0 };
+
 export class MemoryShare extends Ticket {
   readonly #user: MemoryUser;
-  readonly #gate: ReaderGate;
 
-  /** `progress` reports the transfer for which the connection holds this memory. Null means that it cannot stall. */
-  constructor(gate: ReaderGate, user: MemoryUser, progress: SendingSocket | null) {
-    const response = {
-      socket: progress,
-      get destroyed(): boolean {
+  constructor(gate: MemoryGate, user: MemoryUser, progress: Progress) {
+    super(gate, {
+      source: user.name,
+      get isClosed(): boolean {
         return user.isClosed;
       },
-      destroy: (): void => user.evict(STALLED),
-      // The session calls `close` instead.
-      once: (): void => {},
-    };
-    super(gate, { source: user.name, response });
+      get isWaitingForPeer(): boolean {
+        return progress.isWaitingForPeer;
+      },
+      get bytesMoved(): number {
+        return progress.bytesMoved;
+      },
+      evict: (): void => user.evict(STALLED),
+    });
     this.#user = user;
-    this.#gate = gate;
   }
 
   /** Waits after `reserve` or `take` has failed. Resolves with false if the connection was closed. */
@@ -41,7 +46,7 @@ export class MemoryShare extends Ticket {
 
   /** Bytes that were charged stay charged until their holder releases them. */
   close(): void {
-    this.#gate.watched.delete(this);
+    this.unwatch();
     this.cancel();
   }
 }

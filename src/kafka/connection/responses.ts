@@ -1,22 +1,26 @@
 // The responses of one connection. Requests may finish in any order, but Kafka's clients expect the responses in the
 // order of the requests.
-import type { SendingSocket } from '../../tls/stall-timer.ts';
+import type { Progress } from './memory.ts';
 
 /** The place of one request in the order. `chunks` is null until the request has finished. */
 export interface ResponseSlot {
   chunks: readonly Buffer[] | null;
 }
 
-export class ResponseQueue implements SendingSocket {
-  /** As for a socket: all bytes that were queued, and those that the socket has not accepted yet. */
-  bytesWritten = 0;
-  writableLength = 0;
+export class ResponseQueue implements Progress {
+  /** The queued bytes that the socket has accepted, and those that it has not accepted yet. */
+  bytesMoved = 0;
+  unsentBytes = 0;
   readonly #slots: ResponseSlot[] = [];
   #chunks: Buffer[] = [];
 
   /** The number of requests whose responses are not queued yet. */
   get openCount(): number {
     return this.#slots.length;
+  }
+
+  get isWaitingForPeer(): boolean {
+    return this.unsentBytes > 0;
   }
 
   open(): ResponseSlot {
@@ -30,8 +34,7 @@ export class ResponseQueue implements SendingSocket {
     while (this.#slots[0]?.chunks) {
       for (const chunk of this.#slots.shift()!.chunks!) {
         this.#chunks.push(chunk);
-        this.bytesWritten += chunk.length;
-        this.writableLength += chunk.length;
+        this.unsentBytes += chunk.length;
       }
     }
   }
@@ -52,6 +55,7 @@ export class ResponseQueue implements SendingSocket {
   }
 
   written(size: number): void {
-    this.writableLength -= size;
+    this.unsentBytes -= size;
+    this.bytesMoved += size;
   }
 }

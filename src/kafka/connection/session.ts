@@ -3,7 +3,7 @@
 //
 // Invariants: consecutive Produce requests overlap, and every other request runs alone. The connection is not read
 // while its next request cannot start.
-import { SMALL_SIZE } from '../../http/budget.ts';
+import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../../wire/limits.ts';
 import { AUTH_DEADLINE_MS } from '../../wire/session/life.ts';
@@ -15,7 +15,7 @@ import { PRODUCE } from '../requests/produce.ts';
 import { serveRequest } from '../requests/serve.ts';
 import { Alarms } from './alarms.ts';
 import { RequestFrames } from './frames.ts';
-import { MemoryShare, type MemoryUser } from './memory.ts';
+import { MemoryShare, type MemoryUser, NEVER_STALLS } from './memory.ts';
 import { type KafkaEntry, KafkaPeer } from './peer.ts';
 import { ResponseQueue, type ResponseSlot } from './responses.ts';
 
@@ -63,8 +63,8 @@ export class KafkaSession implements MemoryUser {
   readonly #frames = new RequestFrames();
   readonly #responses = new ResponseQueue();
   readonly #requestMemory: MemoryShare;
-  /** The request that is being received, described like the output of a socket so that the gate can watch it. */
-  readonly #input = { bytesWritten: 0, writableLength: 0 };
+  /** The progress of the request that is being received, as of the last tick. */
+  readonly #input = { isWaitingForPeer: false, bytesMoved: 0 };
   readonly #sinceMs: number;
   #activeMs: number;
   #receivedBytes = 0;
@@ -86,7 +86,7 @@ export class KafkaSession implements MemoryUser {
     this.#requestMemory = new MemoryShare(requests, this, this.#input);
     this.#peer = new KafkaPeer(front, entry, {
       alarms: new Alarms(() => host.outputReady()),
-      appendMemory: new MemoryShare(appends, this, null),
+      appendMemory: new MemoryShare(appends, this, NEVER_STALLS),
       responseMemory: new MemoryShare(responses, this, this.#responses),
     });
     this.#requestMemory.watch();
@@ -105,7 +105,7 @@ export class KafkaSession implements MemoryUser {
   }
 
   get outputBytes(): number {
-    return this.#responses.writableLength;
+    return this.#responses.unsentBytes;
   }
 
   get dueMs(): number {
@@ -161,8 +161,8 @@ export class KafkaSession implements MemoryUser {
 
   tick(nowMs: number, hostReads = true): void {
     this.#peer.alarms.tick(nowMs);
-    this.#input.writableLength = Number(hostReads && this.#frameBytes > 0);
-    this.#input.bytesWritten = Math.floor(this.#receivedBytes / PROGRESS_SIZE);
+    this.#input.isWaitingForPeer = hostReads && this.#frameBytes > 0;
+    this.#input.bytesMoved = this.#receivedBytes - (this.#receivedBytes % PROGRESS_SIZE);
     if (!hostReads) this.#activeMs = nowMs;
     if (nowMs >= this.#closeAtMs) this.#close();
   }
@@ -213,7 +213,7 @@ export class KafkaSession implements MemoryUser {
     }
     const frame = frames.take();
     if (frame === null) return 'needs-input';
-    this.#input.writableLength = 0;
+    this.#input.isWaitingForPeer = false;
     this.#start(frame);
     return 'started';
   }

@@ -1,5 +1,5 @@
 // Produce and InitProducerId.
-import { SMALL_SIZE } from '../../http/budget.ts';
+import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { type AppendOutcome, failedOutcome } from '../connection/lanes.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';

@@ -1,14 +1,14 @@
 // Clients that keep their connections open and stop reading, on a real server.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/client.ts';
-import { proxyTo } from '../../support/proxy.ts';
-import { endAll, until } from '../../support/sidecar.ts';
-import { createQueue, RESET } from '../links/job-support.ts';
-import { createLog, Events, serveLinks, TIMEOUT_MS } from '../links/support.ts';
-import { head, Raw, send } from '../support.ts';
+import { connect } from '../../src/client/client.ts';
+import { proxyTo } from '../support/proxy.ts';
+import { endAll, until } from '../support/sidecar.ts';
+import { createQueue, RESET } from '../http/links/job-support.ts';
+import { createLog, Events, serveLinks, TIMEOUT_MS } from '../http/links/support.ts';
+import { head, Raw, send } from '../http/support.ts';
 
-const test = suite('http/readers/stalled');
+const test = suite('memory-gate/stalled');
 const VALUE = 'x'.repeat(900_000);
 /** This many values exceed the kernel's socket buffers. */
 const COUNT = 10;

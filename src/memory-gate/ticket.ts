@@ -1,33 +1,34 @@
-// One request's use of the ReaderGate: the bytes that it has reserved or is sending, and its place in the queue.
+// One holder's use of the MemoryGate: the bytes that it has reserved or is sending, and its place in the queue.
 //
 // A reader reserves room before it encodes a page. If that fails, it drops the page, waits until the gate has
 // reserved the room, and reads again. A small page needs no room, so the gate never delays a reader of small events.
-import { type SendingSocket, StallTimer } from '../../tls/stall-timer.ts';
-import { type Account, SMALL_SIZE } from '../budget.ts';
-import type { ReaderGate, Waiter, Watched } from './gate.ts';
+import { StallTimer, type Transfer } from '../tls/stall-timer.ts';
+import { type Account, SMALL_SIZE } from './budget.ts';
+import type { MemoryGate, Waiter, Watched } from './gate.ts';
 
 /** The size to which the pages of event streams shrink while the budget is short. */
 export const SHORT_PAGE_SIZE = 64 * 1024;
 /** One call of `wait` takes at most this long. */
 export const WAIT_MS = 5_000;
 
-export interface TicketHolder {
-  /** The name of the request's source. It is read only if a page is large. */
+/**
+ * The request or connection that holds a ticket's memory. While others wait for memory, the gate evicts a watched
+ * holder that is waiting for its peer and has moved no bytes for STALL_MS.
+ */
+export interface Holder extends Transfer {
+  /** The name of the holder's source. It is read only if a page is large. */
   readonly source: string;
-  readonly response: {
-    readonly socket: SendingSocket | null;
-    readonly destroyed: boolean;
-    destroy(): void;
-    once(event: 'close', listener: () => void): void;
-  };
+  readonly isClosed: boolean;
+  /** Closes the holder, which must then release its memory. */
+  evict(): void;
 }
 
 export class Ticket implements Account, Waiter, Watched {
   /** The size of the reservation that was refused, or 0. */
   wantedBytes = 0;
   reservedBytes = 0;
-  readonly #gate: ReaderGate;
-  readonly #holder: TicketHolder;
+  readonly #gate: MemoryGate;
+  readonly #holder: Holder;
   /** Null until the first large page. */
   #source: string | null = null;
   /** All charged bytes, including the reserved ones. */
@@ -35,10 +36,10 @@ export class Ticket implements Account, Waiter, Watched {
   #isQueued = false;
   #waitedMs = 0;
   #wake: ((isAdmitted: boolean) => void) | null = null;
-  /** Null until the gate watches the response. */
+  /** Null until the gate watches the holder. */
   #stall: StallTimer | null = null;
 
-  constructor(gate: ReaderGate, holder: TicketHolder) {
+  constructor(gate: MemoryGate, holder: Holder) {
     this.#gate = gate;
     this.#holder = holder;
   }
@@ -97,7 +98,7 @@ export class Ticket implements Account, Waiter, Watched {
    * keeps its place until `cancel`.
    */
   wait(): Promise<boolean> {
-    if (this.#holder.response.destroyed) return Promise.resolve(false);
+    if (this.#holder.isClosed) return Promise.resolve(false);
     if (this.isRefused && !this.#isQueued) {
       this.watch();
       this.#isQueued = true;
@@ -130,24 +131,23 @@ export class Ticket implements Account, Waiter, Watched {
     this.commit(0);
   }
 
-  /** Lets the gate close the response if its client stops reading. */
-  watch(): void {
-    const { response } = this.#holder;
-    if (this.#stall !== null || response.destroyed) return;
+  /** Lets the gate evict the holder if it stalls. Returns false if the holder is closed or was watched before. */
+  watch(): boolean {
+    if (this.#stall !== null || this.#holder.isClosed) return false;
     this.#stall = new StallTimer();
     this.#gate.watched.add(this);
-    response.once('close', () => {
-      this.#gate.watched.delete(this);
-      this.interrupt();
-    });
+    return true;
+  }
+
+  /** Must be called when a watched holder closes. */
+  unwatch(): void {
+    this.#gate.watched.delete(this);
   }
 
   tick(nowMs: number, elapsedMs: number, stallMsMax: number): void {
-    const { response } = this.#holder;
     this.#waitedMs += elapsedMs;
     if (this.#waitedMs >= WAIT_MS) this.interrupt();
-    if (response.socket !== null && this.#stall!.sample(response.socket, nowMs) >= stallMsMax)
-      response.destroy();
+    if (this.#stall!.sample(this.#holder, nowMs) >= stallMsMax) this.#holder.evict();
   }
 
   #endWait(isAdmitted: boolean): void {

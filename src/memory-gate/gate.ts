@@ -1,15 +1,15 @@
-// Divides the budget for unsent responses among the readers of one port. Each request uses it through a Ticket.
+// Divides a budget among the readers of one HTTP port, or among Kafka's connections. Each uses it through a Ticket.
 //
-// Readers are grouped by their source, which is a link, or a log and key on the main port. Waiting sources are
-// served in turn, and the readers of one source in the order of their arrival.
+// Readers are grouped by their source, which is a link, a log and key on the main port, or a Kafka connection.
+// Waiting sources are served in turn, and the readers of one source in the order of their arrival.
 //
 // Invariants: a source is admitted only up to a quarter of the budget, but always for one page. A reader that
 // waits here holds no records.
-import { SAMPLE_MS_MAX, SHUTDOWN_STALL_MS } from '../../tls/stall-timer.ts';
-import type { Budget } from '../budget.ts';
+import { SAMPLE_MS_MAX, SHUTDOWN_STALL_MS } from '../tls/stall-timer.ts';
+import type { Budget } from './budget.ts';
 
 const SOURCE_SHARE = 0.25;
-/** While other readers wait, a response is closed after this long without progress. */
+/** While other readers wait, a holder is evicted after this long without progress. */
 export const STALL_MS = 10_000;
 const TICK_MS = 250;
 
@@ -20,7 +20,7 @@ export interface Waiter {
 }
 
 export interface Watched {
-  /** Closes the response if it has made no progress for `stallMsMax`. */
+  /** Evicts the holder if it has made no progress for `stallMsMax`. */
   tick(nowMs: number, elapsedMs: number, stallMsMax: number): void;
 }
 
@@ -30,7 +30,7 @@ interface Source {
   readonly waiters: Set<Waiter>;
 }
 
-export class ReaderGate {
+export class MemoryGate {
   readonly budget: Budget;
   readonly watched = new Set<Watched>();
   isShuttingDown = false;
@@ -104,7 +104,7 @@ export class ReaderGate {
     const isWanted = this.#queue.size > 0 || this.hasRefused;
     const stallMsMax = this.isShuttingDown ? SHUTDOWN_STALL_MS : isWanted ? STALL_MS : Infinity;
     this.hasRefused = false;
-    for (const response of this.watched) response.tick(nowMs, elapsedMs, stallMsMax);
+    for (const ticket of this.watched) ticket.tick(nowMs, elapsedMs, stallMsMax);
   }
 
   #admitWaiters(): void {

@@ -1,16 +1,17 @@
-// The rules of the reader gate, on simulated time and sockets.
+// The rules of the memory gate, on simulated time and HTTP responses.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Budget } from '../../../src/http/budget.ts';
-import { ReaderGate, STALL_MS } from '../../../src/http/readers/gate.ts';
-import { Ticket, WAIT_MS } from '../../../src/http/readers/ticket.ts';
+import { ResponseTicket } from '../../src/http/readers/response-ticket.ts';
+import { Budget } from '../../src/memory-gate/budget.ts';
+import { MemoryGate, STALL_MS } from '../../src/memory-gate/gate.ts';
+import { WAIT_MS } from '../../src/memory-gate/ticket.ts';
 
-const test = suite('http/readers/gate');
+const test = suite('memory-gate/gate');
 const PAGE = 100_000;
 
 class Port {
   readonly budget = new Budget(8 * PAGE, 8 * PAGE);
-  readonly gate = new ReaderGate(this.budget);
+  readonly gate = new MemoryGate(this.budget);
   #nowMs = 0;
 
   reader(source: string) {
@@ -24,7 +25,7 @@ class Port {
         for (const listener of listeners) listener();
       },
     };
-    return { response, ticket: new Ticket(this.gate, { source, response }) };
+    return { response, ticket: new ResponseTicket(this.gate, { source, response }) };
   }
 
   /** Returns a reader that has a page which its client does not read. */

@@ -1,4 +1,4 @@
-// A memory budget shared by all HTTP requests, so that many concurrent clients cannot exhaust memory.
+// A memory budget that the requests of HTTP or Kafka share, so that many concurrent clients cannot exhaust memory.
 import { getHeapStatistics } from 'node:v8';
 import type { MemoryBudget, MemoryUse } from '../node/memory-budget.ts';
 
