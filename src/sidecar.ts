@@ -50,10 +50,12 @@ import type { Address } from './text/units.ts';
 import { ErrorCode } from './wire/errors.ts';
 import type { SessionConfig } from './wire/session/ports.ts';
 import { Watched } from './start/watched.ts';
-import { createHttp, monotonicMs, RunningSidecar } from './wiring/running.ts';
-import type { Lock, PoolSeat, Sidecar } from './wiring/running.ts';
+import { createHttp } from './wiring/main-port.ts';
+import { monotonicMs } from './wiring/monotonic.ts';
+import { RunningSidecar } from './wiring/running.ts';
+import type { Lock, PoolSeat, Sidecar } from './wiring/parts.ts';
 
-export type { PoolSeat, ReadyInfo, Sidecar } from './wiring/running.ts';
+export type { PoolSeat, ReadyInfo, Sidecar } from './wiring/parts.ts';
 
 /** How long the start waits for the logs of forwards and pushes. A cluster without a majority must not hold it up. */
 const FORWARDS_BEGIN_MS = 5_000;

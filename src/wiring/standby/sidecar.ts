@@ -6,7 +6,8 @@ import type { Settings } from '../../start/config.ts';
 import type { Logger } from '../../text/logger.ts';
 import { parseAddress } from '../../text/units.ts';
 import type { SidecarBucket, Tenure } from '../bucket.ts';
-import type { RunningSidecar, Sidecar } from '../running.ts';
+import type { Sidecar } from '../parts.ts';
+import type { RunningSidecar } from '../running.ts';
 import { within } from '../within.ts';
 import { StandbyState } from './state.ts';
 

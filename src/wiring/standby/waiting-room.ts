@@ -19,7 +19,9 @@ import { ErrorCode } from '../../wire/errors.ts';
 import { Session } from '../../wire/session/session.ts';
 import { httpPorts, sessionConfig, transportOf } from '../from-settings.ts';
 import type { PeerTrust } from '../peering.ts';
-import { createHttp, isClientRequest, type Lock, monotonicMs } from '../running.ts';
+import { createHttp, isClientRequest } from '../main-port.ts';
+import { monotonicMs } from '../monotonic.ts';
+import type { Lock } from '../parts.ts';
 import type { StandbyState } from './state.ts';
 
 const TICK_MS = 250;
