@@ -8,6 +8,7 @@ import { buildBatch } from '../../src/wire/batch.ts';
 import { Reader } from '../../src/wire/bytes.ts';
 import { FieldError } from '../../src/wire/errors.ts';
 import * as wire from '../../src/wire/groups/groups.ts';
+import { TOKEN_SIZE } from '../../src/wire/groups/tokens.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { produceRequest, trimRequest } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
@@ -23,7 +24,7 @@ const WAIT = 0xf0;
 const CRASH = 0xf1;
 
 /** Stands for the token that was handed out so many records ago. */
-const placeholder = (age) => Buffer.alloc(wire.TOKEN_SIZE, 0xa0 + age);
+const placeholder = (age) => Buffer.alloc(TOKEN_SIZE, 0xa0 + age);
 const AGES = [0, 1, 2, 3, 4];
 
 function createGroup(mutator) {

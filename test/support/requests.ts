@@ -4,6 +4,7 @@ import * as budget from '../../src/wire/budget.ts';
 import * as cron from '../../src/wire/schedules/cron.ts';
 import { alterGroupRequest, defineGroupRequest } from '../../src/wire/groups/group-settings.ts';
 import * as groups from '../../src/wire/groups/groups.ts';
+import { TOKEN_SIZE } from '../../src/wire/groups/tokens.ts';
 import { EMPTY_RESULT } from '../../src/wire/groups/job-outcomes.ts';
 import { completeRequest, jobStatusRequest } from '../../src/wire/groups/job-status.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../src/wire/operations/compaction.ts';
@@ -44,7 +45,7 @@ function ask<T>(needs: Right, codec: Codec<T>, rest: Omit<T, 'log'>, field = 'lo
 const read = { from: 1, flags: 0, value: 0, positionName: '' } as const;
 const group = 'g';
 const key = Buffer.from('k');
-const token = Buffer.alloc(groups.TOKEN_SIZE);
+const token = Buffer.alloc(TOKEN_SIZE);
 const groupDefaults = { flags: 0, leaseMs: 0, maxAttempts: 0, delayMs: 0, maxDelayMs: 0, deadLog: '' };
 const once = { idempotencyKey: Buffer.from('k'), expectedOffset: NONE, fence: 0 };
 const job = { group, offset: 0, letterOffset: NONE };

@@ -1,7 +1,7 @@
 // `client.claim`, `settle` and `extend`, for applications that manage leases themselves.
 import { OUTCOME_SENTENCES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { fenceOf, tokenText } from '../../wire/groups/groups.ts';
+import { fenceOf, tokenText } from '../../wire/groups/tokens.ts';
 import { checkOptions } from '../options.ts';
 import { CLAIM, EXTEND, parseSettlement, parseToken } from './options.ts';
 import type { GroupRequests } from './requests.ts';

@@ -5,7 +5,8 @@
 // worker. It can be sure that the servers are down only while all their addresses refuse connections.
 import { OUTCOME_SENTENCES } from '../../wire/groups/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
-import { fenceOf, LEASE_MS_AFTER_DISCONNECT, tokenText } from '../../wire/groups/groups.ts';
+import { LEASE_MS_AFTER_DISCONNECT } from '../../wire/groups/groups.ts';
+import { fenceOf, tokenText } from '../../wire/groups/tokens.ts';
 import { TransientSet } from '../../wire/transient-set.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import type { LogRecord } from '../types.ts';

@@ -3,6 +3,7 @@ import { ACTIONS, shortError } from '../../wire/groups/described-groups.ts';
 import { mapGroupSettings, type Setting } from '../../wire/groups/group-setting-table.ts';
 import * as limits from '../../wire/groups/group-settings.ts';
 import * as wire from '../../wire/groups/groups.ts';
+import { tokenOfText } from '../../wire/groups/tokens.ts';
 import { STATE_WORDS } from '../../wire/groups/job-search/described.ts';
 import { JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { NONE, TIMEOUT_MS_MAX, U32_MAX } from '../../wire/limits.ts';
@@ -136,7 +137,7 @@ export function parseLogs(given: string | readonly string[]): readonly string[] 
 
 /** @throws TypeError */
 export function parseToken(given: unknown): Buffer {
-  const token = typeof given === 'string' ? wire.tokenOfText(given) : null;
+  const token = typeof given === 'string' ? tokenOfText(given) : null;
   if (token === null) throw refused('token', given, 'the token of a claim');
   return token;
 }

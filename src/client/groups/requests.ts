@@ -4,6 +4,7 @@
 import { OUTCOME_NAMES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import * as wire from '../../wire/groups/groups.ts';
+import { TOKEN_SIZE } from '../../wire/groups/tokens.ts';
 import { type JobResult, missingResult } from '../../wire/groups/job-outcomes.ts';
 import { settleWithResults } from '../../wire/groups/job-status.ts';
 import { CLAIM, EXTEND, SETTLE } from '../../wire/operations/groups.ts';
@@ -17,7 +18,7 @@ import type { ClaimOptions, TokenOutcome } from './types.ts';
 /** Bytes reserved in a frame for its header, the log and group names, and the TLVs. */
 const FRAME_RESERVE_SIZE = 1_024;
 /** The size of a settlement in bytes, excluding its error text. */
-const SETTLEMENT_SIZE = wire.TOKEN_SIZE + 11;
+const SETTLEMENT_SIZE = TOKEN_SIZE + 11;
 /** The server reports TIMEOUT after 30 s, which is too late to save a lease at another node. */
 const LEASE_STALL_MS = 5_000;
 
@@ -120,7 +121,7 @@ export class GroupRequests {
   async extend(all: readonly Buffer[], leaseMs?: number): Promise<TokenOutcome[]> {
     const withJobs = { workerName: this.#workerName };
     const request = this.#named({ leaseMs });
-    const answers = this.#inParts(all, () => wire.TOKEN_SIZE).map((tokens) =>
+    const answers = this.#inParts(all, () => TOKEN_SIZE).map((tokens) =>
       invoke(
         this.#context,
         EXTEND,

@@ -4,7 +4,7 @@
 // queue has created.
 import { ProtocolError } from '../../wire/errors.ts';
 import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/groups/group-setting-table.ts';
-import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/groups.ts';
+import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { Client } from '../client.ts';
 import type { Cron, CronOptions } from '../cron/types.ts';

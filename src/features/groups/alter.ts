@@ -5,7 +5,7 @@ import type { GroupRows } from '../../replica/modules/group-rows.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { AlterGroupRequest, GroupConfig } from '../../wire/groups/group-settings.ts';
 import { changedConfig } from '../../wire/groups/group-settings.ts';
-import { isDefaultDeadLog } from '../../wire/groups/groups.ts';
+import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupRequest } from './requests.ts';

@@ -6,16 +6,17 @@ import { GroupChangeType } from '../../replica/modules/group-changes.ts';
 import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/group-rows.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import type { ClaimedRecord, ClaimResponse, KeyLimit, TokenParts } from '../../wire/groups/groups.ts';
+import type { ClaimedRecord, ClaimResponse, KeyLimit } from '../../wire/groups/groups.ts';
+import type { TokenParts } from '../../wire/groups/tokens.ts';
 import {
   CLAIM_BYTES_MAX,
   CLAIM_RECORDS_MAX,
   CLAIMED_ALONE,
   CLAIMED_INTERRUPTED,
   CLAIMED_RETRIED,
-  makeToken,
   RowState,
 } from '../../wire/groups/groups.ts';
+import { makeToken } from '../../wire/groups/tokens.ts';
 import { RESULT_SIZE_MAX } from '../../wire/groups/job-outcomes.ts';
 import { ReadAheadPause } from '../../wire/groups/lanes.ts';
 import { NONE } from '../../wire/limits.ts';

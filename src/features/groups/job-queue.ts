@@ -12,7 +12,7 @@ import { NO_KEY, Ending, usesFairness } from '../../replica/modules/group-rows.t
 import type { GroupTable } from '../../replica/modules/groups.ts';
 import { pageOf } from '../../replica/modules/skipped-jobs.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
-import type { TokenParts } from '../../wire/groups/groups.ts';
+import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups/groups.ts';
 import { OUT_OF_TURN_MAX } from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';

@@ -2,7 +2,8 @@
 import { NO_KEY, type Row } from '../../replica/modules/group-rows.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { Writer } from '../../wire/bytes.ts';
-import { CLAIMED_OVERHEAD_SIZE, hashOfKey } from '../../wire/groups/groups.ts';
+import { CLAIMED_OVERHEAD_SIZE } from '../../wire/groups/groups.ts';
+import { hashOfKey } from '../../wire/groups/key-hash.ts';
 import type { RecordBytes } from '../../wire/record.ts';
 import { encodeRecord, RecordReader, recordSize } from '../../wire/record.ts';
 

@@ -4,7 +4,8 @@ import { hasVersion, OUTCOMES_VERSION, PARTIAL_FAILURES_VERSION } from '../../no
 import { RoomFor } from '../../replica/context.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { Outcome, QUEUE_GROUP, readToken, Settle, type Settlement } from '../../wire/groups/groups.ts';
+import { Outcome, QUEUE_GROUP, Settle, type Settlement } from '../../wire/groups/groups.ts';
+import { readToken } from '../../wire/groups/tokens.ts';
 import { EMPTY_RESULT } from '../../wire/groups/job-outcomes.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { SETTLE } from '../../wire/operations/groups.ts';

@@ -4,7 +4,8 @@
 import { type GroupChange, GroupChangeType } from '../../replica/modules/group-changes.ts';
 import { Ending, type GroupRows } from '../../replica/modules/group-rows.ts';
 import type { GroupTable } from '../../replica/modules/groups.ts';
-import { ATTEMPTS_MAX, Outcome, Settle, type TokenParts } from '../../wire/groups/groups.ts';
+import { ATTEMPTS_MAX, Outcome, Settle } from '../../wire/groups/groups.ts';
+import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';
 import { backoffMs, keptError } from './failures.ts';
 import type { Slot, Slots } from './slots.ts';

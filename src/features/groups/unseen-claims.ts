@@ -6,8 +6,9 @@
 import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import type { TokenParts } from '../../wire/groups/groups.ts';
-import { CLAIM_RECORDS_MAX, makeToken, Settle } from '../../wire/groups/groups.ts';
+import type { TokenParts } from '../../wire/groups/tokens.ts';
+import { CLAIM_RECORDS_MAX, Settle } from '../../wire/groups/groups.ts';
+import { makeToken } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';
 import { RELEASE_UNSEEN } from '../../wire/operations/groups.ts';
 import type { Leader } from './leader.ts';

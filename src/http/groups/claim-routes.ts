@@ -2,6 +2,7 @@
 // on disconnect.
 import { ProtocolError } from '../../wire/errors.ts';
 import * as wire from '../../wire/groups/groups.ts';
+import { fenceOf, tokenText } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
@@ -79,9 +80,9 @@ async function claim(call: Call): Promise<void> {
 /** Formats the record as a read does, and adds the fields of its claim. */
 function jsonOfClaimed({ token, offset, appendTime, attempt, flags, record }: wire.ClaimedRecord): string {
   const facts = {
-    token: wire.tokenText(token),
+    token: tokenText(token),
     attempt,
-    fence: wire.fenceOf(token),
+    fence: fenceOf(token),
     ...((flags & wire.CLAIMED_ALONE) === 0 ? {} : { alone: true }),
   };
   const content = formatJsonRecord({ offset, appendTime, ...wire.contentOf(record)! });

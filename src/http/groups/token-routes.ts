@@ -5,7 +5,8 @@ import { compactText, kindOf, membersOf, parsed, partsOf } from '../../text/json
 import type { JsonValue } from '../../text/json.ts';
 import { ACTIONS, OUTCOME_NAMES, OUTCOME_SENTENCES, shortError } from '../../wire/groups/described-groups.ts';
 import type { SettleAction, TokenOutcome } from '../../wire/groups/described-groups.ts';
-import { CLAIM_RECORDS_MAX, DELAY_MS_MAX, ERROR_SIZE_MAX, tokenOfText } from '../../wire/groups/groups.ts';
+import { CLAIM_RECORDS_MAX, DELAY_MS_MAX, ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
+import { tokenOfText } from '../../wire/groups/tokens.ts';
 import type { Outcome, Settlement } from '../../wire/groups/groups.ts';
 import {
   type JobResult,

@@ -3,7 +3,8 @@
 import { GET_GROUP_CONFIG } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
-import { isDefaultDeadLog, LEASE_MS_MIN } from '../../wire/groups/groups.ts';
+import { LEASE_MS_MIN } from '../../wire/groups/groups.ts';
+import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { isMissingQueue } from './errors.ts';
 import { MESSAGE_SIZE_MAX, integerOf } from './input.ts';

@@ -4,7 +4,7 @@ import { CANCEL_SCHEDULED, LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/op
 import { CANCEL_ALL } from '../../wire/schedules/schedules.ts';
 import type { Call } from '../call.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { defaultDeadLog } from '../../wire/groups/groups.ts';
+import { defaultDeadLog } from '../../wire/groups/log-names.ts';
 import { describeGroup } from '../groups/calls.ts';
 import { missing } from './errors.ts';
 import { FAIR, fairnessAttributes, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';

@@ -1,7 +1,8 @@
 // The actions that take a receipt handle: deleting a message, and changing its visibility.
 import { EXTEND, SETTLE } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
-import { Outcome, Settle, tokenOfText } from '../../wire/groups/groups.ts';
+import { Outcome, Settle } from '../../wire/groups/groups.ts';
+import { tokenOfText } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { Result } from './batch.ts';
 import { batchAnswer, entriesOf, isAccepted, orRefusal, singleAnswer } from './batch.ts';

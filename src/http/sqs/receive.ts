@@ -8,7 +8,7 @@ import { giveBack } from '../groups/claim-routes.ts';
 import { notNow } from '../http-error.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ClaimedRecord } from '../../wire/groups/groups.ts';
-import { tokenText } from '../../wire/groups/groups.ts';
+import { tokenText } from '../../wire/groups/tokens.ts';
 import { ENTRIES_MAX } from './batch.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './input.ts';

@@ -1,8 +1,6 @@
-// The wire format of consumer groups, in which workers share the records of a log: requests, responses, claim
-// tokens, and the defaults and limits of the settings. The log's leader handles all of these requests.
+// The wire format of consumer groups, in which workers share the records of a log: requests, responses,
+// and the defaults and limits of the settings. The log's leader handles all of these requests.
 import type { Codec } from '../bytes.ts';
-import { readU32, readU64, writeU32, writeU64 } from '../bytes.ts';
-import { crc32 } from '../checksum.ts';
 import type { JobResult } from './job-outcomes.ts';
 import type { Field, Values } from '../layout.ts';
 import {
@@ -28,10 +26,10 @@ import {
   unusedU64,
   usedIf,
 } from '../layout.ts';
-import { ID_SIZE } from '../limits.ts';
 import { logUidTlv } from '../messages.ts';
 import { From } from '../ops.ts';
 import { RecordReader } from '../record.ts';
+import { TOKEN_SIZE, token } from './tokens.ts';
 
 // Limits
 
@@ -82,95 +80,6 @@ export const OPEN_SHOWN_MAX = 20;
 
 /** A log with a group of this name is an SQS queue. */
 export const QUEUE_GROUP = 'sqs';
-
-/** Returns the name of the dead-letter log for a group that does not configure one. */
-export function defaultDeadLog(log: string, group: string): string {
-  return `${log}.${group}.dead`;
-}
-
-/**
- * Returns the name that replaces a group's usual dead-letter or results log if that belongs to another log. Names may
- * contain dots, so the group `eu.mail` of `orders` and the group `mail` of `orders.eu` have the same usual names. The
- * length of the group's name distinguishes them, and no usual name ends with a number.
- */
-export function alternateLogName(usualName: string, group: string): string {
-  return `${usualName}-${group.length}`;
-}
-
-/** Whether `deadLog` is one of the two names that the server chooses for a group that configures none. */
-export function isDefaultDeadLog(deadLog: string, log: string, group: string): boolean {
-  const usual = defaultDeadLog(log, group);
-  return deadLog === usual || deadLog === alternateLogName(usual, group);
-}
-
-// Tokens
-
-/**
- * A token is: id16 log_uid, u32 group id, u64 claim, u64 offset, u32 checksum of these. Workers can treat it
- * as opaque.
- */
-export const TOKEN_SIZE = 40;
-const AT_GROUP = ID_SIZE;
-const AT_CLAIM = AT_GROUP + 4;
-const AT_OFFSET = AT_CLAIM + 8;
-const AT_CHECKSUM = AT_OFFSET + 8;
-
-export interface TokenParts {
-  /** Distinguishes the group from an earlier group of the same name. */
-  readonly groupId: number;
-  /** Increases with every record that the log hands out, so it can fence writes to other systems. */
-  readonly claim: number;
-  readonly offset: number;
-}
-
-export function makeToken(logUid: Buffer, { groupId, claim, offset }: TokenParts): Buffer {
-  const token = Buffer.allocUnsafe(TOKEN_SIZE);
-  token.set(logUid);
-  writeU32(token, AT_GROUP, groupId);
-  writeU64(token, AT_CLAIM, claim);
-  writeU64(token, AT_OFFSET, offset);
-  writeU32(token, AT_CHECKSUM, checksumOf(token));
-  return token;
-}
-
-/** Parses a token. Returns null if it is corrupt or belongs to another log. */
-export function readToken(token: Buffer, logUid: Buffer): TokenParts | null {
-  if (readU32(token, AT_CHECKSUM) !== checksumOf(token)) return null;
-  for (let i = 0; i < ID_SIZE; i++) if (token[i] !== logUid[i]) return null;
-  return { groupId: readU32(token, AT_GROUP), claim: fenceOf(token), offset: readU64(token, AT_OFFSET) };
-}
-
-/**
- * A scratch buffer. `crc32` creates a view of each buffer that it has not seen, which is slower than copying
- * the token here.
- */
-const checksummed = Buffer.alloc(TOKEN_SIZE);
-
-function checksumOf(token: Buffer): number {
-  checksummed.set(token);
-  return crc32(checksummed, 0, AT_CHECKSUM);
-}
-
-/** Returns the token's claim number. A later claim on the same log has a higher number. */
-export function fenceOf(token: Buffer): number {
-  return readU64(token, AT_CLAIM);
-}
-
-/** Formats a token as 80 hex digits, for JSON and environment variables. */
-export function tokenText(token: Buffer): string {
-  return token.toString('hex');
-}
-
-/** Parses the text form of a token. Returns null if it is malformed. */
-export function tokenOfText(text: string): Buffer | null {
-  return /^[0-9a-f]{80}$/.test(text) ? Buffer.from(text, 'hex') : null;
-}
-
-/** Reading this field returns a view, not a copy. */
-export const token: Field<Buffer> = {
-  write: (w, v) => w.raw(v),
-  read: (r, field) => r.raw(TOKEN_SIZE, field),
-};
 
 // Fields
 
@@ -232,13 +141,6 @@ const keyLimit = struct({ keyHash: u64, maxRecords: u16 });
  * ignores the limits, and so does a leader of release 0.6.
  */
 const keyLimitsTlv = tlv(0x72, false, list(keyLimit));
-
-/** Returns a 52-bit hash of a key, which is never 0. A collision only makes the two keys wait for each other. */
-export function hashOfKey(bytes: Buffer, start: number, end: number): number {
-  let mixed = 0x811c9dc5;
-  for (let at = start; at < end; at++) mixed = Math.imul(mixed ^ bytes[at]!, 0x01000193);
-  return 1 + (mixed >>> 12) * 0x1_0000_0000 + crc32(bytes, start, end);
-}
 
 // CREATE_GROUP, DELETE_GROUP
 

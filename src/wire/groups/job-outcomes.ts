@@ -1,5 +1,5 @@
 // The outcomes and results of jobs: their codes and limits.
-import { alternateLogName } from './groups.ts';
+import { alternateLogName } from './log-names.ts';
 
 export const JobOutcome = {
   /** The job is not finished. */

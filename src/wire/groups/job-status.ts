@@ -1,5 +1,6 @@
 // The layouts of JOB_STATUS and COMPLETE. The codes that they use are in job-outcomes.ts.
-import { boundedList, type Settlement, token } from './groups.ts';
+import { boundedList, type Settlement } from './groups.ts';
+import { token } from './tokens.ts';
 import { JobOutcome, type JobResult, ResultKind } from './job-outcomes.ts';
 import { jobInfo, oneJob } from './jobs.ts';
 import type { Values } from '../layout.ts';

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { Errand } from '../../../src/serve/client.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import * as wire from '../../../src/wire/groups/groups.ts';
+import { fenceOf } from '../../../src/wire/groups/tokens.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { ALTER_GROUP, INSPECT_GROUPS } from '../../../src/wire/operations/groups.ts';
 import { Op } from '../../../src/wire/ops.ts';
@@ -112,7 +113,7 @@ test('a new leader honours tokens, starts leases anew, and serves the claims tha
   assert.equal(await worker.settle([held[0]]), [OK]);
   assert.is((await worker.show()).held, 1);
   const [again] = (await story.finish(waiting)).records;
-  assert.equal([again.offset, again.attempt, wire.fenceOf(again.token)], [1, 2, 3]);
+  assert.equal([again.offset, again.attempt, fenceOf(again.token)], [1, 2, 3]);
 });
 
 test('claims go on waiting when leadership is handed over', async () => {
@@ -194,7 +195,7 @@ test('a claim that its deposed leader sent to nobody costs no attempt', async ()
   assert.is((await story.finish(worker.sendClaim())).code, 'LEADERSHIP_LOST');
   story.network.heal();
   const [again] = await (await workerAt(story, others[0])).claim({ waitMs: 10_000 });
-  assert.equal([again?.attempt, wire.fenceOf(again.token)], [1, 2]);
+  assert.equal([again?.attempt, fenceOf(again.token)], [1, 2]);
 });
 
 test('a deposed leader releases no claim of a later one, though that has the same number', async () => {

@@ -1,5 +1,6 @@
 // A worker with every habit: it finishes, fails, gives back, snoozes, gives up, extends, overruns its lease and dies.
 import * as groups from '../../../src/wire/groups/groups.ts';
+import { fenceOf } from '../../../src/wire/groups/tokens.ts';
 import { Outcome, Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
@@ -60,7 +61,7 @@ export class Worker {
     return records.map(({ token, offset, attempt, flags, record }) => {
       const times = { askedMs: sentMs, receivedMs: this.#stage.nowMs };
       const lease = { leaseMs, validUntilMs: sentMs + leaseMs * CERTAIN_SHARE };
-      const facts = { worker: this.#app.name, token, number: groups.fenceOf(token), offset, attempt };
+      const facts = { worker: this.#app.name, token, number: fenceOf(token), offset, attempt };
       const isRetried = (flags & groups.CLAIMED_RETRIED) !== 0;
       const claim = { ...facts, ...times, ...lease, isRetried, sent: null, isAcked: false };
       this.#stage.say(describe(claim));

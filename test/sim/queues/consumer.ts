@@ -1,5 +1,6 @@
 // A consumer of one SQS queue. It deletes messages in time or late, changes their visibility, and abandons them.
-import { contentOf, fenceOf, Outcome, QUEUE_GROUP, Settle } from '../../../src/wire/groups/groups.ts';
+import { contentOf, Outcome, QUEUE_GROUP, Settle } from '../../../src/wire/groups/groups.ts';
+import { fenceOf } from '../../../src/wire/groups/tokens.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { CLAIM, EXTEND, SETTLE } from '../../../src/wire/operations/groups.ts';
 import type { Prng } from '../../support/prng.ts';

@@ -11,12 +11,8 @@ import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
 import { ErrorCode, FieldError, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
-import {
-  alternateLogName,
-  defaultDeadLog,
-  GROUPS_MAX,
-  isDefaultDeadLog,
-} from '../../../wire/groups/groups.ts';
+import { GROUPS_MAX } from '../../../wire/groups/groups.ts';
+import { alternateLogName, defaultDeadLog, isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
 import { Durability } from '../../../wire/ops.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../../wire/forwards/origin.ts';

@@ -10,14 +10,8 @@ import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import {
-  type ClaimedRecord,
-  contentOf,
-  Outcome,
-  QUEUE_GROUP,
-  readToken,
-  Settle,
-} from '../../../wire/groups/groups.ts';
+import { type ClaimedRecord, contentOf, Outcome, QUEUE_GROUP, Settle } from '../../../wire/groups/groups.ts';
+import { readToken } from '../../../wire/groups/tokens.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { MoveAction, MoveStatus, type MoveTask } from '../../../wire/groups/move-tasks.ts';
 import { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';

@@ -10,12 +10,8 @@ import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../se
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { ErrorCode, hasCode } from '../../../wire/errors.ts';
-import {
-  contentOf,
-  isDefaultDeadLog,
-  QUEUE_GROUP,
-  type RetryDeadResponse,
-} from '../../../wire/groups/groups.ts';
+import { contentOf, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups/groups.ts';
+import { isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 import { JobAction, JobState } from '../../../wire/groups/jobs.ts';
 import { NONE } from '../../../wire/limits.ts';
 import * as ops from '../../../wire/operations/groups.ts';

@@ -6,7 +6,7 @@ import type { Row } from '../../../replica/modules/group-rows.ts';
 import { GROUPS } from '../../../replica/modules/groups.ts';
 import type { PendingVoid } from '../../../replica/modules/result-voids.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';
-import type { TokenParts } from '../../../wire/groups/groups.ts';
+import type { TokenParts } from '../../../wire/groups/tokens.ts';
 import { type JobResult, limitedResult, missingResult } from '../../../wire/groups/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/groups/job-status.ts';
 import type { RecordInput } from '../../../wire/record.ts';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../../src/client/client.ts';
 import { GroupRequests } from '../../../../src/client/groups/requests.ts';
 import { ACTIONS } from '../../../../src/wire/groups/described-groups.ts';
-import { fenceOf } from '../../../../src/wire/groups/groups.ts';
+import { fenceOf } from '../../../../src/wire/groups/tokens.ts';
 
 const now = () => Number(process.hrtime.bigint() / 1000n) / 1000;
 const nameOf = (action) => Object.keys(ACTIONS).find((name) => ACTIONS[name] === action);

@@ -3,11 +3,11 @@
 import {
   type ClaimedRecord,
   contentOf,
-  fenceOf,
   GROUP_BY_KEY,
   Outcome,
   Settle,
 } from '../../../../src/wire/groups/groups.ts';
+import { fenceOf } from '../../../../src/wire/groups/tokens.ts';
 import { ResultKind, resultsLogOf } from '../../../../src/wire/groups/job-outcomes.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { CLAIM, SETTLE } from '../../../../src/wire/operations/groups.ts';
