@@ -22,9 +22,10 @@ export const fairBugs: readonly Patch[] = [
     replace: "MUT('skipped-job-dropped-as-read') ? Infinity : this.skipped.firstFrom(0)",
   },
   {
-    file: ROWS,
-    find: 'this.skipped.write(w);',
-    replace: "(MUT('skipped-jobs-not-in-snapshot') ? new SkippedJobs() : this.skipped).write(w);",
+    file: 'src/replica/modules/group-snapshot.ts',
+    find: 'group.skipped.write(w);',
+    replace:
+      "(MUT('skipped-jobs-not-in-snapshot') ? new group.skipped.constructor() : group.skipped).write(w);",
   },
   {
     file: ROWS,

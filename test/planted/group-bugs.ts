@@ -31,10 +31,10 @@ export const groupBugs: readonly Patch[] = [
     replace: "Math.min(lowest, MUT('open-records-dropped-as-read') ? group.next : group.lowestOffset)",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
-    find: 'for (const row of this.rows()) rowCodec.write(w, row);',
+    file: 'src/replica/modules/group-snapshot.ts',
+    find: 'for (const row of group.rows()) rowCodec.write(w, row);',
     replace:
-      "for (const row of this.rows()) rowCodec.write(w, MUT('attempts-not-stored') && row.attempts > 1 ? new Proxy(row, { get: (_, field) => (field === 'attempts' ? 1 : row[field]) }) : row);",
+      "for (const row of group.rows()) rowCodec.write(w, MUT('attempts-not-stored') && row.attempts > 1 ? new Proxy(row, { get: (_, field) => (field === 'attempts' ? 1 : row[field]) }) : row);",
   },
   {
     file: 'src/replica/modules/group-rows.ts',

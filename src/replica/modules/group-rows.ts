@@ -3,7 +3,6 @@
 // waits for its row, or it is done, dead, canceled or lost. Use `isFinished` to tell, never `next`.
 //
 // Invariant: a record leaves the group only by being counted as one of these four.
-import type { Reader, Writer } from '../../wire/bytes.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
 import { DEFAULT_CONTROLS } from '../../wire/groups/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups/groups.ts';
@@ -12,24 +11,12 @@ import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MOVE_TASKS_MAX, type MoveTask } from '../../wire/groups/move-tasks.ts';
 import { StateError } from '../control.ts';
-import { type Fairness, groupSettings, retryProgress } from './group-changes.ts';
-import {
-  Ending,
-  fairnessCodec,
-  laterCodec,
-  laterRowCodec,
-  newRow,
-  type Row,
-  rowCodec,
-  type Totals,
-  totalsCodec,
-  v4Codec,
-  v5RowCodec,
-} from './group-fields.ts';
+import type { Fairness } from './group-changes.ts';
+import { Ending, newRow, type Row, type Totals } from './group-fields.ts';
 import { LetterLedger } from './group-letters.ts';
 import { OutcomeLedger } from './outcomes.ts';
 import { PackedRows } from './packed-rows.ts';
-import { ResultVoids } from './result-voids.ts';
+import type { ResultVoids } from './result-voids.ts';
 import { SkippedJobs } from './skipped-jobs.ts';
 
 export { Ending, type Row };
@@ -187,6 +174,14 @@ export class GroupRows {
     return Math.min(this.nextUnopened(from), this.#rows.firstFrom(from)?.offset ?? Infinity);
   }
 
+  get snoozeReasons(): ReadonlyMap<number, string> {
+    return this.#snoozeReasons;
+  }
+
+  get hasSnoozeReasons(): boolean {
+    return this.#snoozeReasons.size > 0;
+  }
+
   snoozeReasonOf(offset: number): string | undefined {
     return this.#snoozeReasons.get(offset);
   }
@@ -220,7 +215,7 @@ export class GroupRows {
 
   alter(config: GroupConfig): void {
     if (config.settings.deadLog !== this.settings.deadLog) {
-      if (this.rowsWithLetters > 0) throw this.#misfit(NONE);
+      if (this.rowsWithLetters > 0) throw this.misfit(NONE);
       this.letters.advance({ logUid: '', offset: 0, number: this.letters.written });
     }
     this.config = config;
@@ -237,7 +232,7 @@ export class GroupRows {
       if (offset > this.next) this.#skipTo(offset);
       this.next = offset + 1;
     } else if (!this.skipped.delete(offset)) {
-      throw this.#misfit(offset);
+      throw this.misfit(offset);
     }
     this.#add(newRow(offset, key, NONE));
   }
@@ -263,7 +258,7 @@ export class GroupRows {
 
   setLease(offset: number, leaseMs: number, dueAt: number): void {
     const row = this.#living(offset);
-    if (row.state !== RowState.HELD) throw this.#misfit(offset);
+    if (row.state !== RowState.HELD) throw this.misfit(offset);
     row.ms = leaseMs;
     row.dueAt = dueAt;
   }
@@ -293,7 +288,7 @@ export class GroupRows {
 
   interrupt(offset: number, error: string, delayMs: number, dueAt: number): void {
     const row = this.#living(offset);
-    if (row.attempts === 0 || row.wasInterrupted) throw this.#misfit(offset);
+    if (row.attempts === 0 || row.wasInterrupted) throw this.misfit(offset);
     this.delay({ offset, isExpiry: false, error }, delayMs, dueAt);
     row.attempts--;
     row.wasInterrupted = true;
@@ -301,14 +296,14 @@ export class GroupRows {
 
   resume(offset: number): void {
     const row = this.#living(offset);
-    if (row.state !== RowState.DELAYED || row.attempts === 0) throw this.#misfit(offset);
+    if (row.state !== RowState.DELAYED || row.attempts === 0) throw this.misfit(offset);
     this.#setState(row, RowState.HELD);
     row.isGivenBack = false;
   }
 
   wake(offset: number): void {
     const row = this.#living(offset);
-    if (row.state !== RowState.DELAYED) throw this.#misfit(offset);
+    if (row.state !== RowState.DELAYED) throw this.misfit(offset);
     this.#setState(row, RowState.WAITING);
   }
 
@@ -323,14 +318,14 @@ export class GroupRows {
       this.#cancel(this.#living(offset));
       return;
     }
-    if (this.canceledAhead.has(offset)) throw this.#misfit(offset);
+    if (this.canceledAhead.has(offset)) throw this.misfit(offset);
     this.canceledAhead.add(offset);
     this.totals.canceled++;
   }
 
   /** Cancels all records below `next`, except the dying rows. */
   purge(next: number): void {
-    if (next < this.next) throw this.#misfit(next);
+    if (next < this.next) throw this.misfit(next);
     for (const row of this.rows()) if (row.state !== RowState.DYING) this.#cancel(row);
     this.totals.canceled += this.#clearBelow(next, JobOutcome.CANCELED);
     this.sweeps++;
@@ -339,13 +334,13 @@ export class GroupRows {
   /** Removes a row that has an `ending`, once its attempt is over. */
   end(offset: number): void {
     const row = this.#living(offset);
-    if (row.ending === Ending.NONE) throw this.#misfit(offset);
+    if (row.ending === Ending.NONE) throw this.misfit(offset);
     this.#remove(row, row.ending === Ending.TRIMMED ? JobOutcome.LOST : JobOutcome.CANCELED);
     this.totals[row.ending === Ending.TRIMMED ? 'lost' : 'canceled']++;
   }
 
   lettersWritten(count: number, lost: number): void {
-    if (count > this.deaths.length || lost > count) throw this.#misfit(NONE);
+    if (count > this.deaths.length || lost > count) throw this.misfit(NONE);
     for (const offset of this.deaths.splice(0, count)) {
       this.#remove(this.get(offset)!, JobOutcome.DEAD, this.letters.written++);
     }
@@ -354,7 +349,7 @@ export class GroupRows {
   }
 
   revive(offset: number, key: number, letterOffset: number): void {
-    if (!this.mayRevive(offset)) throw this.#misfit(offset);
+    if (!this.mayRevive(offset)) throw this.misfit(offset);
     this.#add(newRow(offset, key, letterOffset));
     this.totals.retried++;
   }
@@ -376,143 +371,19 @@ export class GroupRows {
     this.totals.lost += sizeBefore - this.size + this.#clearBelow(logStart, JobOutcome.LOST);
   }
 
-  // Snapshots
+  // Restoring a snapshot (group-snapshot.ts)
 
-  write(w: Writer): void {
-    w.u32(this.id);
-    w.str(this.name);
-    w.str(this.series);
-    groupSettings.write(w, this.settings);
-    w.u64(this.next);
-    w.u64(this.letters.written);
-    totalsCodec.write(w, this.totals);
-    retryProgress.write(w, this.letters.progress);
-    w.u32(this.size);
-    for (const row of this.rows()) rowCodec.write(w, row);
-    w.u32(this.deaths.length);
-    for (const offset of this.deaths) w.u64(offset);
+  restoreRow(row: Row): void {
+    this.#add(row);
   }
 
-  static read(r: Reader): GroupRows {
-    const id = r.u32('id');
-    const name = r.str('name');
-    const series = r.str('series');
-    const group = new GroupRows(id, name, series, plainConfig(groupSettings.read(r)), r.u64('next'));
-    group.letters.written = r.u64('letters_written');
-    Object.assign(group.totals, totalsCodec.read(r));
-    group.letters.progress = retryProgress.read(r);
-    group.#readRows(r);
-    for (let left = r.u32('deaths'); left > 0; left--) group.deaths.push(r.u64('offset'));
-    return group;
+  /** Sets the fields that a later section of the snapshot has for a row. The row must not be dying. */
+  restoreFields(fields: Pick<Row, 'offset'> & Partial<Row>): void {
+    Object.assign(this.#living(fields.offset), fields);
   }
 
-  #readRows(r: Reader): void {
-    let lastOffset = -1;
-    for (let left = r.u32('rows'); left > 0; left--) {
-      // Assign onto a new row, so that all rows have the same object shape.
-      const row = Object.assign(newRow(0, NO_KEY, NONE), rowCodec.read(r));
-      if (row.letterOffset === NONE) {
-        if (row.offset <= lastOffset || row.offset >= this.next) {
-          throw new StateError('BAD_SNAPSHOT', `the rows of group ${this.name} are out of order`);
-        }
-        lastOffset = row.offset;
-      }
-      this.#add(row);
-    }
-  }
-
-  /** Writes the group's part of the snapshot section for active version 3. */
-  writeV3(w: Writer, withRows: boolean): void {
-    const { config, firstConfig, totals } = this;
-    const rows = withRows ? this.#rowsWithLaterFields() : [];
-    laterCodec.write(w, { config, firstConfig, ...totals, canceledAhead: [...this.canceledAhead], rows });
-    this.letters.writeV3(w);
-  }
-
-  readV3(r: Reader): void {
-    const { config, firstConfig, canceledAhead, rows, ...totals } = laterCodec.read(r);
-    this.config = config;
-    this.firstConfig = firstConfig;
-    Object.assign(this.totals, totals);
-    for (const offset of canceledAhead) this.canceledAhead.add(offset);
-    for (const later of rows) Object.assign(this.#living(later.offset), later);
-    this.letters.readV3(r);
-  }
-
-  /** Writes the group's part of the section for active version 4. Its rows may not fit the list of `writeV3`. */
-  writeV4(w: Writer): void {
-    v4Codec.write(w, this);
-    this.outcomes!.write(w);
-    const rows = this.#rowsWithLaterFields();
-    w.u32(rows.length);
-    for (const row of rows) laterRowCodec.write(w, row);
-  }
-
-  readV4(r: Reader): void {
-    Object.assign(this, v4Codec.read(r));
-    this.outcomes = OutcomeLedger.read(r);
-    for (let left = r.u32('rows'); left > 0; left--) {
-      const later = laterRowCodec.read(r);
-      Object.assign(this.#living(later.offset), later);
-    }
-  }
-
-  /** Writes the group's part of the snapshot section for active version 5. */
-  writeV5(w: Writer): void {
-    this.voids!.write(w);
-    const rows = [...this.rows()].filter(({ wasInterrupted }) => wasInterrupted);
-    w.u32(rows.length);
-    for (const row of rows) v5RowCodec.write(w, row);
-  }
-
-  readV5(r: Reader): void {
-    this.voids = ResultVoids.read(r);
-    for (let left = r.u32('rows'); left > 0; left--) {
-      const fields = v5RowCodec.read(r);
-      const row = this.get(fields.offset);
-      if (row === undefined) throw this.#misfit(fields.offset);
-      Object.assign(row, fields);
-    }
-  }
-
-  get hasSnoozeReasons(): boolean {
-    return this.#snoozeReasons.size > 0;
-  }
-
-  writeSnoozeReasons(w: Writer): void {
-    w.u32(this.#snoozeReasons.size);
-    for (const [offset, reason] of this.#snoozeReasons) {
-      w.u64(offset);
-      w.str(reason);
-    }
-  }
-
-  readSnoozeReasons(r: Reader): void {
-    for (let left = r.u32('rows'); left > 0; left--) {
-      this.#setSnoozeReason(this.#living(r.u64('offset')).offset, r.str('reason'));
-    }
-  }
-
-  /** Whether the group needs the snapshot section of `writeFairness`. */
-  get hasFairnessState(): boolean {
-    const hasSettings = usesFairness(this.fairness) || usesFairness(this.firstFairness);
-    return hasSettings || this.skipped.size > 0 || this.outcomes!.pages.size > 0;
-  }
-
-  writeFairness(w: Writer): void {
-    fairnessCodec.write(w, this);
-    this.skipped.write(w);
-    this.outcomes!.pages.write(w);
-  }
-
-  readFairness(r: Reader): void {
-    Object.assign(this, fairnessCodec.read(r));
-    this.skipped.read(r);
-    this.outcomes!.pages.read(r);
-  }
-
-  #rowsWithLaterFields(): Row[] {
-    return [...this.rows()].filter(({ dueAt, ending }) => dueAt !== 0 || ending !== Ending.NONE);
+  restoreSnoozeReason(offset: number, reason: string): void {
+    this.#setSnoozeReason(this.#living(offset).offset, reason);
   }
 
   /** Finishes the unopened jobs below `below`, and returns their number. */
@@ -553,7 +424,7 @@ export class GroupRows {
   /** Takes a row back from its worker without counting the attempt. */
   #takeBack(offset: number, state: RowState): Row {
     const row = this.#living(offset);
-    if (row.attempts === 0) throw this.#misfit(offset);
+    if (row.attempts === 0) throw this.misfit(offset);
     this.#setState(row, state);
     row.isGivenBack = true;
     row.attempts--;
@@ -588,11 +459,12 @@ export class GroupRows {
 
   #living(offset: number): Row {
     const row = this.get(offset);
-    if (row === undefined || row.state === RowState.DYING) throw this.#misfit(offset);
+    if (row === undefined || row.state === RowState.DYING) throw this.misfit(offset);
     return row;
   }
 
-  #misfit(offset: number): StateError {
+  /** The error for a change or a snapshot that does not fit the record at `offset`. */
+  misfit(offset: number): StateError {
     return new StateError('BAD_ENTRY', `a change of group ${this.name} does not fit its record ${offset}`);
   }
 

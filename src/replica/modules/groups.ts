@@ -14,6 +14,7 @@ import { StateError } from '../control.ts';
 import type { GroupChange } from './group-changes.ts';
 import { GroupChangeType, groupChange } from './group-changes.ts';
 import { GroupRows, plainConfig, withMoveTask } from './group-rows.ts';
+import * as snapshot from './group-snapshot.ts';
 import type { ModuleState, StateModule } from './module.ts';
 import { ResultVoids } from './result-voids.ts';
 
@@ -180,38 +181,40 @@ export class GroupTable implements ModuleState<GroupChange> {
     w.u32(this.#lastGroupId);
     w.u64(this.lastClaim);
     w.u16(this.size);
-    for (const group of this.groups()) group.write(w);
+    for (const group of this.groups()) snapshot.writeGroup(w, group);
     if (!this.isUpgraded) return;
     w.u8(V3_SECTION);
-    for (const group of this.groups()) group.writeV3(w, !this.isV4);
+    for (const group of this.groups()) snapshot.writeV3(w, group, !this.isV4);
     if (!this.isV4) return;
     w.u8(V4_SECTION);
-    for (const group of this.groups()) group.writeV4(w);
+    for (const group of this.groups()) snapshot.writeV4(w, group);
     if (!this.isV5) return;
     w.u8(V5_SECTION);
-    for (const group of this.groups()) group.writeV5(w);
-    if ([...this.groups()].some((group) => group.hasFairnessState)) {
+    for (const group of this.groups()) snapshot.writeV5(w, group);
+    if ([...this.groups()].some(snapshot.hasFairnessState)) {
       w.u8(FAIRNESS_SECTION);
-      for (const group of this.groups()) group.writeFairness(w);
+      for (const group of this.groups()) snapshot.writeFairness(w, group);
     }
     if ([...this.groups()].some((group) => group.hasSnoozeReasons)) {
       w.u8(SNOOZE_SECTION);
-      for (const group of this.groups()) group.writeSnoozeReasons(w);
+      for (const group of this.groups()) snapshot.writeSnoozeReasons(w, group);
     }
   }
 
   read(r: Reader): void {
     this.#lastGroupId = r.u32('last_group_id');
     this.lastClaim = r.u64('last_claim');
-    for (let left = r.u16('groups'); left > 0; left--) this.#add(GroupRows.read(r));
+    for (let left = r.u16('groups'); left > 0; left--) this.#add(snapshot.readGroup(r));
     this.isUpgraded = beginsSection(r, V3_SECTION);
-    if (this.isUpgraded) for (const group of this.groups()) group.readV3(r);
+    if (this.isUpgraded) for (const group of this.groups()) snapshot.readV3(r, group);
     this.isV4 = beginsSection(r, V4_SECTION);
-    if (this.isV4) for (const group of this.groups()) group.readV4(r);
+    if (this.isV4) for (const group of this.groups()) snapshot.readV4(r, group);
     this.isV5 = beginsSection(r, V5_SECTION);
-    if (this.isV5) for (const group of this.groups()) group.readV5(r);
-    if (beginsOptional(r, FAIRNESS_SECTION)) for (const group of this.groups()) group.readFairness(r);
-    if (beginsSection(r, SNOOZE_SECTION)) for (const group of this.groups()) group.readSnoozeReasons(r);
+    if (this.isV5) for (const group of this.groups()) snapshot.readV5(r, group);
+    if (beginsOptional(r, FAIRNESS_SECTION))
+      for (const group of this.groups()) snapshot.readFairness(r, group);
+    if (beginsSection(r, SNOOZE_SECTION))
+      for (const group of this.groups()) snapshot.readSnoozeReasons(r, group);
   }
 
   #add(group: GroupRows): void {
