@@ -9,14 +9,17 @@ import { explainCode } from '../segment/damage.ts';
 import { DIRECTORY_LOST } from '../segment/ownership.ts';
 import { Impairment, RECOVERY_MS } from './impairments.ts';
 
-/** An operation of this age restarts the recovery period of a suspect disk. */
-const SLOW_MS = 1_000;
-/** From this age on, the node passes requests to other nodes, and its peers do not count on its disk. */
-export const STUCK_MS = 3_000;
-/** From this age on, the status and the server log report the disk. */
-const STALLED_MS = 5_000;
-/** From this age on, the node's replicas are not in sync. */
-const BROKEN_MS = 15_000;
+/** What follows when the oldest unfinished operation reaches each age. */
+export const AFTER_MS = {
+  /** The recovery period of a suspect disk restarts. */
+  extendSuspicion: 1_000,
+  /** The disk is stuck: the node passes requests to other nodes, and its peers do not count on its disk. */
+  passRequestsOn: 3_000,
+  /** The status and the server log report the disk. */
+  report: 5_000,
+  /** The node's replicas are no longer in sync. */
+  leaveSync: 15_000,
+} as const;
 /** A disk counts as stuck for this much longer, so that a series of slow operations is one incident. */
 const SETTLE_MS = 5_000;
 /** A late tick counts as at most this. */
@@ -42,7 +45,7 @@ export class DiskHealth {
   #tickedMs: number | null = null;
   #stuckAtMs = -Infinity;
   #suspectAtMs = -Infinity;
-  /** The longest operation of the current incident, if it has reached `STALLED_MS`. */
+  /** The longest operation of the current incident, if it has reached `AFTER_MS.report`. */
   #stall: { readonly operation: Operation; readonly ageMs: number } | null = null;
   /** The error of the last failed probe in the current incident. */
   #failure: DiskError | null = null;
@@ -97,9 +100,10 @@ export class DiskHealth {
     this.nowMs += Math.min(monotonicMs - (this.#tickedMs ?? monotonicMs), TICK_MS_MAX);
     this.#tickedMs = monotonicMs;
     const { oldestMs } = this;
-    if (oldestMs >= STUCK_MS || this.#isFailing) this.#stuckAtMs = this.#suspectAtMs = this.nowMs;
-    else if (oldestMs >= SLOW_MS && this.isSuspect) this.#suspectAtMs = this.nowMs;
-    if (oldestMs >= (this.#stall?.ageMs ?? STALLED_MS)) this.#noteStall(oldestMs);
+    if (oldestMs >= AFTER_MS.passRequestsOn || this.#isFailing)
+      this.#stuckAtMs = this.#suspectAtMs = this.nowMs;
+    else if (oldestMs >= AFTER_MS.extendSuspicion && this.isSuspect) this.#suspectAtMs = this.nowMs;
+    if (oldestMs >= (this.#stall?.ageMs ?? AFTER_MS.report)) this.#noteStall(oldestMs);
     if (this.isStuck || (this.#stall === null && this.#failure === null)) return;
     this.#stall = this.#failure = null;
     this.#logEvent('info', 'disk works again');
@@ -138,7 +142,7 @@ export class DiskHealth {
 
   /** Whether the disk is failing, or has been stalled for so long that nobody should wait for it. */
   get isBroken(): boolean {
-    return this.#isFailing || this.oldestMs >= BROKEN_MS;
+    return this.#isFailing || this.oldestMs >= AFTER_MS.leaveSync;
   }
 
   /** Whether the disk has not been stuck for a minute. */

@@ -29,7 +29,7 @@ import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';
 import { TrustedClock } from './clock.ts';
 import type { Clock } from './clock.ts';
-import { DiskHealth, STUCK_MS } from './disk-health.ts';
+import { AFTER_MS, DiskHealth } from './disk-health.ts';
 import { DueClock } from './due-clock.ts';
 import type { NodeContext } from './context.ts';
 import type { Cluster } from './cluster/cluster.ts';
@@ -415,7 +415,7 @@ export class Node {
   /** An idle disk shows neither a fault nor a recovery. The fault of another node's disk may be shared. */
   get #needsProbe(): boolean {
     const { isSuspect, oldestMs } = this.context.diskHealth;
-    return oldestMs < STUCK_MS && (isSuspect || this.cluster?.hasStuckPeer === true);
+    return oldestMs < AFTER_MS.passRequestsOn && (isSuspect || this.cluster?.hasStuckPeer === true);
   }
 
   async #tendSpace(nowMs: number, tries: boolean): Promise<void> {

@@ -7,7 +7,7 @@ import type { RaftNode } from '../../raft/node.ts';
 import type { Index, Term } from '../../raft/types.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
 import { PARTIAL_FAILURES_VERSION } from '../active-version.ts';
-import { STUCK_MS } from '../disk-health.ts';
+import { AFTER_MS } from '../disk-health.ts';
 import { Impairment } from '../impairments.ts';
 import { Heirs } from './heirs.ts';
 import type { ClusterParts } from './own-catalog.ts';
@@ -89,7 +89,8 @@ export class Evacuation {
     this.#hasLagged ||= isLagging;
     const isUrgent = diskHealth.isFailing || diskHealth.oldestMs >= URGENT_STALL_MS;
     // Idle logs move too, or each would hold up its next append.
-    const isNeeded = isUrgent || isLagging || (this.#hasLagged && diskHealth.oldestMs >= STUCK_MS);
+    const isNeeded =
+      isUrgent || isLagging || (this.#hasLagged && diskHealth.oldestMs >= AFTER_MS.passRequestsOn);
     if (!isNeeded || !this.#canOthersCommit(core, this.#hasLagged)) return null;
     if (isUrgent) return { cause: 'disk', excluded: DISK_STUCK, mayResign: true };
     // An heir with a broken path would soon pass the lead back.
