@@ -22,8 +22,8 @@ export const compactionBugs: readonly Patch[] = [
     find: 'await copier.flush(); await this.#trim(trim);',
     replace: `if (MUT('trim-before-copies')) await this.#trim(trim);
       if (MUT('trim-announced-before-copies')) {
-        work.store({ ...work.state, trimEnd: trim.end });
-        await work.committed();
+        run.store({ ...run.state, trimEnd: trim.end });
+        await run.committed();
       }
       await copier.flush();
       if (!MUT('trim-before-copies')) await this.#trim(trim);`,
@@ -32,7 +32,7 @@ export const compactionBugs: readonly Patch[] = [
     file: `${FOLDER}/compactor.ts`,
     find: 'this.#repeatTrim();',
     replace: `{
-      const waitsForPass = MUT('trim-announced-before-copies') && this.#work !== null;
+      const waitsForPass = MUT('trim-announced-before-copies') && this.#run !== null;
       if (!waitsForPass && !MUT('lost-trim-not-repeated')) this.#repeatTrim();
     }`,
   },

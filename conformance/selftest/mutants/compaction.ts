@@ -118,7 +118,7 @@ const passMutants: readonly Fault[] = [
     {
       name: 'copy-unmarked',
       bug: 'copies look like conditional appends',
-      at: '«»work.replica.append(',
+      at: '«»run.replica.append(',
       code: "require('../../wire/batch.ts').markConditional(batch, 0)",
     },
     {
@@ -138,13 +138,13 @@ const passMutants: readonly Fault[] = [
       bug: 'a slow pass copies records whose key has changed since they were read',
       at: '«»await this.#readChanges();',
       code: `await new Promise((resolve) => setTimeout(resolve, 500));
-        const end = this.#work.replica.overlay.nextOffset;
+        const end = this.#run.replica.overlay.nextOffset;
         this.#copyAbsent(this.#unchangedRecords().map(({ start }) => ({ start, searchedTo: end })), end);
         this.#records.length = 0;
         return`,
     },
   ]),
-  ...mutantsIn('src/features/compaction/survey.ts', [
+  ...mutantsIn('src/features/compaction/live-key-scan.ts', [
     {
       name: 'pass-drops-empty-values',
       bug: 'an empty value counts as a tombstone',

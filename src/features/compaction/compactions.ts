@@ -11,14 +11,14 @@ import { enableCompaction } from './enable.ts';
 import { type CompactionLimits, compactionLimits } from './limits.ts';
 import { ReplicaWatch } from './replica-watch.ts';
 import type { CompactionStats } from './stats.ts';
-import type { Survey } from './survey.ts';
+import type { LiveKeyScan } from './live-key-scan.ts';
 
 export class Compactions implements SharedResources {
   readonly indexes: KeyIndexes;
   readonly limits: CompactionLimits;
-  readonly surveyGate = new SyncGate(1);
+  readonly keyScanGate = new SyncGate(1);
   readonly enable = enableCompaction;
-  survey: Survey | null = null;
+  liveKeys: LiveKeyScan | null = null;
   readonly #node: Node;
   readonly #watches = new WeakMap<LogSlot, ReplicaWatch>();
   readonly #compactors = new WeakMap<LogReplica, Compactor>();
@@ -34,7 +34,7 @@ export class Compactions implements SharedResources {
 
   /** The memory that compaction uses now. */
   get bytes(): number {
-    return this.survey?.memoryBytes ?? 0;
+    return this.liveKeys?.memoryBytes ?? 0;
   }
 
   readonly nodeNameOf = (nodeId: string): string => {

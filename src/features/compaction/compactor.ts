@@ -19,8 +19,8 @@ import { NewlyExpired } from './expired.ts';
 import type { CompactionLimits } from './limits.ts';
 import { Pass } from './pass.ts';
 import * as policy from './policy.ts';
-import { Survey } from './survey.ts';
-import { InterruptedError, Work } from './work.ts';
+import { LiveKeyScan } from './live-key-scan.ts';
+import { InterruptedError, CompactionRun } from './run.ts';
 
 const CHECK_EVERY_MS = 500;
 const RETRY_MS = 1_000;
@@ -31,9 +31,9 @@ const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedError];
 export interface SharedResources {
   readonly indexes: KeyIndexes;
   readonly limits: CompactionLimits;
-  /** Only one log at a time has a survey, because its table may take all of compaction's memory. */
-  readonly surveyGate: SyncGate;
-  survey: Survey | null;
+  /** Only one log at a time scans its keys, because the scan's table may take all of compaction's memory. */
+  readonly keyScanGate: SyncGate;
+  liveKeys: LiveKeyScan | null;
   nodeNameOf(nodeId: string): string;
 }
 
@@ -43,7 +43,7 @@ export class Compactor implements LeaderTask {
   readonly #replica: LogReplica;
   readonly #shared: SharedResources;
   readonly #erasure: ErasureWatch;
-  #work: Work | null = null;
+  #run: CompactionRun | null = null;
   #newlyExpired = new NewlyExpired(0);
   #checkAtMs = 0;
   #retryAtMs = 0;
@@ -56,21 +56,21 @@ export class Compactor implements LeaderTask {
   }
 
   get isIdle(): boolean {
-    return this.#work === null;
+    return this.#run === null;
   }
 
   stop(): void {
-    this.#work?.stop();
+    this.#run?.stop();
     this.#setFailure('');
   }
 
   tick(nowMs: number): void {
     const replica = this.#replica;
-    this.#work?.tick();
+    this.#run?.tick();
     if (replica.condition.writes !== 0) return;
     const { retainMs } = replica.descriptor.settings;
     if (retainMs !== this.#state.retainMs) {
-      this.#work?.stop();
+      this.#run?.stop();
       this.#newlyExpired = new NewlyExpired(0);
       replica.modules.stage(COMPACTION, policy.withRetention(this.#state, retainMs, replica.nextAppendTime));
     }
@@ -79,7 +79,7 @@ export class Compactor implements LeaderTask {
     // A crash or a backup can separate a trim from the state that announced it.
     if (this.#state.trimEnd > replica.overlay.logStart) this.#repeatTrim();
     this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
-    if (this.#work === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
+    if (this.#run === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
   }
 
   get #state(): Compaction {
@@ -107,10 +107,10 @@ export class Compactor implements LeaderTask {
   #hasWork(): boolean {
     const { expiredEnd } = this.#state;
     if (this.#newlyExpired.start !== expiredEnd) this.#newlyExpired = new NewlyExpired(expiredEnd);
-    return this.#expiredEnd > this.#newlyExpired.end || this.#isSurveyDue();
+    return this.#expiredEnd > this.#newlyExpired.end || this.#isKeyScanDue();
   }
 
-  #isSurveyDue(): boolean {
+  #isKeyScanDue(): boolean {
     const { committedEnd, nextAppendTime, log } = this.#replica;
     const state = this.#state;
     const { tombstoneMs, originalBytes } = this.#newlyExpired;
@@ -124,57 +124,57 @@ export class Compactor implements LeaderTask {
     const replica = this.#replica;
     const index = this.#shared.indexes.indexOf(replica);
     if (index === null) return;
-    const work = new Work(index, this.#shared.limits);
-    this.#work = work;
+    const run = new CompactionRun(index, this.#shared.limits);
+    this.#run = run;
     replica.pin();
-    void this.#run(work)
+    void this.#perform(run)
       .then(
-        () => this.#succeeded(work),
-        (error: unknown) => this.#failed(work, error),
+        () => this.#succeeded(run),
+        (error: unknown) => this.#failed(run, error),
       )
       .finally(() => {
         replica.unpin();
-        this.#work = null;
+        this.#run = null;
       });
   }
 
-  async #run(work: Work): Promise<void> {
-    await work.committed();
+  async #perform(run: CompactionRun): Promise<void> {
+    await run.committed();
     const expiredEnd = await this.#batchStartAt(this.#expiredEnd);
     const expired = this.#newlyExpired;
-    await expired.read(work, expiredEnd, policy.recountBytes(work.state, this.#lacksRoom));
-    work.store(policy.withExpiredTombstone(work.state, expired.tombstoneMs));
+    await expired.read(run, expiredEnd, policy.recountBytes(run.state, this.#lacksRoom));
+    run.store(policy.withExpiredTombstone(run.state, expired.tombstoneMs));
     if (expired.originalBytes === 0 && expired.end > expired.start) {
       // Copies were live when they were appended. If a later record has superseded one, that record expires too.
-      const expiredLiveBytes = work.state.expiredLiveBytes + expired.copyBytes;
-      work.store({ ...work.state, expiredEnd: expired.end, expiredLiveBytes });
+      const expiredLiveBytes = run.state.expiredLiveBytes + expired.copyBytes;
+      run.store({ ...run.state, expiredEnd: expired.end, expiredLiveBytes });
     }
-    if (!this.#isSurveyDue()) return;
-    await this.#shared.surveyGate.run(() =>
-      this.#countAndCompact(work, expiredEnd).finally(() => {
-        this.#shared.survey = null;
+    if (!this.#isKeyScanDue()) return;
+    await this.#shared.keyScanGate.run(() =>
+      this.#countAndCompact(run, expiredEnd).finally(() => {
+        this.#shared.liveKeys = null;
       }),
     );
   }
 
-  async #countAndCompact(work: Work, expiredEnd: number): Promise<void> {
+  async #countAndCompact(run: CompactionRun, expiredEnd: number): Promise<void> {
     const { context, log, name } = this.#replica;
-    work.requireLeading();
+    run.requireLeading();
     const hasher = new KeyHasher(context.randomBytes(SALT_SIZE), this.#shared.indexes.limits.hashBits);
-    const survey = new Survey(work, hasher, expiredEnd);
-    this.#shared.survey = survey;
-    await survey.run();
+    const liveKeys = new LiveKeyScan(run, hasher, expiredEnd);
+    this.#shared.liveKeys = liveKeys;
+    await liveKeys.run();
     const segmentBytes = log
       .segmentSummaries()
-      .filter(({ nextOffset }) => nextOffset > survey.start && nextOffset <= expiredEnd)
+      .filter(({ nextOffset }) => nextOffset > liveKeys.start && nextOffset <= expiredEnd)
       .reduce((sum, { bytes }) => sum + bytes, 0);
-    work.store(policy.withCount(work.state, survey.count, segmentBytes, this.#replica.nextAppendTime));
+    run.store(policy.withCount(run.state, liveKeys.count, segmentBytes, this.#replica.nextAppendTime));
     this.#newlyExpired = new NewlyExpired(expiredEnd);
-    if (!policy.isPassDue(work.state, this.#lacksRoom)) return;
-    const cause = work.state.expiredTombstones > 0 || work.state.sharedEnd > 0 ? 'erasure' : 'space';
-    const copies = await new Pass(work, survey, () => this.#erasure.trimmed()).run();
-    const records = this.#replica.logStart - survey.start;
-    context.logEvent('info', 'log compacted', { log: name, cause, records, copies, bytes: work.copiedBytes });
+    if (!policy.isPassDue(run.state, this.#lacksRoom)) return;
+    const cause = run.state.expiredTombstones > 0 || run.state.sharedEnd > 0 ? 'erasure' : 'space';
+    const copies = await new Pass(run, liveKeys, () => this.#erasure.trimmed()).run();
+    const records = this.#replica.logStart - liveKeys.start;
+    context.logEvent('info', 'log compacted', { log: name, cause, records, copies, bytes: run.copiedBytes });
   }
 
   /** After a forced recovery, an offset whose age was noted may lie inside a batch. */
@@ -185,17 +185,17 @@ export class Compactor implements LeaderTask {
     return Math.max(expiredEnd, await log.ask(() => log.offsetAtIndex(indexToRead(log, offset))));
   }
 
-  #succeeded(work: Work): void {
+  #succeeded(run: CompactionRun): void {
     this.#failures = 0;
-    if (this.failure !== '' && work.isLeading)
+    if (this.failure !== '' && run.isLeading)
       this.#replica.context.logEvent('info', 'compaction resumed', { log: this.#replica.name });
     this.#setFailure('');
   }
 
-  #failed(work: Work, error: unknown): void {
+  #failed(run: CompactionRun, error: unknown): void {
     if (error instanceof InterruptedError) return;
     if (!EXPECTED_ERRORS.some((kind) => error instanceof kind)) throw error;
-    if (!work.isLeading) return;
+    if (!run.isLeading) return;
     const { context, name } = this.#replica;
     const reason = messageOf(error);
     if (reason !== this.failure) context.logEvent('error', 'compaction stopped', { log: name, reason });

@@ -1,4 +1,4 @@
-// Appends copies of the records that a survey found to be live, unless their key has changed since.
+// Appends copies of the records that a LiveKeyScan found to be live, unless their key has changed since.
 //
 // Invariant: a copy is appended in the same turn in which its key was found to have no later record up to the end of
 // the log, including uncommitted records. Otherwise a copy could revive an older value.
@@ -11,8 +11,8 @@ import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
 import { IndexNotReadyError, KeySearch } from '../key-index/search.ts';
 import type { LogScan, ScannedBatch } from './scan.ts';
-import type { Survey } from './survey.ts';
-import type { Work } from './work.ts';
+import type { LiveKeyScan } from './live-key-scan.ts';
+import type { CompactionRun } from './run.ts';
 
 /** A read by key verifies a whole batch, so copies go into small batches. */
 const COPY_BATCH_SIZE = 32 * 1024;
@@ -32,21 +32,21 @@ interface Candidate {
 export class Copier {
   /** The number of records that were copied. */
   count = 0;
-  readonly #work: Work;
-  readonly #survey: Survey;
+  readonly #run: CompactionRun;
+  readonly #liveKeys: LiveKeyScan;
   readonly #records = new Writer();
   readonly #builder = new BatchBuilder();
-  /** Reads the records that were appended after the survey, and puts their keys into the survey's table. */
+  /** Reads the records that were appended after the scan for live keys, and puts their keys into its table. */
   readonly #changes: LogScan;
   /** The table has every key that has changed below this offset. The key index covers the rest of the log. */
   #knownEnd: number;
   #isTableFull = false;
 
-  constructor(work: Work, survey: Survey) {
-    this.#work = work;
-    this.#survey = survey;
-    this.#knownEnd = survey.count.end;
-    this.#changes = work.scanFrom(survey.count.end);
+  constructor(run: CompactionRun, liveKeys: LiveKeyScan) {
+    this.#run = run;
+    this.#liveKeys = liveKeys;
+    this.#knownEnd = liveKeys.count.end;
+    this.#changes = run.scanFrom(liveKeys.count.end);
   }
 
   get pendingBytes(): number {
@@ -72,38 +72,38 @@ export class Copier {
         await this.#awaitIndex();
         continue;
       }
-      const end = this.#work.replica.overlay.nextOffset;
+      const end = this.#run.replica.overlay.nextOffset;
       const doubtful = this.#copyAbsent(candidates, end);
-      await this.#work.committed();
+      await this.#run.committed();
       candidates = await this.#withoutSuccessor(doubtful, end);
     }
     this.#records.length = 0;
   }
 
   async #readChanges(): Promise<void> {
-    const end = this.#work.replica.committedEnd;
+    const end = this.#run.replica.committedEnd;
     while (!this.#isTableFull && this.#changes.offset < end) {
-      await this.#work.step(this.#changes, end, (batch) => this.#noteChanges(batch));
+      await this.#run.step(this.#changes, end, (batch) => this.#noteChanges(batch));
     }
   }
 
   #noteChanges({ bytes, at, records, nextOffset }: ScannedBatch): void {
-    const survey = this.#survey;
+    const liveKeys = this.#liveKeys;
     const end = isCopy(bytes, at) ? 0 : records.length;
     for (let start = 0; start < end && !this.#isTableFull; start = recordEnd(records, start)) {
       const key = keyedRecordAt(records, start);
-      if (key !== null) this.#isTableFull = !survey.table.set(survey.hashOf(key), key, 0, 0);
+      if (key !== null) this.#isTableFull = !liveKeys.table.set(liveKeys.hashOf(key), key, 0, 0);
     }
     if (!this.#isTableFull) this.#knownEnd = nextOffset;
   }
 
   #unchangedRecords(): Candidate[] {
-    const survey = this.#survey;
+    const liveKeys = this.#liveKeys;
     const records = this.#records.view();
     const candidates: Candidate[] = [];
     for (let start = 0; start < records.length; start = recordEnd(records, start)) {
-      const key = survey.table.isEmpty ? null : keyedRecordAt(records, start);
-      const hasChanged = key !== null && survey.table.has(survey.hashOf(key), key);
+      const key = liveKeys.table.isEmpty ? null : keyedRecordAt(records, start);
+      const hasChanged = key !== null && liveKeys.table.has(liveKeys.hashOf(key), key);
       if (!hasChanged) candidates.push({ start, searchedTo: this.#knownEnd });
     }
     return candidates;
@@ -132,13 +132,13 @@ export class Copier {
   }
 
   #appendBatch(): void {
-    const work = this.#work;
+    const run = this.#run;
     if (this.#builder.count === 0) return;
-    work.requireLeading();
+    run.requireLeading();
     this.count += this.#builder.count;
     const batch = this.#builder.finish(COPY_BATCH);
-    work.replica.append(batch, 0, batch.length, work.replica.nextAppendTime, batch.length);
-    work.copiedBytes += batch.length;
+    run.replica.append(batch, 0, batch.length, run.replica.nextAppendTime, batch.length);
+    run.copiedBytes += batch.length;
   }
 
   /** Returns the candidates whose key has no later record below `end`, and those that must be searched again. */
@@ -153,38 +153,38 @@ export class Copier {
       }
       remaining.push(candidate);
     }
-    this.#work.requireLeading();
+    this.#run.requireLeading();
     return remaining;
   }
 
   #searchFor({ start }: Candidate): KeySearch {
-    const { index } = this.#work;
+    const { index } = this.#run;
     if (index.parts === null) throw new IndexNotReadyError();
     return new KeySearch(index, keyedRecordAt(this.#records.view(), start)!.key()!);
   }
 
   #isIndexCurrent(): boolean {
-    const { index, replica } = this.#work;
-    this.#work.requireLeading();
+    const { index, replica } = this.#run;
+    this.#run.requireLeading();
     index.catchUp();
     return index.parts !== null && index.endOffset >= replica.overlay.nextOffset;
   }
 
   #awaitIndex(): Promise<void> {
-    const { failure, changed } = this.#work.index;
+    const { failure, changed } = this.#run.index;
     if (failure !== null) throw failure;
     return changed.wait();
   }
 
   /** Copies ignore the log's budget, and may use the part of the disk's reserve that the node keeps for them. */
   async #awaitRoom(): Promise<void> {
-    const { space, clock } = this.#work.replica.context;
+    const { space, clock } = this.#run.replica.context;
     const deadlineMs = clock.monotonicMs() + ROOM_WAIT_MS;
     while (!space.admits(RoomFor.SMALL_STATE, this.pendingBytes)) {
       if (clock.monotonicMs() >= deadlineMs) {
         throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: 'the disk has no room for copies' });
       }
-      await this.#work.nextTick();
+      await this.#run.nextTick();
     }
   }
 }

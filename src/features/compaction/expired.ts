@@ -3,7 +3,7 @@ import { recordEnd } from '../../replica/records/unpack.ts';
 import { appendTime, isCopy } from '../../wire/batch.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
 import type { ScannedBatch } from './scan.ts';
-import type { Work } from './work.ts';
+import type { CompactionRun } from './run.ts';
 
 export class NewlyExpired {
   readonly start: number;
@@ -21,10 +21,10 @@ export class NewlyExpired {
   }
 
   /** Reads up to `end`, but stops at the first tombstone, or once `originalBytes` has reached `bytesMax`. */
-  async read(work: Work, end: number, bytesMax: number): Promise<void> {
-    const scan = work.scanFrom(this.end);
+  async read(run: CompactionRun, end: number, bytesMax: number): Promise<void> {
+    const scan = run.scanFrom(this.end);
     while (scan.offset < end && this.tombstoneMs === 0 && this.originalBytes < bytesMax) {
-      await work.step(scan, end, (batch) => this.#add(batch));
+      await run.step(scan, end, (batch) => this.#add(batch));
     }
   }
 

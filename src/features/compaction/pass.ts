@@ -9,35 +9,35 @@ import { keyedRecordAt } from '../key-index/records.ts';
 import { Copier } from './copier.ts';
 import { type Remainder, type Trim, withTrim } from './policy.ts';
 import type { ScannedBatch } from './scan.ts';
-import type { Survey } from './survey.ts';
-import type { Work } from './work.ts';
+import type { LiveKeyScan } from './live-key-scan.ts';
+import type { CompactionRun } from './run.ts';
 
 export class Pass {
-  readonly #work: Work;
-  readonly #survey: Survey;
+  readonly #run: CompactionRun;
+  readonly #liveKeys: LiveKeyScan;
   readonly #copier: Copier;
   readonly #onTrim: () => void;
 
   /** `onTrim` is called when a trim has been appended to the log. */
-  constructor(work: Work, survey: Survey, onTrim: () => void) {
-    this.#work = work;
-    this.#survey = survey;
-    this.#copier = new Copier(work, survey);
+  constructor(run: CompactionRun, liveKeys: LiveKeyScan, onTrim: () => void) {
+    this.#run = run;
+    this.#liveKeys = liveKeys;
+    this.#copier = new Copier(run, liveKeys);
     this.#onTrim = onTrim;
   }
 
   /** Resolves with the number of copies. */
   async run(): Promise<number> {
-    const work = this.#work;
+    const run = this.#run;
     const copier = this.#copier;
-    const { start, passEnd } = this.#survey;
+    const { start, passEnd } = this.#liveKeys;
     for (let offset = start; offset < passEnd; ) {
       const end = Math.min(passEnd, this.#segmentWith(offset)?.nextOffset ?? passEnd);
-      const scan = work.scanFrom(offset);
+      const scan = run.scanFrom(offset);
       const trim = emptyTrim();
       while (scan.offset < end) {
-        await work.step(scan, end, (batch) => this.#visit(batch, trim));
-        if (copier.pendingBytes >= work.limits.windowBytes) await copier.flush();
+        await run.step(scan, end, (batch) => this.#visit(batch, trim));
+        if (copier.pendingBytes >= run.limits.windowBytes) await copier.flush();
       }
       await copier.flush();
       await this.#trim(trim);
@@ -51,7 +51,7 @@ export class Pass {
     let keyed = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
       const end = recordEnd(records, start);
-      if (this.#survey.isLive(offset)) {
+      if (this.#liveKeys.isLive(offset)) {
         this.#copier.add(records, start, end, timeMs);
         trim.liveBytes += end - start;
         keyed++;
@@ -73,23 +73,23 @@ export class Pass {
 
   /** The state comes first. If the trim after it is lost, the next leader repeats the trim from `trimEnd`. */
   async #trim(trim: Trim): Promise<void> {
-    const work = this.#work;
-    await work.committed();
+    const run = this.#run;
+    await run.committed();
     const remainder = await this.#remainderFrom(trim.end);
-    work.store(withTrim(work.state, trim, remainder));
-    work.replica.writes.trimByRetention(trim.end);
+    run.store(withTrim(run.state, trim, remainder));
+    run.replica.writes.trimByRetention(trim.end);
     this.#onTrim();
-    await work.committed();
+    await run.committed();
   }
 
   async #remainderFrom(offset: number): Promise<Remainder> {
-    const work = this.#work;
-    const { replica } = work;
+    const run = this.#run;
+    const { replica } = run;
     let firstMs = replica.log.lastAppendTime;
     const end = Math.min(offset + 1, replica.committedEnd);
-    const scan = work.scanFrom(offset);
+    const scan = run.scanFrom(offset);
     while (scan.offset < end) {
-      await work.step(scan, end, ({ bytes, at }) => {
+      await run.step(scan, end, ({ bytes, at }) => {
         firstMs = appendTime(bytes, at);
       });
     }
@@ -102,7 +102,7 @@ export class Pass {
   }
 
   #segmentWith(offset: number): { readonly firstOffset: number; readonly nextOffset: number } | undefined {
-    return this.#work.replica.log.segmentSummaries().find(({ nextOffset }) => offset < nextOffset);
+    return this.#run.replica.log.segmentSummaries().find(({ nextOffset }) => offset < nextOffset);
   }
 }
 

@@ -12,20 +12,20 @@ import { keyedRecordAt } from '../key-index/records.ts';
 import { type KeyRange, KeyTable } from './key-table.ts';
 import type { Count } from './policy.ts';
 import type { ScannedBatch } from './scan.ts';
-import type { Work } from './work.ts';
+import type { CompactionRun } from './run.ts';
 
 const HASH_END = 2 ** 32;
 /** The smallest table holds the longest key, even if the log is small because its batches are compressed. */
 const TABLE_BYTES_MIN = 256 * 1024;
 
-export class Survey {
+export class LiveKeyScan {
   readonly start: number;
   /** A pass covers the batches that begin below this offset. */
   readonly passEnd: number;
   readonly count: Count;
   /** The table is empty after `run`, and a pass uses it again. */
   readonly table: KeyTable;
-  readonly #work: Work;
+  readonly #run: CompactionRun;
   readonly #hasher: KeyHasher;
   /** One bit for each record from `start` on. */
   readonly #live: Uint8Array;
@@ -34,10 +34,10 @@ export class Survey {
   #hashEnd = HASH_END;
 
   /** Every entry of the log must be committed up to its last trim. `expiredEnd` must be the end of a batch. */
-  constructor(work: Work, hasher: KeyHasher, expiredEnd: number) {
-    const { replica, limits } = work;
+  constructor(run: CompactionRun, hasher: KeyHasher, expiredEnd: number) {
+    const { replica, limits } = run;
     const { logStart, committedEnd: end, log } = replica;
-    this.#work = work;
+    this.#run = run;
     this.#hasher = hasher;
     this.start = logStart;
     this.passEnd = Math.min(expiredEnd, logStart + limits.passRecordsMax);
@@ -77,8 +77,8 @@ export class Survey {
   async run(): Promise<void> {
     const { table, count } = this;
     while (this.#hashStart < HASH_END) {
-      const scan = this.#work.scanFrom(this.start);
-      while (scan.offset < count.end) await this.#work.step(scan, count.end, (batch) => this.#add(batch));
+      const scan = this.#run.scanFrom(this.start);
+      while (scan.offset < count.end) await this.#run.step(scan, count.end, (batch) => this.#add(batch));
       table.visitAll((offset, size) => this.#countLatest(offset, size));
       const width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
       this.#hashStart = this.#hashEnd;

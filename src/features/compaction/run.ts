@@ -21,7 +21,7 @@ export class InterruptedError extends Error {
   override name = 'InterruptedError';
 }
 
-export class Work {
+export class CompactionRun {
   readonly replica: LogReplica;
   readonly index: KeyIndex;
   readonly limits: CompactionLimits;
