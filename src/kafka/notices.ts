@@ -10,7 +10,7 @@ const FORGET_AFTER_MS = 3_600_000;
 /** The client that a report is about. */
 export interface Culprit {
   readonly clientId: string;
-  readonly peer: string;
+  readonly address: string;
 }
 
 /** Lets the report with a given key pass once per interval. */
@@ -46,15 +46,21 @@ export class Notices {
   }
 
   /** Logs each reason once. */
-  refused(reason: string, { clientId, peer }: Culprit, log = ''): void {
+  refused(reason: string, { clientId, address }: Culprit, log = ''): void {
     if (!this.#refusals.isDue(reason, this.#context.clock.monotonicMs())) return;
-    const fields = { reason, clientId, peer, ...(isNameText(log) && { log }) };
+    const fields = { reason, clientId, peer: address, ...(isNameText(log) && { log }) };
     this.#context.logEvent('warn', 'kafka request refused', fields);
   }
 
   /** A consumer got OFFSET_OUT_OF_RANGE, after which most clients silently continue elsewhere. */
-  outOfRange(log: string, offset: number, reason: string, { clientId, peer }: Culprit): void {
+  outOfRange(log: string, offset: number, reason: string, { clientId, address }: Culprit): void {
     if (!this.#overtaken.isDue(log, this.#context.clock.monotonicMs())) return;
-    this.#context.logEvent('warn', 'kafka offset out of range', { log, offset, reason, clientId, peer });
+    this.#context.logEvent('warn', 'kafka offset out of range', {
+      log,
+      offset,
+      reason,
+      clientId,
+      peer: address,
+    });
   }
 }

@@ -43,7 +43,7 @@ export class KafkaPort {
     const { settings, access } = this.#parts;
     const { identity, authRequired, authenticate, refusal } = access.enter(host, transport);
     const session = new KafkaSession(this.front, host, {
-      peer: host.peer,
+      address: host.peer,
       broker: settings.kafkaAdvertise ?? host.dialedAddress ?? settings.listen,
       identity,
       needsToken: authRequired,

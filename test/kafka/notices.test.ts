@@ -4,7 +4,7 @@ import { Notices } from '../../src/kafka/notices.ts';
 import { TestClock } from '../replica/support.ts';
 
 const test = suite('kafka/notices');
-const CLIENT = { clientId: 'app', peer: '127.0.0.1:50000' };
+const CLIENT = { clientId: 'app', address: '127.0.0.1:50000' };
 
 function start(): { notices: Notices; clock: TestClock; lines: Record<string, unknown>[] } {
   const clock = new TestClock();
@@ -43,7 +43,7 @@ test('a flood of different refusals is limited for an hour, and does not hide an
 test('a topic that no log can be named after is left out of the line', () => {
   const { notices, lines } = start();
   notices.refused('reason', CLIENT, '\u001b'.repeat(30_000));
-  assert.equal(lines, [{ reason: 'reason', ...CLIENT }]);
+  assert.equal(lines, [{ reason: 'reason', clientId: CLIENT.clientId, peer: CLIENT.address }]);
 });
 
 test.run();

@@ -16,7 +16,7 @@ import {
 } from '../leader/operations.ts';
 import { SEQUENCE_END } from '../leader/sequences.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../protocol/errors.ts';
-import type { KafkaPeer } from './peer.ts';
+import type { KafkaCaller } from './caller.ts';
 
 /** A request to the leader takes no further batch once it has this size, or this many batches. */
 const BUNDLE_SIZE = 1024 * 1024;
@@ -71,13 +71,13 @@ const behindFailure = (): KafkaError =>
   );
 
 export class AppendLanes {
-  readonly #peer: KafkaPeer;
+  readonly #caller: KafkaCaller;
   readonly #lanes = new Map<string, AppendLane>();
   /** By log: the first batch of an idempotent producer that has failed transiently and was not retried yet. */
   readonly #failures = new Map<string, SequencePlace>();
 
-  constructor(peer: KafkaPeer) {
-    this.#peer = peer;
+  constructor(caller: KafkaCaller) {
+    this.#caller = caller;
   }
 
   get isEmpty(): boolean {
@@ -94,7 +94,7 @@ export class AppendLanes {
   }
 
   #advance(lane: AppendLane): void {
-    const { logs, front } = this.#peer;
+    const { logs, front } = this.#caller;
     while (lane.queue.length > 0 && !lane.isExclusive) {
       const isDirect = !lacksVersion(front.service, KAFKA_VERSION.version) && logs.stateAtHand(lane) !== null;
       if (!isDirect && lane.inFlight > 0) return;
@@ -126,16 +126,17 @@ export class AppendLanes {
 
   /** Waits while the client is over its quota, which is how Kafka throttles. */
   async #send(log: string, bundle: readonly Queued[]): Promise<AppendResponse> {
-    const peer = this.#peer;
+    const caller = this.#caller;
     const batches = bundle.map(({ batch }) => batch);
     for (;;) {
       try {
-        return await peer.logs.invoke(KAFKA_APPEND, { log, batches });
+        return await caller.logs.invoke(KAFKA_APPEND, { log, batches });
       } catch (error) {
-        if (!hasCode(error, ErrorCode.OVERLOADED) || error.retryAfterMs === 0 || peer.isHurried) throw error;
-        const dueMs = peer.front.nowMs + error.retryAfterMs;
+        if (!hasCode(error, ErrorCode.OVERLOADED) || error.retryAfterMs === 0 || caller.isHurried)
+          throw error;
+        const dueMs = caller.front.nowMs + error.retryAfterMs;
         if (dueMs > bundle[0]!.deadlineMs) throw error;
-        await peer.alarms.waitUntil(dueMs);
+        await caller.alarms.waitUntil(dueMs);
       }
     }
   }

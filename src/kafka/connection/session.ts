@@ -16,7 +16,7 @@ import { serveRequest } from '../requests/serve.ts';
 import { Alarms } from './alarms.ts';
 import { RequestFrames } from './frames.ts';
 import { MemoryShare, type MemoryUser, NEVER_STALLS } from './memory.ts';
-import { type KafkaEntry, KafkaPeer } from './peer.ts';
+import { type KafkaEntry, KafkaCaller } from './caller.ts';
 import { ResponseQueue, type ResponseSlot } from './responses.ts';
 
 /** The size limit of requests other than Produce, which are decoded into objects. */
@@ -59,7 +59,7 @@ export class KafkaSession implements MemoryUser {
   readonly name = `connection ${++sessionCount}`;
   readonly #front: KafkaFront;
   readonly #host: KafkaHost;
-  readonly #peer: KafkaPeer;
+  readonly #caller: KafkaCaller;
   readonly #frames = new RequestFrames();
   readonly #responses = new ResponseQueue();
   readonly #requestMemory: MemoryShare;
@@ -84,24 +84,24 @@ export class KafkaSession implements MemoryUser {
     this.#front = front;
     this.#host = host;
     this.#requestMemory = new MemoryShare(requests, this, this.#input);
-    this.#peer = new KafkaPeer(front, entry, {
+    this.#caller = new KafkaCaller(front, entry, {
       alarms: new Alarms(() => host.outputReady()),
       appendMemory: new MemoryShare(appends, this, NEVER_STALLS),
       responseMemory: new MemoryShare(responses, this, this.#responses),
     });
     this.#requestMemory.watch();
-    this.#peer.responseMemory.watch();
+    this.#caller.responseMemory.watch();
     this.#sinceMs = front.nowMs;
     this.#activeMs = this.#sinceMs;
     front.connectionCount++;
   }
 
   get identity(): Identity {
-    return this.#peer.identity;
+    return this.#caller.identity;
   }
 
   get isClosed(): boolean {
-    return this.#peer.isClosed;
+    return this.#caller.isClosed;
   }
 
   get outputBytes(): number {
@@ -109,7 +109,7 @@ export class KafkaSession implements MemoryUser {
   }
 
   get dueMs(): number {
-    const { alarms, appendMemory, responseMemory } = this.#peer;
+    const { alarms, appendMemory, responseMemory } = this.#caller;
     // The gates need frequent ticks to find the connections that have stalled.
     const isWaiting = this.#isWaitingForMemory || appendMemory.isRefused || responseMemory.isRefused;
     return isWaiting ? 0 : Math.min(alarms.dueMs, this.#closeAtMs);
@@ -117,11 +117,11 @@ export class KafkaSession implements MemoryUser {
 
   get #closeAtMs(): number {
     if (this.#isFinished) return this.#activeMs + LINGER_MS;
-    return this.#peer.needsToken ? this.#sinceMs + AUTH_DEADLINE_MS : this.#activeMs + IDLE_MS;
+    return this.#caller.needsToken ? this.#sinceMs + AUTH_DEADLINE_MS : this.#activeMs + IDLE_MS;
   }
 
   receive(chunk: Buffer, nowMs: number): void {
-    if (this.#peer.isEnding) return;
+    if (this.#caller.isEnding) return;
     this.#activeMs = nowMs;
     this.#receivedBytes += chunk.length;
     this.#frames.push(chunk);
@@ -131,17 +131,17 @@ export class KafkaSession implements MemoryUser {
   /** The requests that have arrived are still served, because a producer with `acks=0` does not wait for them. */
   peerEnded(): void {
     this.#hasPeerEnded = true;
-    this.#peer.hurry();
+    this.#caller.hurry();
     this.#advance();
   }
 
   peerClosed(): void {
     if (this.isClosed) return;
     this.#front.connectionCount--;
-    this.#peer.close();
+    this.#caller.close();
     this.#requestMemory.close();
     this.#requestMemory.release(this.#frameBytes);
-    this.#peer.responseMemory.release(this.#responseBytes);
+    this.#caller.responseMemory.release(this.#responseBytes);
   }
 
   /** SHUTTING_DOWN lets the open requests finish. Any other code closes the connection at once. */
@@ -150,17 +150,17 @@ export class KafkaSession implements MemoryUser {
       this.evict(message);
       return;
     }
-    this.#peer.end();
+    this.#caller.end();
     this.#advance();
   }
 
   evict(reason: string): void {
-    this.#front.notices.refused(reason, this.#peer);
+    this.#front.notices.refused(reason, this.#caller);
     this.#close();
   }
 
   tick(nowMs: number, hostReads = true): void {
-    this.#peer.alarms.tick(nowMs);
+    this.#caller.alarms.tick(nowMs);
     this.#input.isWaitingForPeer = hostReads && this.#frameBytes > 0;
     this.#input.bytesMoved = this.#receivedBytes - (this.#receivedBytes % PROGRESS_SIZE);
     if (!hostReads) this.#activeMs = nowMs;
@@ -180,7 +180,7 @@ export class KafkaSession implements MemoryUser {
     this.#activeMs = this.#front.nowMs;
     this.#responses.written(size);
     this.#responseBytes -= size;
-    this.#peer.responseMemory.release(size);
+    this.#caller.responseMemory.release(size);
     this.#advance();
   }
 
@@ -189,11 +189,11 @@ export class KafkaSession implements MemoryUser {
     if (this.#isAdvancing || this.isClosed || this.#isFinished) return;
     this.#isAdvancing = true;
     let state: 'started' | 'needs-input' | 'blocked' = 'started';
-    while (state === 'started' && !this.#peer.isEnding) state = this.#startNext();
+    while (state === 'started' && !this.#caller.isEnding) state = this.#startNext();
     this.#isAdvancing = false;
-    if (state === 'needs-input' && this.#hasPeerEnded) this.#peer.end();
-    this.#setPaused(state === 'blocked' && !this.#peer.isEnding);
-    if (!this.#peer.isEnding || this.#responses.openCount > 0) return;
+    if (state === 'needs-input' && this.#hasPeerEnded) this.#caller.end();
+    this.#setPaused(state === 'blocked' && !this.#caller.isEnding);
+    if (!this.#caller.isEnding || this.#responses.openCount > 0) return;
     this.#isFinished = true;
     this.#activeMs = this.#front.nowMs;
     this.#host.finish();
@@ -205,7 +205,7 @@ export class KafkaSession implements MemoryUser {
       const next = frames.peek();
       if (next === null) return 'needs-input';
       const isProduce = next.apiKey === PRODUCE.key;
-      const refusal = this.#peer.entry.refusal ?? this.#sizeRefusal(next.size, isProduce);
+      const refusal = this.#caller.entry.refusal ?? this.#sizeRefusal(next.size, isProduce);
       if (refusal !== null) this.#fail(refusal);
       if (refusal !== null || !this.#mayStart(isProduce)) return 'blocked';
       if (!this.#takeMemory(chargeOf(next.size, isProduce))) return 'blocked';
@@ -219,7 +219,7 @@ export class KafkaSession implements MemoryUser {
   }
 
   #sizeRefusal(size: number, isProduce: boolean): string | null {
-    if (this.#peer.needsToken && size > FRAME_SIZE_BEFORE_READY_MAX)
+    if (this.#caller.needsToken && size > FRAME_SIZE_BEFORE_READY_MAX)
       return 'a client must authenticate first';
     const sizeMax = isProduce ? this.#front.requestSizeMax : OTHER_REQUEST_SIZE_MAX;
     if (size <= sizeMax) return null;
@@ -274,25 +274,25 @@ export class KafkaSession implements MemoryUser {
       complete([]);
     };
     this.#isBusy = true;
-    serveRequest(this.#peer, frame, allowNext).then(complete, fail);
+    serveRequest(this.#caller, frame, allowNext).then(complete, fail);
   }
 
   #respond(slot: ResponseSlot, chunks: readonly Buffer[]): void {
     if (this.isClosed) {
-      this.#peer.responseMemory.cancel();
+      this.#caller.responseMemory.cancel();
       return;
     }
     const size = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
     this.#responseBytes += size;
-    this.#peer.responseMemory.commit(size);
+    this.#caller.responseMemory.commit(size);
     this.#responses.complete(slot, chunks);
     this.#host.outputReady();
   }
 
   /** Ends the connection after the responses to the earlier requests. */
   #fail(reason: string): void {
-    this.#front.notices.refused(reason, this.#peer);
-    this.#peer.end();
+    this.#front.notices.refused(reason, this.#caller);
+    this.#caller.end();
   }
 
   #close(): void {

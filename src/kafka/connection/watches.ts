@@ -4,7 +4,7 @@
 // so they stay, and serve the next Fetch.
 import { ProtocolError } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
-import type { KafkaPeer } from './peer.ts';
+import type { KafkaCaller } from './caller.ts';
 
 /** A wait that has failed wakes the Fetch after this delay, so that a repeated failure cannot cause a busy loop. */
 const FAILURE_DELAY_MS = 50;
@@ -18,17 +18,17 @@ export interface LogEnd {
 export class LogWatches {
   /** The log_uid under which the connection has last read each log. */
   readonly uids = new Map<string, Buffer>();
-  readonly #peer: KafkaPeer;
+  readonly #caller: KafkaCaller;
   readonly #watched = new Set<string>();
   #wake: () => void = () => {};
 
-  constructor(peer: KafkaPeer) {
-    this.#peer = peer;
+  constructor(caller: KafkaCaller) {
+    this.#caller = caller;
   }
 
   /** Resolves when one of the logs may have changed, and at the latest at `deadlineMs`. */
   waitForRecords(ends: readonly LogEnd[], deadlineMs: number): Promise<void> {
-    const { front, alarms } = this.#peer;
+    const { front, alarms } = this.#caller;
     const { waitingReads } = front.options;
     const woken = new Promise<void>((resolve) => {
       this.#wake = resolve;
@@ -42,7 +42,7 @@ export class LogWatches {
   }
 
   async #watch({ log, logUid, offset }: LogEnd, waitMs: number): Promise<void> {
-    const { front, logs, alarms } = this.#peer;
+    const { front, logs, alarms } = this.#caller;
     const start = { from: From.OFFSET, value: offset };
     this.#watched.add(log);
     front.options.waitingReads.count++;

@@ -1,7 +1,7 @@
 // Finds consumer groups for the administrative requests. A group is not stored anywhere: it consists of the positions
 // with its name and of its members, so a survey asks the leader of every log that the client may consume.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KAFKA_GROUPS, type LeaseHolder } from '../leader/operations.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import { mapLimited } from '../requests/api.ts';
@@ -28,7 +28,7 @@ export interface SurveyedGroup {
 
 /** Returns the groups with the given names, or all groups for null. Rejects if a log's leader does not respond. */
 export async function surveyGroups(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   names: readonly string[] | null,
 ): Promise<Map<string, SurveyedGroup>> {
   const wanted = names === null ? null : new Set(names);
@@ -44,17 +44,17 @@ export async function surveyGroups(
     if (!groups.has(name)) groups.set(name, { logs: [], members: new Map(), protocol: null });
     return groups.get(name)!;
   };
-  await mapLimited(peer, visibleLogs(peer, 'consume'), async (log) => {
+  await mapLimited(caller, visibleLogs(caller, 'consume'), async (log) => {
     try {
-      const { positions, holders } = await peer.logs.invoke(KAFKA_GROUPS, { log });
+      const { positions, holders } = await caller.logs.invoke(KAFKA_GROUPS, { log });
       for (const { group } of positions) note(group)?.logs.push(log);
       for (const holder of holders) addMember(note(holder.group), holder)?.logs.push(log);
     } catch (error) {
       if (!SKIPPED_CODES.some((code) => hasCode(error, code))) throw error;
     }
   });
-  for (const { claimant, subscriptions, protocol } of peer.front.members.all()) {
-    if (![...subscriptions.keys()].some((log) => peer.may('consume', log))) continue;
+  for (const { claimant, subscriptions, protocol } of caller.front.members.all()) {
+    if (![...subscriptions.keys()].some((log) => caller.may('consume', log))) continue;
     const group = note(claimant.group);
     if (group !== null) group.protocol = protocol;
     addMember(group, claimant);

@@ -1,7 +1,7 @@
 // The declaration of one kind of Kafka request, and the steps that several handlers share.
 import { isNameText } from '../../wire/layout.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import type { Schema, Topics } from '../protocol/schema.ts';
 
@@ -13,7 +13,7 @@ const CONCURRENCY = 8;
 export const UNPACED_ITEMS = 64;
 
 export interface KafkaCall {
-  readonly peer: KafkaPeer;
+  readonly caller: KafkaCaller;
   readonly version: number;
   /** Lets the next Produce request start. The handler must not use the request's bytes afterwards. */
   allowNext(): void;
@@ -43,7 +43,7 @@ export function requirePartition(topic: string, index: number): void {
 
 /** Like `Promise.all` over `items.map(work)`, but with a limited number of calls in progress and in each turn. */
 export async function mapLimited<Item, Result>(
-  { front: { pace } }: KafkaPeer,
+  { front: { pace } }: KafkaCaller,
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
@@ -65,12 +65,12 @@ export async function mapLimited<Item, Result>(
 
 /** Runs `work` for every partition of a request, and arranges the results like the request. */
 export async function mapPartitions<Partition, Result>(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   topics: Topics<Partition>,
   work: (topic: string, partition: Partition) => Promise<Result>,
 ): Promise<Topics<Result>> {
   const all = topics.flatMap(({ name, partitions }) => partitions.map((partition) => ({ name, partition })));
-  return arrangeLike(topics, await mapLimited(peer, all, ({ name, partition }) => work(name, partition)));
+  return arrangeLike(topics, await mapLimited(caller, all, ({ name, partition }) => work(name, partition)));
 }
 
 /** Groups one result per partition by the topics of the request. */

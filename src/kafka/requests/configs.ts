@@ -2,7 +2,7 @@
 import { excerpt } from '../../text/lines.ts';
 import { faultOfSegmentBytes } from '../../wire/log-rules.ts';
 import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -113,15 +113,15 @@ export const DESCRIBE_CONFIGS = kafkaApi({
     ),
   }),
   isListing: true,
-  async serve({ peer }, { resources }) {
-    const results = await mapLimited(peer, resources, async ({ type, name, keys }) => {
+  async serve({ caller }, { resources }) {
+    const results = await mapLimited(caller, resources, async ({ type, name, keys }) => {
       try {
-        const configs = (await configsOf(peer, type, name))
+        const configs = (await configsOf(caller, type, name))
           .filter((one) => !keys?.length || keys.includes(one.name))
           .map((one) => ({ ...one, source: one.isDefault ? DEFAULT_SOURCE : TOPIC_SOURCE }));
         return { error: KafkaCode.NONE, message: null, type, name, configs };
       } catch (error) {
-        const { code, message } = peer.report(error, KafkaCode.REQUEST_TIMED_OUT);
+        const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
         return { error: code, message, type, name, configs: [] };
       }
     });
@@ -139,7 +139,7 @@ function configOf(name: string, value: string | number, usual = value): Config {
   return { name, value: String(value), isDefault: value === usual };
 }
 
-async function configsOf({ logs, front }: KafkaPeer, type: number, log: string): Promise<Config[]> {
+async function configsOf({ logs, front }: KafkaCaller, type: number, log: string): Promise<Config[]> {
   const { maxBatch } = front.options;
   if (type === ResourceType.BROKER) {
     return [

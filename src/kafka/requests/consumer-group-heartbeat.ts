@@ -32,5 +32,5 @@ export const CONSUMER_GROUP_HEARTBEAT = kafkaApi({
     nullAssignment: preset(int8, -1),
     tags: noTaggedFields,
   }),
-  serve: ({ peer }) => ({ error: peer.refuse(KafkaCode.UNSUPPORTED_VERSION, MESSAGE), message: MESSAGE }),
+  serve: ({ caller }) => ({ error: caller.refuse(KafkaCode.UNSUPPORTED_VERSION, MESSAGE), message: MESSAGE }),
 });

@@ -8,7 +8,7 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { ReadResult } from '../../wire/session/logs.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   array,
@@ -96,9 +96,12 @@ type Reading = { readonly wanted: Wanted } & (
   | { readonly page: null; readonly error: unknown }
 );
 
-async function fetch({ peer }: KafkaCall, given: ValueOf<typeof request>): Promise<ValueOf<typeof response>> {
+async function fetch(
+  { caller }: KafkaCall,
+  given: ValueOf<typeof request>,
+): Promise<ValueOf<typeof response>> {
   if (given.sessionId) return { error: KafkaCode.FETCH_SESSION_ID_NOT_FOUND, topics: [] };
-  const { front, responseMemory, watches } = peer;
+  const { front, responseMemory, watches } = caller;
   const deadlineMs = front.nowMs + (given.minBytes > 0 ? Math.min(given.maxWaitMs, TIMEOUT_MS_DEFAULT) : 0);
   const wanted = given.topics.flatMap(({ name, partitions }) =>
     partitions.map((one) => ({ log: name, ...one })),
@@ -107,19 +110,19 @@ async function fetch({ peer }: KafkaCall, given: ValueOf<typeof request>): Promi
   /** Returns the response, or the wait after which the logs have to be read again. */
   const attempt = async (): Promise<ValueOf<typeof response> | { readonly wait: Promise<unknown> }> => {
     const roomBytes = responseMemory.reservedBytes || BUDGET_SHARE * front.gates.responses.budget.capacity;
-    const reader = new PageReader(peer, Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes)));
-    const readings = await mapLimited(peer, wanted, (one) => reader.read(one));
-    if (peer.isClosed) return { topics: [] };
+    const reader = new PageReader(caller, Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes)));
+    const readings = await mapLimited(caller, wanted, (one) => reader.read(one));
+    if (caller.isClosed) return { topics: [] };
     if (!responseMemory.reserve(reader.size)) return { wait: responseMemory.waitForRoom() };
     const ends = readings.flatMap(({ wanted: { log }, page }) =>
       page?.size === 0 ? { log, logUid: page.logUid, offset: page.end } : [],
     );
-    if (ends.length === wanted.length && front.nowMs < deadlineMs && !peer.isHurried)
+    if (ends.length === wanted.length && front.nowMs < deadlineMs && !caller.isHurried)
       return { wait: watches.waitForRecords(ends, deadlineMs) };
     return {
       topics: arrangeLike(
         given.topics,
-        readings.map((reading) => toResponse(peer, reading)),
+        readings.map((reading) => toResponse(caller, reading)),
       ),
     };
   };
@@ -134,13 +137,13 @@ async function fetch({ peer }: KafkaCall, given: ValueOf<typeof request>): Promi
 /** Reads the logs of one Fetch until their pages together reach a limit. */
 class PageReader {
   size = 0;
-  readonly #peer: KafkaPeer;
+  readonly #caller: KafkaCaller;
   readonly #sizeMax: number;
   /** Set when a batch did not fit the response. The remaining logs are not read, because theirs rarely would. */
   #isFull = false;
 
-  constructor(peer: KafkaPeer, sizeMax: number) {
-    this.#peer = peer;
+  constructor(caller: KafkaCaller, sizeMax: number) {
+    this.#caller = caller;
     this.#sizeMax = Math.max(1, sizeMax);
   }
 
@@ -153,7 +156,7 @@ class PageReader {
   }
 
   async #readPage({ log, index, offset, maxBytes }: Wanted): Promise<Page> {
-    const { logs, watches } = this.#peer;
+    const { logs, watches } = this.#caller;
     requirePartition(log, index);
     if (!Number.isSafeInteger(offset) || offset < 0) {
       // This read fails for a missing log or permission, so only a log's consumers can cause a report about it.
@@ -192,7 +195,7 @@ class PageReader {
   }
 }
 
-function toResponse(peer: KafkaPeer, reading: Reading): ValueOf<typeof partitionResponse> {
+function toResponse(caller: KafkaCaller, reading: Reading): ValueOf<typeof partitionResponse> {
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
@@ -200,12 +203,12 @@ function toResponse(peer: KafkaPeer, reading: Reading): ValueOf<typeof partition
     const records = encodeBatches(batches, offset, size);
     return { index, error: KafkaCode.NONE, highWatermark: end, lastStableOffset: end, logStart, records };
   } catch (error) {
-    const { code, message } = peer.report(
-      asOffsetError(peer, log, error),
+    const { code, message } = caller.report(
+      asOffsetError(caller, log, error),
       KafkaCode.NOT_LEADER_OR_FOLLOWER,
       log,
     );
-    if (code === KafkaCode.OFFSET_OUT_OF_RANGE) peer.front.notices.outOfRange(log, offset, message, peer);
+    if (code === KafkaCode.OFFSET_OUT_OF_RANGE) caller.front.notices.outOfRange(log, offset, message, caller);
     return {
       index,
       error: code,
@@ -218,7 +221,7 @@ function toResponse(peer: KafkaPeer, reading: Reading): ValueOf<typeof partition
 }
 
 /** The consumer's offset means nothing in another log of the same name. The connection is told so once. */
-function asOffsetError({ watches }: KafkaPeer, log: string, error: unknown): unknown {
+function asOffsetError({ watches }: KafkaCaller, log: string, error: unknown): unknown {
   if (!hasCode(error, ErrorCode.LOG_CHANGED)) return error;
   watches.uids.delete(log);
   return new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE, 'the log was recreated or restored');

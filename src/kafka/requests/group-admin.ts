@@ -1,6 +1,6 @@
 // ListGroups, DescribeGroups and DeleteGroups. Every position counts as a group, whichever protocol has stored it.
 import { NONE } from '../../wire/limits.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { encodeAssignment, encodeSubscription, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
 import { type SurveyedGroup, surveyGroups } from '../groups/survey.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -35,12 +35,12 @@ export const LIST_GROUPS = kafkaApi({
     groups: array(struct({ name: string, protocolType: preset(string, PROTOCOL_TYPE) })),
   }),
   isListing: true,
-  async serve({ peer }) {
+  async serve({ caller }) {
     try {
-      const names = [...(await surveyGroups(peer, null)).keys()].sort();
+      const names = [...(await surveyGroups(caller, null)).keys()].sort();
       return { error: KafkaCode.NONE, groups: names.map((name) => ({ name })) };
     } catch (error) {
-      return { error: peer.report(error, GROUP_BUSY).code, groups: [] };
+      return { error: caller.report(error, GROUP_BUSY).code, groups: [] };
     }
   },
 });
@@ -71,13 +71,13 @@ export const DESCRIBE_GROUPS = kafkaApi({
   request: struct({ names: array(string), includeOperations: since(3, preset(boolean, false)) }),
   response: struct({ throttleTime: since(1, throttleTime), groups: array(describedGroup) }),
   isListing: true,
-  async serve({ peer }, request) {
+  async serve({ caller }, request) {
     const names = [...new Set(request.names)];
     try {
-      const groups = await surveyGroups(peer, names);
+      const groups = await surveyGroups(caller, names);
       return { groups: names.map((name) => describe(name, groups.get(name))) };
     } catch (error) {
-      const { code } = peer.report(error, GROUP_BUSY);
+      const { code } = caller.report(error, GROUP_BUSY);
       return { groups: names.map((name) => ({ ...describe(name, undefined), error: code })) };
     }
   },
@@ -89,15 +89,15 @@ export const DELETE_GROUPS = kafkaApi({
   versions: [0, 1],
   request: struct({ names: array(string) }),
   response: struct({ throttleTime, results: array(struct({ name: string, error: int16 })) }),
-  async serve({ peer }, { names }) {
+  async serve({ caller }, { names }) {
     let survey: ReturnType<typeof surveyGroups> | undefined;
-    const results = await mapLimited(peer, names, async (name) => {
+    const results = await mapLimited(caller, names, async (name) => {
       try {
-        survey ??= surveyGroups(peer, names);
-        await deleteGroup(peer, name, (await survey).get(name));
+        survey ??= surveyGroups(caller, names);
+        await deleteGroup(caller, name, (await survey).get(name));
         return { name, error: KafkaCode.NONE };
       } catch (error) {
-        return { name, error: peer.report(error, GROUP_BUSY).code };
+        return { name, error: caller.report(error, GROUP_BUSY).code };
       }
     });
     return { results };
@@ -120,10 +120,14 @@ function describe(name: string, group: SurveyedGroup | undefined): ValueOf<typeo
   };
 }
 
-async function deleteGroup(peer: KafkaPeer, name: string, group: SurveyedGroup | undefined): Promise<void> {
+async function deleteGroup(
+  caller: KafkaCaller,
+  name: string,
+  group: SurveyedGroup | undefined,
+): Promise<void> {
   if (group === undefined) throw new KafkaError(KafkaCode.GROUP_ID_NOT_FOUND);
   if (group.members.size > 0) throw new KafkaError(KafkaCode.NON_EMPTY_GROUP);
-  await mapLimited(peer, group.logs, (log) =>
-    commitWithoutMember(peer, name, log, NONE, KafkaCode.NON_EMPTY_GROUP),
+  await mapLimited(caller, group.logs, (log) =>
+    commitWithoutMember(caller, name, log, NONE, KafkaCode.NON_EMPTY_GROUP),
   );
 }

@@ -43,13 +43,17 @@ export const LIST_OFFSETS = kafkaApi({
       }),
     ),
   }),
-  async serve({ peer }, request) {
-    const topics = await mapPartitions(peer, request.topics, async (log, { index, timestamp }) => {
+  async serve({ caller }, request) {
+    const topics = await mapPartitions(caller, request.topics, async (log, { index, timestamp }) => {
       try {
         requirePartition(log, index);
-        return { index, error: KafkaCode.NONE, ...(await findOffset(peer.logs, log, timestamp)) };
+        return { index, error: KafkaCode.NONE, ...(await findOffset(caller.logs, log, timestamp)) };
       } catch (error) {
-        return { index, error: peer.report(error, KafkaCode.NOT_LEADER_OR_FOLLOWER, log).code, ...NOT_FOUND };
+        return {
+          index,
+          error: caller.report(error, KafkaCode.NOT_LEADER_OR_FOLLOWER, log).code,
+          ...NOT_FOUND,
+        };
       }
     });
     return { topics };

@@ -2,7 +2,7 @@
 // group, so no client computes an assignment (groups/member.ts).
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { decodeSubscription, encodeAssignment, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
 import type { GroupMember } from '../groups/member.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -62,10 +62,10 @@ export const FIND_COORDINATOR = kafkaApi({
     host: string,
     port: int32,
   }),
-  serve({ peer }, { keyType }) {
+  serve({ caller }, { keyType }) {
     if (keyType === GROUP_KEY)
-      return { error: KafkaCode.NONE, message: null, id: BROKER_ID, ...peer.entry.broker };
-    const error = peer.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
+      return { error: KafkaCode.NONE, message: null, id: BROKER_ID, ...caller.entry.broker };
+    const error = caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
     return { error, message: NO_TRANSACTIONS, id: -1, host: '', port: -1 };
   },
 });
@@ -110,11 +110,14 @@ export const SYNC_GROUP = kafkaApi({
   }),
   response: struct({ throttleTime: since(1, throttleTime), error: int16, assignment: bytes }),
   isListing: true,
-  serve({ peer }, request) {
+  serve({ caller }, request) {
     try {
-      return { error: KafkaCode.NONE, assignment: encodeAssignment(requireMember(peer, request).assignment) };
+      return {
+        error: KafkaCode.NONE,
+        assignment: encodeAssignment(requireMember(caller, request).assignment),
+      };
     } catch (error) {
-      return { error: peer.report(error, GROUP_BUSY).code, assignment: NO_BYTES };
+      return { error: caller.report(error, GROUP_BUSY).code, assignment: NO_BYTES };
     }
   },
 });
@@ -125,13 +128,13 @@ export const HEARTBEAT = kafkaApi({
   versions: [0, 3],
   request: struct({ ...memberFields, instanceId: since(3, instanceId) }),
   response: plainResponse,
-  async serve({ peer }, request) {
+  async serve({ caller }, request) {
     try {
-      const member = requireMember(peer, request);
-      await waitBriefly(peer, member.refresh(peer.logs));
+      const member = requireMember(caller, request);
+      await waitBriefly(caller, member.refresh(caller.logs));
       return { error: member.mustRejoin() ? KafkaCode.REBALANCE_IN_PROGRESS : KafkaCode.NONE };
     } catch (error) {
-      return { error: peer.report(error, GROUP_BUSY).code };
+      return { error: caller.report(error, GROUP_BUSY).code };
     }
   },
 });
@@ -142,14 +145,14 @@ export const LEAVE_GROUP = kafkaApi({
   versions: [0, 2],
   request: struct({ group: string, memberId: string }),
   response: plainResponse,
-  async serve({ peer }, { group, memberId }) {
+  async serve({ caller }, { group, memberId }) {
     try {
-      const member = peer.front.members.find(peer.identity.name, group, memberId);
+      const member = caller.front.members.find(caller.identity.name, group, memberId);
       if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
-      await waitBriefly(peer, peer.front.members.remove(member));
+      await waitBriefly(caller, caller.front.members.remove(member));
       return { error: KafkaCode.NONE };
     } catch (error) {
-      return { error: peer.report(error, GROUP_BUSY).code };
+      return { error: caller.report(error, GROUP_BUSY).code };
     }
   },
 });
@@ -166,7 +169,7 @@ export function requireGroupName(group: string): void {
  * the same id, and so does not wait for the lease that it held on another node.
  */
 export function requireMember(
-  { front, identity }: KafkaPeer,
+  { front, identity }: KafkaCaller,
   { group, generation, memberId }: { group: string; generation: number; memberId: string },
 ): GroupMember {
   const member = front.members.find(identity.name, group, memberId);
@@ -175,24 +178,24 @@ export function requireMember(
   return member;
 }
 
-function waitBriefly({ alarms, front }: KafkaPeer, work: Promise<unknown>): Promise<void> {
+function waitBriefly({ alarms, front }: KafkaCaller, work: Promise<unknown>): Promise<void> {
   return alarms.waitUntil(front.nowMs + LEASE_WAIT_MS, work);
 }
 
 async function joinGroup(
-  { peer, version }: KafkaCall,
+  { caller, version }: KafkaCall,
   request: ValueOf<typeof joinRequest>,
 ): Promise<ValueOf<typeof joinResponse>> {
   const refused = { generation: -1, protocol: '', leader: '', memberId: request.memberId };
   try {
     checkJoin(request);
-    const memberId = request.memberId || peer.front.service.parts.context.randomBytes(16).toString('hex');
+    const memberId = request.memberId || caller.front.service.parts.context.randomBytes(16).toString('hex');
     if (request.memberId === '' && version >= ID_FIRST_VERSION)
       return { ...refused, error: KafkaCode.MEMBER_ID_REQUIRED, memberId };
-    const { generation, protocol } = await join(peer, { ...request, memberId });
+    const { generation, protocol } = await join(caller, { ...request, memberId });
     return { error: KafkaCode.NONE, generation, protocol, leader: ABSENT_LEADER, memberId };
   } catch (error) {
-    return { ...refused, error: peer.report(error, GROUP_BUSY).code };
+    return { ...refused, error: caller.report(error, GROUP_BUSY).code };
   }
 }
 
@@ -224,24 +227,24 @@ function checkJoin({
   }
 }
 
-async function join(peer: KafkaPeer, request: ValueOf<typeof joinRequest>): Promise<GroupMember> {
-  const { front, logs, clientId } = peer;
+async function join(caller: KafkaCaller, request: ValueOf<typeof joinRequest>): Promise<GroupMember> {
+  const { front, logs, clientId } = caller;
   const { group, memberId, sessionTimeoutMs: leaseMs } = request;
   const { name, metadata } = request.protocols[0]!;
   const { topics, owned } = decodeSubscription(metadata);
   // A log cannot have any other name. The client learns that from Metadata.
   const wanted = new Set([...topics].filter(isNameText));
-  const claimant = { group, memberId, clientId, clientHost: peer.peer, leaseMs };
-  const member = front.members.join(peer.identity.name, claimant, wanted.size);
+  const claimant = { group, memberId, clientId, clientHost: caller.address, leaseMs };
+  const member = front.members.join(caller.identity.name, claimant, wanted.size);
   member.beginJoin(name, Math.max(request.rebalanceTimeoutMs, leaseMs));
-  await waitBriefly(peer, Promise.all([member.subscribe(logs, wanted), member.refresh(logs)]));
+  await waitBriefly(caller, Promise.all([member.subscribe(logs, wanted), member.refresh(logs)]));
   const refusal = member.refusals.find(
     (error) => hasCode(error, ErrorCode.FORBIDDEN) || hasCode(error, ErrorCode.UNSUPPORTED_FEATURE),
   );
   if (refusal !== undefined) {
     void front.members.remove(member);
     // Some frameworks join again at once after an error.
-    await peer.alarms.waitUntil(front.nowMs + REFUSAL_DELAY_MS);
+    await caller.alarms.waitUntil(front.nowMs + REFUSAL_DELAY_MS);
     throw refusal.status === ErrorCode.FORBIDDEN
       ? new KafkaRefusal(KafkaCode.GROUP_AUTHORIZATION_FAILED, refusal.message)
       : refusal;

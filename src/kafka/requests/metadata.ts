@@ -2,7 +2,7 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { FatalRequestError, KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -70,30 +70,30 @@ export const METADATA = kafkaApi({
 });
 
 async function metadata(
-  { peer, version }: KafkaCall,
+  { caller, version }: KafkaCall,
   { topics, allowsCreation }: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
   const isForAll = topics === null || (version === 0 && topics.length === 0);
-  const names = isForAll ? visibleLogs(peer, 'describe') : [...new Set(topics)];
+  const names = isForAll ? visibleLogs(caller, 'describe') : [...new Set(topics)];
   return {
-    brokers: [{ id: BROKER_ID, ...peer.entry.broker }],
-    clusterId: peer.front.service.parts.cluster.clusterId.toString('base64url'),
-    topics: await mapLimited(peer, names, async (name) => {
+    brokers: [{ id: BROKER_ID, ...caller.entry.broker }],
+    clusterId: caller.front.service.parts.cluster.clusterId.toString('base64url'),
+    topics: await mapLimited(caller, names, async (name) => {
       try {
-        await requireTopic(peer, name, allowsCreation && !isForAll);
+        await requireTopic(caller, name, allowsCreation && !isForAll);
         return { error: KafkaCode.NONE, name, partitions: [{}] };
       } catch (error) {
-        return { error: peer.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code, name, partitions: [] };
+        return { error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code, name, partitions: [] };
       }
     }),
   };
 }
 
 /** @throws FatalRequestError while the node does not know the logs, because no response could say so */
-export function visibleLogs(peer: KafkaPeer, action: 'describe' | 'consume'): string[] {
-  const { directory } = peer.front.service.parts;
+export function visibleLogs(caller: KafkaCaller, action: 'describe' | 'consume'): string[] {
+  const { directory } = caller.front.service.parts;
   if (directory.size < 0) throw new FatalRequestError('this node has not joined its cluster yet');
-  return directory.list('').flatMap(({ log: { name } }) => (peer.may(action, name) ? name : []));
+  return directory.list('').flatMap(({ log: { name } }) => (caller.may(action, name) ? name : []));
 }
 
 /** @throws KafkaError unless a log can have this name */
@@ -104,25 +104,25 @@ export function requireTopicName(name: string): void {
   throw new KafkaRefusal(KafkaCode.INVALID_TOPIC_EXCEPTION, message);
 }
 
-async function requireTopic(peer: KafkaPeer, log: string, mayCreate: boolean): Promise<void> {
+async function requireTopic(caller: KafkaCaller, log: string, mayCreate: boolean): Promise<void> {
   requireTopicName(log);
-  if (peer.may('describe', log) && peer.front.service.find(log, null) !== null) return;
+  if (caller.may('describe', log) && caller.front.service.find(log, null) !== null) return;
   try {
     // The service audits a denied request, and asks the catalog before it reports a missing log.
-    await peer.logs.state({ log });
+    await caller.logs.state({ log });
   } catch (error) {
     if (!mayCreate || !hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-    await createTopic(peer, log);
+    await createTopic(caller, log);
   }
 }
 
-async function createTopic(peer: KafkaPeer, log: string): Promise<void> {
-  if (!peer.may('manage', log)) {
-    const message = `the topic ${log} does not exist, and "${peer.identity.name}" needs admin to create it`;
+async function createTopic(caller: KafkaCaller, log: string): Promise<void> {
+  if (!caller.may('manage', log)) {
+    const message = `the topic ${log} does not exist, and "${caller.identity.name}" needs admin to create it`;
     throw new KafkaRefusal(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, message);
   }
   try {
-    await peer.logs.create(log, DEFAULT_SETTINGS);
+    await caller.logs.create(log, DEFAULT_SETTINGS);
   } catch (error) {
     if (!hasCode(error, ErrorCode.LOG_EXISTS)) throw error;
   }

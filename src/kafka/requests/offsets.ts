@@ -2,7 +2,7 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { NO_LEASE } from '../groups/subscription.ts';
 import { KAFKA_COMMIT } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -48,14 +48,14 @@ export const OFFSET_COMMIT = kafkaApi({
     throttleTime: since(3, throttleTime),
     topics: topicsOf(struct({ index: int32, error: int16 })),
   }),
-  async serve({ peer }, request) {
-    const topics = await mapPartitions(peer, request.topics, async (log, { index, offset }) => {
+  async serve({ caller }, request) {
+    const topics = await mapPartitions(caller, request.topics, async (log, { index, offset }) => {
       try {
         requirePartition(log, index);
-        await commit(peer, request, log, offset);
+        await commit(caller, request, log, offset);
         return { index, error: KafkaCode.NONE };
       } catch (error) {
-        return { index, error: peer.report(error, GROUP_BUSY, log).code };
+        return { index, error: caller.report(error, GROUP_BUSY, log).code };
       }
     });
     return { topics };
@@ -63,7 +63,7 @@ export const OFFSET_COMMIT = kafkaApi({
 });
 
 async function commit(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   request: ValueOf<typeof commitRequest>,
   log: string,
   given: number,
@@ -73,10 +73,10 @@ async function commit(
   // A negative offset means that the group has none.
   const offset = Math.max(NONE, given);
   if (request.generation < 0)
-    return commitWithoutMember(peer, request.group, log, offset, KafkaCode.UNKNOWN_MEMBER_ID);
-  const subscription = requireMember(peer, request).subscriptions.get(log);
+    return commitWithoutMember(caller, request.group, log, offset, KafkaCode.UNKNOWN_MEMBER_ID);
+  const subscription = requireMember(caller, request).subscriptions.get(log);
   if (subscription === undefined) throw new KafkaError(KafkaCode.ILLEGAL_GENERATION);
-  await subscription.commit(peer.logs, offset);
+  await subscription.commit(caller.logs, offset);
 }
 
 /**
@@ -84,7 +84,7 @@ async function commit(
  * holds the log.
  */
 export async function commitWithoutMember(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   group: string,
   log: string,
   offset: number,
@@ -92,7 +92,7 @@ export async function commitWithoutMember(
 ): Promise<void> {
   const nobody = { memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
   try {
-    await peer.logs.invoke(KAFKA_COMMIT, { ...nobody, ...NO_LEASE, log, group, offset });
+    await caller.logs.invoke(KAFKA_COMMIT, { ...nobody, ...NO_LEASE, log, group, offset });
   } catch (error) {
     throw hasCode(error, ErrorCode.FENCED) ? new KafkaError(heldCode) : error;
   }
@@ -123,16 +123,16 @@ export const OFFSET_FETCH = kafkaApi({
 });
 
 async function fetchOffsets(
-  { peer, version }: KafkaCall,
+  { caller, version }: KafkaCall,
   { group, topics: named }: ValueOf<typeof fetchRequest>,
 ): Promise<ValueOf<typeof fetchResponse>> {
-  const asked = named ?? visibleLogs(peer, 'consume').map((name) => ({ name, partitions: [0] }));
-  const topics = await mapPartitions(peer, asked, async (log, index) => {
+  const asked = named ?? visibleLogs(caller, 'consume').map((name) => ({ name, partitions: [0] }));
+  const topics = await mapPartitions(caller, asked, async (log, index) => {
     try {
       requireGroupName(group);
-      return { index, offset: await positionOf(peer, group, log, index), error: KafkaCode.NONE };
+      return { index, offset: await positionOf(caller, group, log, index), error: KafkaCode.NONE };
     } catch (error) {
-      return { index, offset: NONE, error: peer.report(error, GROUP_BUSY, log).code };
+      return { index, offset: NONE, error: caller.report(error, GROUP_BUSY, log).code };
     }
   });
   // Clients expect these codes only for the whole request. Some would take the offset −1 for "never committed".
@@ -146,7 +146,7 @@ async function fetchOffsets(
 }
 
 /** As in Kafka, a partition that does not exist has no offset and causes no error. */
-async function positionOf({ logs }: KafkaPeer, group: string, log: string, index: number): Promise<number> {
+async function positionOf({ logs }: KafkaCaller, group: string, log: string, index: number): Promise<number> {
   if (index !== 0 || !isNameText(log)) return NONE;
   try {
     return await logs.position({ log }, group);

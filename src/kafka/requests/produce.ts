@@ -3,7 +3,7 @@ import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { type AppendOutcome, failedOutcome } from '../connection/lanes.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KAFKA_APPEND } from '../leader/operations.ts';
 import {
   FatalRequestError,
@@ -72,24 +72,24 @@ export const INIT_PRODUCER_ID = kafkaApi({
   versions: [0, 1],
   request: struct({ transactionalId: string, transactionTimeoutMs: int32 }),
   response: struct({ throttleTime, error: int16, producerId: int64, epoch: int16 }),
-  serve({ peer }, { transactionalId }) {
+  serve({ caller }, { transactionalId }) {
     if (transactionalId === '')
-      return { error: KafkaCode.NONE, producerId: randomId(peer.front.service), epoch: 0 };
-    const error = peer.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
+      return { error: KafkaCode.NONE, producerId: randomId(caller.front.service), epoch: 0 };
+    const error = caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
     return { error, producerId: -1, epoch: -1 };
   },
 });
 
 async function produce(call: KafkaCall, given: ProduceRequest): Promise<ValueOf<typeof response> | null> {
-  const { peer } = call;
-  const deadlineMs = peer.front.nowMs + Math.min(given.timeoutMs, TIMEOUT_MS_DEFAULT);
+  const { caller } = call;
+  const deadlineMs = caller.front.nowMs + Math.min(given.timeoutMs, TIMEOUT_MS_DEFAULT);
   const pending: Promise<ValueOf<typeof partitionResponse>>[] = [];
   for (const { name, partitions } of given.topics) {
     for (const partition of partitions) {
       const isPaced = pending.length >= UNPACED_ITEMS;
-      while (!mayConvert(peer, partition.records, isPaced)) await waitToConvert(peer);
-      if (isPaced) peer.front.pace.add(peer, ITEM_COST_BYTES);
-      const outcome = submit(peer, given, name, partition, deadlineMs);
+      while (!mayConvert(caller, partition.records, isPaced)) await waitToConvert(caller);
+      if (isPaced) caller.front.pace.add(caller, ITEM_COST_BYTES);
+      const outcome = submit(caller, given, name, partition, deadlineMs);
       pending.push(outcome.then((result) => toResponse(call, name, partition.index, result)));
       partition.records = NO_BYTES;
     }
@@ -108,42 +108,42 @@ async function produce(call: KafkaCall, given: ProduceRequest): Promise<ValueOf<
  * Reserves memory for the converted batch, whose size is known only afterwards. The gate does not delay small
  * amounts, so the reservation is small only for a batch that cannot expand or add to others.
  */
-function mayConvert(peer: KafkaPeer, records: Buffer, isPaced: boolean): boolean {
-  if (peer.isClosed) return true;
-  const isAlone = !isPaced && peer.lanes.isEmpty && !isCompressed(records);
+function mayConvert(caller: KafkaCaller, records: Buffer, isPaced: boolean): boolean {
+  if (caller.isClosed) return true;
+  const isAlone = !isPaced && caller.lanes.isEmpty && !isCompressed(records);
   const size = isAlone ? records.length : Math.max(records.length, SMALL_SIZE + 1);
-  return (size <= SMALL_SIZE || peer.front.pace.hasRoom) && peer.appendMemory.reserve(size);
+  return (size <= SMALL_SIZE || caller.front.pace.hasRoom) && caller.appendMemory.reserve(size);
 }
 
-function waitToConvert(peer: KafkaPeer): Promise<unknown> {
-  return peer.appendMemory.isRefused ? peer.appendMemory.waitForRoom() : peer.front.pace.wait(peer);
+function waitToConvert(caller: KafkaCaller): Promise<unknown> {
+  return caller.appendMemory.isRefused ? caller.appendMemory.waitForRoom() : caller.front.pace.wait(caller);
 }
 
 /** Converts and queues the batch before it returns. */
 function submit(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   { acks, transactionalId }: ProduceRequest,
   log: string,
   { index, records }: ProduceRequest['topics'][number]['partitions'][number],
   deadlineMs: number,
 ): Promise<AppendOutcome> {
-  const { appendMemory, logs, front } = peer;
+  const { appendMemory, logs, front } = caller;
   let size = 0;
   try {
-    if (peer.isClosed) throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
+    if (caller.isClosed) throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
     if (acks < -1 || acks > 1)
       throw new KafkaRefusal(KafkaCode.INVALID_REQUIRED_ACKS, 'acks must be all, 0 or 1');
     if (transactionalId !== '')
       throw new KafkaRefusal(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
     requirePartition(log, index);
-    if (!logs.mayAppend(log)) return refuseForbidden(peer, log);
+    if (!logs.mayAppend(log)) return refuseForbidden(caller, log);
     // A batch that fails to convert may have expanded to the limit first.
     const worstSize = isCompressed(records) ? front.batchLimits.rawSizeMax : records.length;
-    front.pace.add(peer, worstSize);
+    front.pace.add(caller, worstSize);
     const batch = convertBatch(records, front.batchLimits);
     for (const part of batch.parts) size += part.length;
-    front.pace.add(peer, size - worstSize);
-    return peer.lanes.append(log, batch, deadlineMs).finally(() => appendMemory.release(size));
+    front.pace.add(caller, size - worstSize);
+    return caller.lanes.append(log, batch, deadlineMs).finally(() => appendMemory.release(size));
   } catch (error) {
     return Promise.resolve(failedOutcome(toProduceError(error)));
   } finally {
@@ -152,7 +152,7 @@ function submit(
 }
 
 /** Sends an empty append, so that the service builds, counts and audits the refusal. */
-function refuseForbidden({ logs }: KafkaPeer, log: string): Promise<AppendOutcome> {
+function refuseForbidden({ logs }: KafkaCaller, log: string): Promise<AppendOutcome> {
   return logs.invoke(KAFKA_APPEND, { log, batches: [] }).then(
     () => failedOutcome(new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER, 'the policy has changed')),
     (error: unknown) => failedOutcome(toProduceError(error)),
@@ -160,13 +160,13 @@ function refuseForbidden({ logs }: KafkaPeer, log: string): Promise<AppendOutcom
 }
 
 function toResponse(
-  { peer, version }: KafkaCall,
+  { caller, version }: KafkaCall,
   log: string,
   index: number,
   { error, offset, logStart }: AppendOutcome,
 ): ValueOf<typeof partitionResponse> {
   if (error === null) return { index, error: KafkaCode.NONE, offset, logStart, message: null };
-  const { code, message } = peer.report(error, error.code, log);
+  const { code, message } = caller.report(error, error.code, log);
   const isTooNew = code === KafkaCode.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_VERSION;
   return {
     index,

@@ -1,6 +1,6 @@
 // SaslHandshake and SaslAuthenticate. The only mechanism is PLAIN: the password is a token, and the user name is
 // ignored. A failed attempt ends the connection.
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { FatalRequestError, KafkaCode } from '../protocol/errors.ts';
 import {
   array,
@@ -26,11 +26,11 @@ export const SASL_HANDSHAKE = kafkaApi({
   versions: [0, 1],
   request: struct({ mechanism: string }),
   response: struct({ error: int16, mechanisms: preset(array(string), [MECHANISM]) }),
-  serve({ peer, version }, { mechanism }) {
-    if (peer.saslStep !== 'handshake') return fail(peer, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
+  serve({ caller, version }, { mechanism }) {
+    if (caller.saslStep !== 'handshake') return fail(caller, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
     if (mechanism !== MECHANISM)
-      return fail(peer, KafkaCode.UNSUPPORTED_SASL_MECHANISM, `the SASL mechanism must be ${MECHANISM}`);
-    peer.saslStep = version === 0 ? 'bare-token' : 'request';
+      return fail(caller, KafkaCode.UNSUPPORTED_SASL_MECHANISM, `the SASL mechanism must be ${MECHANISM}`);
+    caller.saslStep = version === 0 ? 'bare-token' : 'request';
     return { error: KafkaCode.NONE };
   },
 });
@@ -46,31 +46,31 @@ export const SASL_AUTHENTICATE = kafkaApi({
     challenge: preset(bytes, NO_BYTES),
     sessionLifetimeMs: since(1, preset(int64, 0)),
   }),
-  serve({ peer }, { credentials }) {
-    if (peer.saslStep !== 'request') return fail(peer, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
-    if (!authenticate(peer, credentials))
-      return fail(peer, KafkaCode.SASL_AUTHENTICATION_FAILED, WRONG_TOKEN);
+  serve({ caller }, { credentials }) {
+    if (caller.saslStep !== 'request') return fail(caller, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
+    if (!authenticate(caller, credentials))
+      return fail(caller, KafkaCode.SASL_AUTHENTICATION_FAILED, WRONG_TOKEN);
     return { error: KafkaCode.NONE, message: null };
   },
 });
 
 /** Handles the credentials that follow version 0 of the handshake. The response is an empty frame. */
-export function acceptBareToken(peer: KafkaPeer, credentials: Buffer): Buffer {
-  if (!authenticate(peer, credentials)) throw new FatalRequestError(WRONG_TOKEN);
+export function acceptBareToken(caller: KafkaCaller, credentials: Buffer): Buffer {
+  if (!authenticate(caller, credentials)) throw new FatalRequestError(WRONG_TOKEN);
   return Buffer.alloc(4);
 }
 
 /** The credentials are an authorization id, a user name and a password, separated by zero bytes (RFC 4616). */
-function authenticate(peer: KafkaPeer, credentials: Buffer): boolean {
-  const identity = peer.entry.authenticate(credentials.subarray(credentials.lastIndexOf(0) + 1));
+function authenticate(caller: KafkaCaller, credentials: Buffer): boolean {
+  const identity = caller.entry.authenticate(credentials.subarray(credentials.lastIndexOf(0) + 1));
   if (identity === null) return false;
-  peer.identity = identity;
-  peer.needsToken = false;
-  peer.saslStep = 'none';
+  caller.identity = identity;
+  caller.needsToken = false;
+  caller.saslStep = 'none';
   return true;
 }
 
-function fail(peer: KafkaPeer, code: KafkaCode, message: string): { error: KafkaCode; message: string } {
-  peer.end();
-  return { error: peer.refuse(code, message), message };
+function fail(caller: KafkaCaller, code: KafkaCode, message: string): { error: KafkaCode; message: string } {
+  caller.end();
+  return { error: caller.refuse(code, message), message };
 }

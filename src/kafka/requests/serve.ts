@@ -1,7 +1,7 @@
 // Decodes a request, runs its handler and encodes the response.
 //
 // Invariant: a request is decoded completely before its handler runs, so a malformed request has no effect.
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { FatalRequestError } from '../protocol/errors.ts';
 import { int16, int32, MessageReader, MessageWriter, string, struct } from '../protocol/schema.ts';
 import type { KafkaApi, KafkaCall } from './api.ts';
@@ -23,24 +23,24 @@ const BEFORE_AUTHENTICATION: ReadonlySet<number> = new Set([
 
 /** Resolves with the bytes of the response. Rejects with MalformedError or FatalRequestError. */
 export function serveRequest(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   frame: Buffer,
   allowNext: () => void,
 ): Promise<readonly Buffer[]> {
   try {
-    if (peer.saslStep === 'bare-token') return Promise.resolve([acceptBareToken(peer, frame)]);
+    if (caller.saslStep === 'bare-token') return Promise.resolve([acceptBareToken(caller, frame)]);
     const r = new MessageReader(frame);
     const { apiKey, version, correlationId, clientId } = requestHeader.read(r);
-    peer.clientId = clientId;
-    const api = admit(peer, apiKey, version);
+    caller.clientId = clientId;
+    const api = admit(caller, apiKey, version);
     r.version = version;
-    return respond(api, { peer, version, allowNext }, api.request.read(r), correlationId);
+    return respond(api, { caller, version, allowNext }, api.request.read(r), correlationId);
   } catch (error) {
     return Promise.reject(error);
   }
 }
 
-function admit(peer: KafkaPeer, apiKey: number, version: number): KafkaApi<unknown, unknown> {
+function admit(caller: KafkaCaller, apiKey: number, version: number): KafkaApi<unknown, unknown> {
   const api = APIS.get(apiKey);
   if (api === undefined)
     throw new FatalRequestError(`sidelog does not serve requests with the API key ${apiKey}`);
@@ -48,12 +48,12 @@ function admit(peer: KafkaPeer, apiKey: number, version: number): KafkaApi<unkno
   if (api !== API_VERSIONS && (version < first || version > last))
     throw new FatalRequestError(`${api.name} must have a version from ${first} to ${last}, not ${version}`);
   if (!BEFORE_AUTHENTICATION.has(apiKey)) {
-    if (peer.needsToken)
+    if (caller.needsToken)
       throw new FatalRequestError('a client must send a token as the password of SASL/PLAIN');
-    peer.saslStep = 'none';
-    peer.front.options.onRequest();
+    caller.saslStep = 'none';
+    caller.front.options.onRequest();
   }
-  const { requestCounts } = peer.front;
+  const { requestCounts } = caller.front;
   requestCounts.set(api.name, (requestCounts.get(api.name) ?? 0) + 1);
   return api;
 }
@@ -64,7 +64,7 @@ async function respond<Request, Response>(
   request: Request,
   correlationId: number,
 ): Promise<readonly Buffer[]> {
-  const { responseMemory } = call.peer;
+  const { responseMemory } = call.caller;
   const build = async (): Promise<readonly Buffer[] | null> => {
     const response = await api.serve(call, request);
     if (response === null) return [];

@@ -1,7 +1,7 @@
 // CreateTopics, CreatePartitions and DeleteTopics.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
-import type { KafkaPeer } from '../connection/peer.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -44,8 +44,8 @@ export const CREATE_TOPICS = kafkaApi({
   versions: [2, 4],
   request: struct({ topics: array(newTopic), timeoutMs: int32, validateOnly: boolean }),
   response: results,
-  serve: ({ peer }, { topics, validateOnly }) =>
-    resultsOf(peer, topics, (topic) => createTopic(peer, topic, validateOnly)),
+  serve: ({ caller }, { topics, validateOnly }) =>
+    resultsOf(caller, topics, (topic) => createTopic(caller, topic, validateOnly)),
 });
 
 /** Frameworks send this at startup if a topic has fewer partitions than they declare. It never changes a log. */
@@ -61,11 +61,11 @@ export const CREATE_PARTITIONS = kafkaApi({
     validateOnly: boolean,
   }),
   response: results,
-  serve: ({ peer }, { topics }) =>
-    resultsOf(peer, topics, async ({ name, count }) => {
+  serve: ({ caller }, { topics }) =>
+    resultsOf(caller, topics, async ({ name, count }) => {
       requirePartition(name, 0);
-      await peer.logs.state({ log: name });
-      checkPartitions(peer, count);
+      await caller.logs.state({ log: name });
+      checkPartitions(caller, count);
     }),
 });
 
@@ -78,14 +78,14 @@ export const DELETE_TOPICS = kafkaApi({
     throttleTime: since(1, throttleTime),
     topics: array(struct({ name: string, error: int16 })),
   }),
-  async serve({ peer }, { names }) {
-    const topics = await mapLimited(peer, names, async (name) => {
+  async serve({ caller }, { names }) {
+    const topics = await mapLimited(caller, names, async (name) => {
       try {
         requirePartition(name, 0);
-        await peer.logs.delete({ log: name });
+        await caller.logs.delete({ log: name });
         return { name, error: KafkaCode.NONE };
       } catch (error) {
-        return { name, error: peer.report(error, KafkaCode.REQUEST_TIMED_OUT, name).code };
+        return { name, error: caller.report(error, KafkaCode.REQUEST_TIMED_OUT, name).code };
       }
     });
     return { topics };
@@ -93,16 +93,16 @@ export const DELETE_TOPICS = kafkaApi({
 });
 
 async function resultsOf<Topic extends { name: string }>(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   asked: readonly Topic[],
   work: (topic: Topic) => Promise<void>,
 ): Promise<ValueOf<typeof results>> {
-  const topics = await mapLimited(peer, asked, async (topic) => {
+  const topics = await mapLimited(caller, asked, async (topic) => {
     try {
       await work(topic);
       return { name: topic.name, error: KafkaCode.NONE, message: null };
     } catch (error) {
-      const { code, message } = peer.report(error, KafkaCode.REQUEST_TIMED_OUT);
+      const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
       return { name: topic.name, error: code, message };
     }
   });
@@ -110,29 +110,29 @@ async function resultsOf<Topic extends { name: string }>(
 }
 
 async function createTopic(
-  peer: KafkaPeer,
+  caller: KafkaCaller,
   topic: ValueOf<typeof newTopic>,
   isTrial: boolean,
 ): Promise<void> {
   const { name, assignments = [] } = topic;
   requireTopicName(name);
   // Applications create their topics at every startup, and accept this error. It therefore precedes all refusals.
-  if (peer.may('describe', name) && peer.front.service.find(name, null) !== null)
+  if (caller.may('describe', name) && caller.front.service.find(name, null) !== null)
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${name} already exists`);
-  if (!peer.may('manage', name)) {
+  if (!caller.may('manage', name)) {
     // The service builds, counts and audits the refusal.
-    if (!isTrial) await peer.logs.create(name, DEFAULT_SETTINGS);
+    if (!isTrial) await caller.logs.create(name, DEFAULT_SETTINGS);
     throw new ProtocolError(ErrorCode.FORBIDDEN);
   }
-  checkPartitions(peer, assignments.length || topic.partitionCount);
+  checkPartitions(caller, assignments.length || topic.partitionCount);
   const settings = {
     ...settingsOfConfigs(topic.configs),
-    replication: replicationOf(peer, topic.replicationFactor),
+    replication: replicationOf(caller, topic.replicationFactor),
   };
-  if (!isTrial) await peer.logs.create(name, settings);
+  if (!isTrial) await caller.logs.create(name, settings);
 }
 
-function checkPartitions({ front }: KafkaPeer, count: number): void {
+function checkPartitions({ front }: KafkaCaller, count: number): void {
   if (count === 1 || count === BY_DEFAULT || (count > 1 && front.options.ignoresPartitions)) return;
   const message = `a topic must have 1 partition, not ${count}: ask for 1, or start sidelog with --kafka-ignore-partitions`;
   throw new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
@@ -142,7 +142,7 @@ function checkPartitions({ front }: KafkaPeer, count: number): void {
  * Treats the factor as a minimum. Clients see one broker, so many of them ask for one replica, and the log would
  * then not survive the loss of a node.
  */
-function replicationOf({ front }: KafkaPeer, factor: number): NewSettings['replication'] {
+function replicationOf({ front }: KafkaCaller, factor: number): NewSettings['replication'] {
   if (factor === BY_DEFAULT || factor === 1) return 0;
   const nodeCount = front.service.parts.directory.cluster?.describe().nodes.length ?? 1;
   const replication = REPLICATIONS.find((count) => count >= factor && count <= nodeCount);

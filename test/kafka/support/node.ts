@@ -2,7 +2,7 @@
 // test can stall.
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import type { KafkaEntry } from '../../../src/kafka/connection/peer.ts';
+import type { KafkaEntry } from '../../../src/kafka/connection/caller.ts';
 import { type KafkaHost, KafkaSession } from '../../../src/kafka/connection/session.ts';
 import { KafkaFront } from '../../../src/kafka/front.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
@@ -164,7 +164,7 @@ export class SimulatedNode {
 
   connect(name = 'app', entry: Partial<KafkaEntry> = {}): SimulatedConnection {
     const connection = new SimulatedConnection(this.front, {
-      peer: '127.0.0.1:50000',
+      address: '127.0.0.1:50000',
       broker: { host: '127.0.0.1', port: 8400 },
       identity: { name, mechanism: 'local', admin: true },
       needsToken: false,

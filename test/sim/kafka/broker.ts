@@ -35,7 +35,7 @@ export class Broker {
 
   accept(socket: SimSocket): void {
     const entry = {
-      peer: '',
+      address: '',
       broker: { host: this.process.name, port: 8400 },
       identity: ADMIN,
       needsToken: false,

@@ -18,7 +18,7 @@ const CODE_NAMES: ReadonlyMap<number, string> = new Map(
 /** What the listener knows about a new connection. */
 export interface KafkaEntry {
   /** The client's address, or '' for a Unix socket. */
-  readonly peer: string;
+  readonly address: string;
   /** The address of this node for this client. */
   readonly broker: Address;
   readonly identity: Identity;
@@ -33,13 +33,13 @@ export interface KafkaEntry {
 /** The next step of SASL. After version 0 of the handshake, the token arrives without a request header. */
 export type SaslStep = 'handshake' | 'request' | 'bare-token' | 'none';
 
-export interface PeerParts {
+export interface CallerParts {
   readonly alarms: Alarms;
   readonly appendMemory: MemoryShare;
   readonly responseMemory: MemoryShare;
 }
 
-export class KafkaPeer {
+export class KafkaCaller {
   readonly front: KafkaFront;
   readonly entry: KafkaEntry;
   readonly alarms: Alarms;
@@ -58,7 +58,7 @@ export class KafkaPeer {
   #clientId = '';
   #logs: Logs | null = null;
 
-  constructor(front: KafkaFront, entry: KafkaEntry, { alarms, appendMemory, responseMemory }: PeerParts) {
+  constructor(front: KafkaFront, entry: KafkaEntry, { alarms, appendMemory, responseMemory }: CallerParts) {
     this.front = front;
     this.entry = entry;
     this.alarms = alarms;
@@ -68,8 +68,8 @@ export class KafkaPeer {
     this.needsToken = entry.needsToken;
   }
 
-  get peer(): string {
-    return this.entry.peer;
+  get address(): string {
+    return this.entry.address;
   }
 
   /** The name that the client sent in its latest request, made safe to display. */
