@@ -39,7 +39,7 @@ export async function runMutants(wishes: MutantWishes, run: RunWorld = runWorld)
   for (const mutant of wanted) {
     const began = performance.now();
     const known = table.filter(({ name }) => name === mutant.name).map(({ seed }) => seed);
-    const found = await search.find(mutant, [...new Set([...known, ...upTo(wishes.seeds)])]);
+    const found = await search.find(mutant, [...new Set([...known, ...upTo(wishes.seeds).filter((seed) => seed % (mutant.seedStep ?? 1) === 0)])]);
     if (found === null) missed++;
     else if (wishes.renewTable) writeFileSync(TABLE, renewRow(readFileSync(TABLE, 'utf8'), rowOf(mutant, found)));
     else if (!known.includes(found.seed)) stale++;

@@ -6,6 +6,7 @@ import { COMPACTION_MUTANTS } from './compaction/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { KAFKA_MUTANTS } from './kafka/mutants.ts';
 import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
+import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 import { PARTIAL_MUTANTS } from './partial/mutants.ts';
 
@@ -27,6 +28,8 @@ export interface Mutant {
   readonly standstill?: true;
   /** It is looked for in the worlds of this kind. */
   readonly kind?: WorldKind;
+  /** Only the seeds that are multiples of this are tried, because the others cannot show it, or hardly. */
+  readonly seedStep?: number;
 }
 
 /** Each is in test/planted/bugs.ts, or `isOn(its name)` in what stands in for the cluster here. */
@@ -143,9 +146,9 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'partly-accepted-sent-again', 'retry-dead sends partly accepted letters that were not named'),
   among('forwards', 'wait-ignores-letters', 'a wait ends while dead letters are still queued'),
   among('mix', 'backup-ignores-redrives', 'a backup misses the messages that a redrive moves meanwhile'),
-  among('mix', 'backup-ignores-lag', "a cluster's backup accepts a target that lags behind its source"),
-  among('mix', 'backup-waits-for-former-target', "a cluster's backup fails because a target was deleted or restored"),
-  among('mix', 'move-handoff-not-recorded', "a redrive does not record its destination's end for backups"),
+  { ...among('mix', 'backup-ignores-lag', "a cluster's backup accepts a target that lags behind its source"), seedStep: OPENING_EVERY },
+  { ...among('mix', 'backup-waits-for-former-target', "a cluster's backup fails because a target was deleted or restored"), seedStep: CLUSTER_EVERY },
+  { ...among('mix', 'move-handoff-not-recorded', "a redrive does not record its destination's end for backups"), seedStep: OPENING_EVERY },
   among('mix', 'result-dropped-after-4-s', 'a stall of 4 s drops the result of a successful job'),
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),

@@ -7,8 +7,8 @@ import { demand } from '../core/failure.ts';
 import { Installation } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { FaultKind } from '../options.ts';
-import { lagReplicas, waitUntilInSync } from './lagging.ts';
-import type { Deployment, Mix } from './mix.ts';
+import { lagBehindHandoff, lagReplicas, waitUntilInSync } from './lagging.ts';
+import type { Deployment, Handoff, Mix } from './mix.ts';
 
 /** These faults may drop or expire a result, so the checkers could no longer require one. */
 const WITHOUT: FaultKind[] = ['clockJump', 'diskErrors', 'diskFull'];
@@ -76,11 +76,25 @@ export class DiskDeployment implements Deployment {
     if (backup === null) return;
     // Only a cluster's backup may be incomplete, because a replica can lag for longer than the backup waits.
     if (this.#isCluster && backup.faults.length > 0) return mix.note('incomplete backup', backup.faults[0]);
+    await this.#restore(node, backup, keptBeforeMs);
+  }
+
+  async recoverAfter(handoff: Handoff): Promise<void> {
+    await handoff.prepare();
+    const keptBeforeMs = this.#mix.nowMs;
+    const node = await lagBehindHandoff(this.#mix, this.#site, handoff);
+    const backup = await this.#backUp(node);
+    demand(backup !== null, 'backup', () => `${node.name} restarted before the faults began`);
+    await this.#restore(node, backup, keptBeforeMs);
+  }
+
+  async #restore(node: SimNode, backup: Backup, keptBeforeMs: number): Promise<void> {
+    const mix = this.#mix;
     demandComplete(backup);
     const lostAfterMs = mix.nowMs;
     await becomeRestored(backup.disk, this.#isCluster, () => mix.prng.bytes(16).toString('hex'));
     await mix.sleepUpTo(1_000);
-    for (const other of nodes) {
+    for (const other of this.#site.nodes) {
       other.crash({ mode: 'process' });
       if (other === node) other.mount(backup.disk.media);
       else other.wipe();

@@ -13,6 +13,18 @@ const CALL_MS_MAX = STALL_MS_MAX + 5_000;
 
 export type Action = () => Promise<unknown>;
 
+/** Moves a record from one log to another on demand, so that a backup can be taken at the worst moment. */
+export interface Handoff {
+  /** The log that receives the record. */
+  readonly target: string;
+  /** Puts a record into the log that will release it. */
+  prepare(): Promise<void>;
+  /** Appends an unrelated record to the target. */
+  appendToTarget(): Promise<void>;
+  /** Resolves once the target has the record, and the other log has released it. */
+  perform(): Promise<void>;
+}
+
 /** A feature takes part in the simulation by implementing this interface. world.ts lists the features. */
 export interface Feature {
   /** Creates the feature's logs and settings. It is called again after a log was deleted. */
@@ -25,6 +37,8 @@ export interface Feature {
   readonly logs?: readonly string[];
   /** The logs that the operator may delete and create again. */
   readonly replaceableLogs?: readonly string[];
+  /** Used before `start`, in the runs that open with a restore. */
+  readonly handoff?: Handoff;
   /** Waits until the feature has no work left, and checks that everything is accounted for. */
   finish(): Promise<void>;
 }
@@ -36,6 +50,8 @@ export interface Deployment {
   stall(log: string, ms: number): void;
   /** Performs a restore or a takeover, if the deployment has one. */
   recover(): Promise<void>;
+  /** Restores a backup that begins while one replica lacks the record of `handoff`. It needs a healthy cluster. */
+  recoverAfter?(handoff: Handoff): Promise<void>;
   heal(): void;
   /** Runs the deployment's own checks after all features have finished. */
   finish?(): Promise<void>;

@@ -18,6 +18,7 @@ import { Schedules } from './features/schedules.ts';
 import { Workers } from './features/workers.ts';
 import { JobLog } from './job-log.ts';
 import { type Deployment, type Feature, ignore, Mix, STALL_MS_MAX } from './mix.ts';
+import { OPENING_EVERY } from './seeds.ts';
 
 type FeatureClass = new (mix: Mix, log: JobLog) => Feature;
 
@@ -51,12 +52,14 @@ export class MixWorld {
   readonly #deployment: Deployment;
   readonly #log: JobLog;
   readonly #features: Feature[];
+  readonly #opensWithRestore: boolean;
 
   constructor(seed: number, lines: ((line: string) => void) | null) {
     const mix = new Mix(new Stage(seed, lines));
     this.#mix = mix;
     this.scheduler = mix.stage.scheduler;
     this.#deployment = DEPLOYMENTS[seed % DEPLOYMENTS.length]!(mix);
+    this.#opensWithRestore = seed % OPENING_EVERY === 0;
     this.#log = new JobLog(mix);
     const create = (Class: FeatureClass): Feature => new Class(mix, this.#log);
     const producers = seed % KAFKA_EVERY === 0 ? [...PRODUCERS, KafkaClients] : PRODUCERS;
@@ -83,6 +86,7 @@ export class MixWorld {
     mix.forever(100, async () => mix.removeServers());
     deployment.start();
     await finish(this.#setUp(), 'the setup');
+    if (this.#opensWithRestore) await finish(this.#restoreAfterHandoffs(), 'the first restore');
     for (const feature of this.#features) feature.start();
     deployment.beginFaults();
     mix.whileFaulty(mix.prng.pick([6_000, 20_000]), () => this.#stall());
@@ -101,6 +105,12 @@ export class MixWorld {
   /** The job log comes first, because the other features add their settings to it. */
   async #setUp(): Promise<void> {
     for (const feature of new Set([this.#log, ...this.#features])) await feature.setUp?.();
+  }
+
+  async #restoreAfterHandoffs(): Promise<void> {
+    for (const { handoff } of this.#features) {
+      if (handoff !== undefined) await this.#deployment.recoverAfter!(handoff);
+    }
   }
 
   async #stall(): Promise<void> {

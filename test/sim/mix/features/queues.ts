@@ -18,13 +18,19 @@ import { From } from '../../../../src/wire/ops.ts';
 import type { Logs } from '../../../../src/wire/session/logs.ts';
 import { demand } from '../../core/failure.ts';
 import { fairnessOf } from '../../fair/settings.ts';
-import type { Feature, Mix } from '../mix.ts';
+import type { Feature, Handoff, Mix } from '../mix.ts';
 import type { Span } from '../timeline.ts';
 
 const SOURCE = { log: 'orders', group: QUEUE_GROUP };
 
 export class Queues implements Feature {
   readonly logs: string[];
+  readonly handoff: Handoff = {
+    target: SOURCE.log,
+    prepare: () => this.#createDeadLetter(),
+    appendToTarget: () => this.#send(),
+    perform: () => this.#redriveAll(),
+  };
   readonly #mix: Mix;
   readonly #dead: typeof SOURCE;
   readonly #flags: number;
@@ -48,9 +54,7 @@ export class Queues implements Feature {
     const mix = this.#mix;
     mix.whileFaulty(800, () => this.#send());
     mix.whileFaulty(2_000, () => this.#startMoveTask(mix.prng.pick([0, 2, 2, 3])));
-    mix.whileFaulty(6_000, () =>
-      mix.call((logs) => logs.invoke(ops.RETRY_DEAD, { ...SOURCE, maxRecords: 3 })),
-    );
+    mix.whileFaulty(6_000, () => this.#retryDead());
     // With a slow consumer, a moved message stays in the source long enough for a backup to miss it.
     mix.forever(4_000, () => this.#receive());
   }
@@ -115,6 +119,31 @@ export class Queues implements Feature {
   async #startMoveTask(rate: number): Promise<void> {
     const request = { ...this.#dead, action: MoveAction.START, id: '', destination: '', rate };
     if (await this.#mix.call((logs) => logs.invoke(MOVE_TASKS, request))) this.#mix.note('move task');
+  }
+
+  #retryDead(): Promise<unknown> {
+    return this.#mix.call((logs) => logs.invoke(ops.RETRY_DEAD, { ...SOURCE, maxRecords: 3 }));
+  }
+
+  async #createDeadLetter(): Promise<void> {
+    while (!(await this.#hasDeadLetters())) {
+      await this.#send();
+      await this.#receive();
+      await this.#mix.stage.sleep(1_000);
+    }
+  }
+
+  async #redriveAll(): Promise<void> {
+    const usesMoveTask = this.#mix.prng.chance(0.5);
+    while (await this.#hasDeadLetters()) {
+      await (usesMoveTask ? this.#startMoveTask(0) : this.#retryDead());
+      await this.#mix.sleepUpTo(500);
+    }
+  }
+
+  async #hasDeadLetters(): Promise<boolean> {
+    const { value } = await this.#mix.retry((logs) => logs.invoke(ops.INSPECT_GROUPS, this.#dead));
+    return value.groups[0]!.backlog > 0;
   }
 
   /** Inspects the source twice, because a message may move between the requests. */
