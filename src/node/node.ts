@@ -171,6 +171,8 @@ export class Node {
   #unknownSpace = '';
   #ballastAtMs: number;
   #tending: Promise<void> | null = null;
+  /** A reading of the free space that runs while `#tending` waits for one of its writes. */
+  #reading: Promise<void> | null = null;
   #ticks = 0;
   #awake: { readonly slots: readonly LogSlot[]; readonly among: readonly LogSlot[]; readonly wakeCount: number } | null = null;
   /** Open logs that it led when all were ticked last. */
@@ -407,9 +409,27 @@ export class Node {
   }
 
   #beginTending(nowMs: number, tries: boolean): void {
-    this.#tending ??= this.#tendSpace(nowMs, tries).finally(() => {
-      this.#tending = null;
+    if (this.#tending === null) {
+      this.#tending = this.#tendSpace(nowMs, tries).finally(() => {
+        this.#tending = null;
+      });
+      return;
+    }
+    this.#reading ??= this.#readSpace().finally(() => {
+      this.#reading = null;
     });
+  }
+
+  /** Admission depends on the readings, so they must not wait for a slow write of the ballast, a trial or a probe. */
+  async #readSpace(): Promise<void> {
+    try {
+      await this.context.space.measure();
+    } catch (error) {
+      // `#tendSpace` reports a reading that keeps failing.
+      if (error instanceof DiskError) return;
+      throw error;
+    }
+    this.#saySpace();
   }
 
   /** An idle disk shows neither a fault nor a recovery. The fault of another node's disk may be shared. */
@@ -464,6 +484,7 @@ export class Node {
     this.cluster?.stop();
     await this.cluster?.standing.stop();
     await this.#tending;
+    if (this.#reading !== null) await this.#reading;
     await this.#scrub.close();
     await this.replicas.stop(snapshotsUntilMs);
     await this.#timeFile.close();
