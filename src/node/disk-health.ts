@@ -39,6 +39,8 @@ export class DiskHealth {
   nowMs = 0;
   /** True once any operation has failed. Replicas may have stopped, even if the disk works again. */
   hadError = false;
+  /** The number of operations that have succeeded. */
+  finishedCount = 0;
   readonly #logEvent: LogEvent;
   /** Oldest first. */
   readonly #unfinished = new Set<Operation>();
@@ -60,7 +62,10 @@ export class DiskHealth {
     const operation = { call, path, sinceMs: this.nowMs };
     this.#unfinished.add(operation);
     result.then(
-      () => this.#unfinished.delete(operation),
+      () => {
+        this.#unfinished.delete(operation);
+        this.finishedCount++;
+      },
       (error: unknown) => {
         this.#unfinished.delete(operation);
         this.noteError(error);

@@ -65,8 +65,8 @@ export interface Sidecar {
   readonly hasLinkReaders?: boolean;
   /**
    * Drains and closes everything within the shutdown grace period, which starts after the node has left the
-   * cluster, if it leaves. Resolves when the process may exit. Resolves with false if the disk did not
-   * respond in time; the data directory then stays locked until the process exits.
+   * cluster, if it leaves. Resolves when the process may exit. Resolves with false if the disk has
+   * stalled; the data directory then stays locked until the process exits.
    */
   stop(): Promise<boolean>;
   /** Reads certificates, tokens and policy again; resolves when the result is logged. */

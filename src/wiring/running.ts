@@ -23,7 +23,7 @@ import { monotonicMs } from './monotonic.ts';
 import type { Parts, ReadyInfo, Sidecar } from './parts.ts';
 import type { Pushes } from './push/pushes.ts';
 import { TICK_MS, Ticker } from './ticker.ts';
-import { within } from './within.ts';
+import { within, withinOrUntilStalled } from './within.ts';
 
 declare const __SIDELOG_VERSION__: string;
 
@@ -215,9 +215,10 @@ export class RunningSidecar implements Sidecar {
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
     const stopNode = (): Promise<void> => node.stop(closeMs);
-    const stopped = await (bucket === null
-      ? within(closeMs, stopNode())
-      : within(closeMs + CLOSE_MS_MIN, bucket.stop(closeMs, stopNode)));
+    const closing = bucket === null ? stopNode() : bucket.stop(closeMs, stopNode);
+    const limitMs = bucket === null ? closeMs : closeMs + CLOSE_MS_MIN;
+    const stallMs = Math.max(settings.shutdownGrace, CLOSE_MS_MIN);
+    const stopped = await withinOrUntilStalled(limitMs, closing, node.context.diskHealth, stallMs);
     this.#ticker?.stop();
     this.#parts.gossip?.close();
     this.peers?.close();

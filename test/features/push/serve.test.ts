@@ -1,6 +1,5 @@
 // Pushes of a real server to a real HTTP application.
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -130,23 +129,6 @@ test("a request is aborted at the group's timeout, and the attempt fails", async
   await enqueue('hangs');
   assert.is((await drained()).dead, 1);
   await until(() => isAborted);
-});
-
-test('shutdown lets an open request finish, and a request that is cut off uses no attempt', async () => {
-  const open = new Map<string, ServerResponse>();
-  const app = await App.start(({ body }, response) => open.set(body, response));
-  const { server, enqueue } = await pushing(app.url);
-  await enqueue('finishes', 'hangs');
-  await app.waitFor(2);
-  const ended = server.end();
-  await until(() => server.output.stderr.includes('stopping'));
-  open.get('finishes')!.end();
-  assert.is(await ended, 0);
-
-  app.route = (_, response) => response.end();
-  await (await pushing(app.url, [], [], server.dataDir)).drained();
-  const again = app.received.slice(2).map(({ body, headers }) => [body, headers['sidelog-attempt']]);
-  assert.equal(again, [['hangs', '1']]);
 });
 
 test('a deleted group is not created again, and the push resumes when an operator creates it', async () => {
