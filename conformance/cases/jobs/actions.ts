@@ -188,4 +188,28 @@ const purge = define(
   },
 );
 
-export const actionCases = [runAndCancel, cancelHeld, wakes, letters, discard, discardOrder, purge];
+const purgeCanceled = define(
+  'purge-canceled',
+  'A purge does not count a held job that CANCEL or an earlier purge has canceled.',
+  'JOB-14',
+  { kills: ['srv:purge-counts-canceled'] },
+  async (t) => {
+    const operator = await Operator.begin(t, ['canceled', 'held', 'unread']);
+    const { client, named } = operator;
+    await operator.gets([0, 1], { max_records: 2 });
+    await operator.change(0, 'cancel');
+    t.equal((await client.ok('PURGE_GROUP', named)).canceled, 2n, 'canceled by the first purge');
+    t.equal((await client.ok('PURGE_GROUP', named)).canceled, 0n, 'canceled by a second purge');
+  },
+);
+
+export const actionCases = [
+  runAndCancel,
+  cancelHeld,
+  wakes,
+  letters,
+  discard,
+  discardOrder,
+  purge,
+  purgeCanceled,
+];

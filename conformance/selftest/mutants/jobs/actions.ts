@@ -45,6 +45,12 @@ export const actionMutants = [
       at: '«schedule.purge(nextOffset)»',
       code: 'schedule.purge(group.next)',
     },
+    {
+      name: 'purge-counts-canceled',
+      bug: 'a purge counts a canceled job that is still held',
+      at: '«ending === Ending.CANCELED»;',
+      code: 'false',
+    },
   ]),
   ...mutantsIn('src/replica/modules/group-rows.ts', [
     {
