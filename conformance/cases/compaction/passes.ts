@@ -1,10 +1,12 @@
 // What a pass copies and deletes. A pass takes seconds, so one case waits for several logs at the same time.
 import type { Context } from '../../engine/context.ts';
-import { encodeRecord } from '../../wire/batch.ts';
+import { buildBatch, encodeRecord } from '../../wire/batch.ts';
+import { OUTCOME_UNKNOWN, RETRIABLE } from '../../wire/errors.ts';
 import { DROP_READ } from '../../wire/names.ts';
 import { eventually } from '../appends/checks.ts';
+import { featured } from '../featured.ts';
 import { UNCOMPRESSED_ONLY } from '../keys/indexed-log.ts';
-import { define, LONG_RETENTION_MS } from './requests.ts';
+import { define, LONG_RETENTION_MS, Requests } from './requests.ts';
 import { SHORT_RETENTION_MS, Table, type TableRecord, tombstone } from './table.ts';
 
 const GZIP = 1;
@@ -113,25 +115,89 @@ const passes = define(
 const KEY_COUNT = 3_000;
 const UPDATE_EVERY_MS = 25;
 
+/** Fills a table. The updates change each key only once, so that no later update hides a revived value. */
+async function tableWithUpdates(t: Context): Promise<{ table: Table; updates: TableRecord[] }> {
+  const table = await Table.create(t);
+  const keys = Array.from({ length: KEY_COUNT }, (_, i) => `k${i}`);
+  for (let i = 0; i < KEY_COUNT; i += 1_000)
+    await table.append(keys.slice(i, i + 1_000).map((key) => ({ key, value: 'old' })));
+  await table.append([tombstone('deleted')]);
+  return { table, updates: keys.map((key, i) => ({ key, value: i % 2 === 0 ? 'new' : null })) };
+}
+
 const concurrentUpdates = define(
   'concurrent-updates',
   'A pass does not revive the old value of a key that is updated or deleted while the pass runs.',
   'COMPACT-7 COMPACT-8',
   { slow: true, kills: ['srv:copy-ignores-updates'] },
   async (t) => {
-    const table = await Table.create(t);
-    const keys = Array.from({ length: KEY_COUNT }, (_, i) => `k${i}`);
-    for (let i = 0; i < KEY_COUNT; i += 1_000)
-      await table.append(keys.slice(i, i + 1_000).map((key) => ({ key, value: 'old' })));
-    await table.append([tombstone('deleted')]);
+    const { table, updates } = await tableWithUpdates(t);
     await table.compact(SHORT_RETENTION_MS);
-    // Each key changes only once, so no later update hides a revived value.
     await table.awaitPass(async () => {
-      const key = keys.pop();
-      if (key !== undefined) await table.append([{ key, value: keys.length % 2 === 0 ? 'new' : null }]);
+      const update = updates.pop();
+      if (update !== undefined) await table.append([update]);
     }, UPDATE_EVERY_MS);
     await table.verify();
   },
 );
 
-export const passCases = [passes, concurrentUpdates];
+/** Several updates arrive during each sync, so the log always ends with uncommitted ones. */
+const SYNC_MS = 5 * UPDATE_EVERY_MS;
+const UNANSWERED_MAX = 32;
+
+/** Appends records without waiting for their responses, over a connection of its own. */
+class PipelinedWriter {
+  readonly #t: Context;
+  readonly #table: Table;
+  readonly #requests: Requests;
+  readonly #unanswered: { readonly id: number; readonly record: TableRecord }[] = [];
+
+  constructor(t: Context, table: Table, requests: Requests) {
+    this.#t = t;
+    this.#table = table;
+    this.#requests = requests;
+  }
+
+  async send(record: TableRecord): Promise<void> {
+    const batch = buildBatch({ records: [record] });
+    const id = this.#requests.client.request('PRODUCE', { log: this.#table.log, batch });
+    if (this.#unanswered.push({ id, record }) > UNANSWERED_MAX) await this.#receive();
+  }
+
+  async finish(): Promise<void> {
+    while (this.#unanswered.length > 0) await this.#receive();
+  }
+
+  /** A record that the server has refused for now is left out of the table. */
+  async #receive(): Promise<void> {
+    const { id, record } = this.#unanswered.shift()!;
+    const answer = await this.#requests.response('PRODUCE', id);
+    const errorClass = answer.error?.class ?? 0;
+    if ((errorClass & OUTCOME_UNKNOWN) !== 0)
+      this.#t.inconclusive(`the outcome of PRODUCE is unknown after ${answer.status}`);
+    if ((errorClass & RETRIABLE) === 0)
+      this.#table.noteAppended([record], this.#requests.fieldsOf('PRODUCE', answer));
+  }
+}
+
+const uncommittedUpdates = define(
+  'uncommitted-updates',
+  'A pass does not copy the old value of a key whose update or tombstone is not committed yet.',
+  'COMPACT-8',
+  { needs: ['hook:slowsync'], exclusive: true, kills: ['srv:copy-ignores-uncommitted'] },
+  async (t) => {
+    const { table, updates } = await tableWithUpdates(t);
+    const writer = new PipelinedWriter(t, table, new Requests(t, await featured(t)));
+    await table.compact(LONG_RETENTION_MS);
+    await t.hook('slowsync', { ms: SYNC_MS });
+    await table.compact(SHORT_RETENTION_MS);
+    await table.awaitPass(async () => {
+      const update = updates.pop();
+      if (update !== undefined) await writer.send(update);
+    }, UPDATE_EVERY_MS);
+    await writer.finish();
+    await table.verify();
+  },
+);
+
+export const passCases = [passes, concurrentUpdates, uncommittedUpdates];

@@ -143,6 +143,12 @@ const passMutants: readonly Fault[] = [
         this.#records.length = 0;
         return`,
     },
+    {
+      name: 'copy-ignores-uncommitted',
+      bug: 'a pass copies records whose key has a later record that is not committed yet',
+      at: '«this.#work.replica.overlay.nextOffset»; const doubtful',
+      code: 'this.#work.replica.committedEnd',
+    },
   ]),
   ...mutantsIn('src/features/compaction/live-key-scan.ts', [
     {
