@@ -35,6 +35,11 @@ const TLS_VERSION_MIN = 'TLSv1.2';
 const SPARE_SOCKETS = 256;
 /** When every connection has sent everything, peers get so long to close before the process ends. */
 const LAST_WORDS_MS = 200;
+/**
+ * The longest pause between two handshakes. One takes longer only if the process was paused, and an equal pause would
+ * use up the deadlines of the others.
+ */
+const HANDSHAKE_PAUSE_MS_MAX = 250;
 
 /** How a client is connected, which decides about its identity. */
 export interface Transport {
@@ -265,7 +270,8 @@ export class Listener {
     // TLS reads what has come in the next tick.
     process.nextTick(() => {
       this.#greeted.splice(next, 1);
-      if (this.#greeted.length > 0) setTimeout(this.#beginHandshake, this.#ports.monotonicMs() - startMs);
+      const pauseMs = Math.min(this.#ports.monotonicMs() - startMs, HANDSHAKE_PAUSE_MS_MAX);
+      if (this.#greeted.length > 0) setTimeout(this.#beginHandshake, pauseMs);
     });
   };
 
