@@ -5,6 +5,7 @@ import * as https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { IDLE_MS } from '../../src/http/deadlines.ts';
 import { send } from '../http/support.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { TestCluster } from '../support/cluster.ts';
@@ -13,6 +14,8 @@ import { endAll, serve, skipUnless, until } from '../support/sidecar.ts';
 const test = suite('memory/responses');
 const BUDGET_MIB = 256;
 const READERS = 600;
+/** The server runs one TLS handshake at a time, and closes a connection whose handshake takes 5 s (SL-PRE-14). */
+const OPENED_AT_ONCE = 4;
 const VALUE = 'x'.repeat(250_000);
 const RECORDS = Array(3).fill({ key: 'k', value: VALUE });
 
@@ -25,9 +28,19 @@ async function readersOf(server, transport) {
     new Promise((resolve, reject) => {
       transport.get({ host: '127.0.0.1', port: server.port, path, agent }, resolve).on('error', reject);
     });
-  const opened = [];
-  while (opened.length < READERS) opened.push(...(await times(50, () => get('/livez'))));
-  await Promise.all(opened.map((response) => response.toArray()));
+  const occupy = (count) => times(count, () => get('/livez'));
+  const release = (responses) => Promise.all(responses.map((response) => response.toArray()));
+  let opened = [];
+  let usedMs = performance.now();
+  while (opened.length < READERS) {
+    opened.push(...(await occupy(OPENED_AT_ONCE)));
+    if (performance.now() - usedMs < IDLE_MS / 4) continue;
+    // On a slow host, the first connections would reach the server's idle timeout.
+    usedMs = performance.now();
+    await release(opened);
+    opened = await occupy(opened.length);
+  }
+  await release(opened);
   return get;
 }
 
