@@ -45,7 +45,7 @@ export async function buildTestServer(root: string): Promise<string> {
   const outfile = resolve(root, TEST_BUILD);
   const { outputFiles } = await build({
     write: false, absWorkingDir: root, entryPoints: ['src/main.ts'], outfile, bundle: true, platform: 'node', target: 'node20.19', format: 'cjs', keepNames: true,
-    sourcemap: 'inline', define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDiskPlugin(root), planting(SERVER_PATCHES, root)], logLevel: 'warning',
+    define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDiskPlugin(root), planting(SERVER_PATCHES, root)], logLevel: 'warning',
   });
   // Renamed into place: a server of another run may be reading the file.
   mkdirSync(dirname(outfile), { recursive: true });
