@@ -11,6 +11,8 @@ import { NodeDisk as RealDisk } from '../../src/segment/node-disk.ts';
 import { watchCuts } from './fault-net.ts';
 
 const PAGE_SIZE = 4096;
+/** A larger sync writes up to this many adjacent pages at once. A smaller one can be torn after any page. */
+const RUN_PAGES = 64;
 
 interface Faults {
   readonly syncDelayMs?: number;
@@ -97,6 +99,20 @@ export class NodeDisk implements Disk {
   }
 }
 
+type Page = readonly [start: number, bytes: Buffer];
+
+/** Groups the pages of one sync into writes. */
+function runsOf(pages: readonly Page[]): Page[][] {
+  const lengthMax = pages.length > RUN_PAGES ? RUN_PAGES : 1;
+  const runs: Page[][] = [];
+  for (const page of pages) {
+    const run = runs.at(-1);
+    if (run !== undefined && run.length < lengthMax && run.at(-1)![0] + PAGE_SIZE === page[0]) run.push(page);
+    else runs.push([page]);
+  }
+  return runs;
+}
+
 class FaultFile implements DiskFile {
   path: string;
   handles = 0;
@@ -145,11 +161,12 @@ class FaultFile implements DiskFile {
     const size = this.length;
     if (syncDelayMs > 0) await delay(syncDelayMs);
     if (failSync) throw new DiskError('EIO', 'sync', this.path);
-    for (const [start, page] of pages) {
-      const part = Math.min(PAGE_SIZE, size - start);
-      if (part > 0) await this.real.write(page, 0, part, start);
+    for (const run of runsOf(pages)) {
+      const [position] = run[0]!;
+      const part = Math.min(run.length * PAGE_SIZE, size - position);
+      if (part > 0) await this.real.write(Buffer.concat(run.map(([, page]) => page)), 0, part, position);
       // Written again meanwhile: it stays unsynced.
-      if (this.pages.get(start)?.equals(page)) this.pages.delete(start);
+      for (const [start, page] of run) if (this.pages.get(start)?.equals(page)) this.pages.delete(start);
     }
     if (size !== this.realLength) await this.real.truncate(size);
     this.realLength = size;

@@ -18,19 +18,23 @@ let cut: readonly number[] = [];
 /** `ports`: those of the nodes that are cut off now. */
 export function watchCuts(ports: () => readonly number[]): void {
   const connect = Socket.prototype.connect as (this: Socket, ...args: unknown[]) => Socket;
+  let timer: NodeJS.Timeout | undefined;
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
+    // A single node dials nobody, and so needs no polling.
+    timer ??= setInterval(look, LOOK_MS).unref();
+    cut = ports();
     const { port = 0 } = [args[0]].flat()[0] as { port?: number };
     dialed.set(this, port);
     this.once('close', () => dialed.delete(this));
     // Nobody answers: the caller gives up when it likes.
     return cut.includes(port) ? this : connect.apply(this, args);
   } as typeof Socket.prototype.connect;
-  setInterval(() => {
+  const look = (): void => {
     cut = ports();
     for (const [socket, port] of dialed) {
       if (cut.includes(port) !== held.has(socket)) (held.has(socket) ? release : hold)(socket);
     }
-  }, LOOK_MS).unref();
+  };
 }
 
 function handleOf(socket: Socket): Handle | null {
