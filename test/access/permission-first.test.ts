@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ask, Receiver } from '../features/forwards/http/support.ts';
-import { endAll, run, type Server, serve, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, run, type Server, serve, temporaryFolder } from '../support/in-process.ts';
 
 const test = suite('access/permission-first');
 

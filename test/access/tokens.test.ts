@@ -5,8 +5,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { makeToken, parseTokens, tokenLine, Tokens } from '../../src/access/tokens.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 
 const test = suite('access/tokens');
 

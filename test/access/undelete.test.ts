@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
 
 const test = suite('access/undelete');
 test.after.each(endAll);
@@ -89,10 +89,10 @@ function reopen(address: string): Promise<unknown> {
 
 test('undelete reopens a closed log, once: a later closing outlasts restarts', async () => {
   const { args, audited } = governed('*, admin', '*, produce', '*, consume');
-  let server = await serve({ args });
+  let server = await serve({ ownProcess: true, args });
   const restart = async (signal: NodeJS.Signals) => {
     await server.end(signal);
-    server = await serve({ args, dataDir: server.dataDir });
+    server = await serve({ ownProcess: true, args, dataDir: server.dataDir });
   };
   assert.is(await post(server.address, 'a', true), 204);
   assert.is(await post(server.address, 'refused'), 409);

@@ -3,7 +3,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder } from '../support/in-process.ts';
 
 const test = suite('access/withdrawn');
 test.after.each(endAll);
@@ -17,6 +17,7 @@ async function guarded() {
     tokens[name] = (await run(['token', 'create', name], { cwd })).stdout.trim();
   writeFileSync(join(cwd, 'policy'), `${ROOT_RULE}p, app, default, consume\n`);
   const server = await serve({
+    ownProcess: true,
     cwd,
     args: ['--tokens', 'tokens.csv', '--policy', 'policy', '--no-local-identity'],
   });

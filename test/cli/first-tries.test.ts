@@ -3,7 +3,7 @@ import { statfsSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, run, type Server, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, run, type Server, serve, skipUnless, temporaryFolder } from '../support/in-process.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/first-tries');

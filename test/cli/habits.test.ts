@@ -14,7 +14,7 @@ import {
   serve,
   temporaryFolder,
   until,
-} from '../support/sidecar.ts';
+} from '../support/in-process.ts';
 
 const test = suite('cli/habits');
 let server: Server;

@@ -3,7 +3,8 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, exitOf, run, serve, temporaryFolder } from '../support/sidecar.ts';
+import { run } from '../support/in-process.ts';
+import { endAll, exitOf, serve, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('a crash while a log is being created');
 test.after(endAll);

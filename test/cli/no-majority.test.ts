@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, until } from '../support/sidecar.ts';
+import { run } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
 
 const test = suite('cli/no-majority');
 let cluster: TestCluster;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Browser, hasBrowser } from '../page/browser.ts';
-import { endAll, run, type Server, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, run, type Server, serve, skipUnless, temporaryFolder } from '../support/in-process.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/relative-times');

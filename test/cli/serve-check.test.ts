@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, freeAddress, run, serve, temporaryFolder } from '../support/sidecar.ts';
+import { endAll, freeAddress, run, serve, temporaryFolder } from '../support/in-process.ts';
 
 const test = suite('cli/serve-check');
 const VALID = '{"valid":true}\n';

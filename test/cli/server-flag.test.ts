@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
 import { allCommands } from '../../src/cli/commands.ts';
 import { consumeCommand } from '../../src/cli/consume.ts';
-import { endAll, freePort, run, serve } from '../support/sidecar.ts';
+import { endAll, freePort, run, serve } from '../support/in-process.ts';
 
 const COMMANDS = await allCommands();
 const test = suite('cli/server-flag');

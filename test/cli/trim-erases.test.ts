@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, serve, until } from '../support/sidecar.ts';
+import { endAll, serve, until } from '../support/in-process.ts';
 
 const test = suite('cli/trim-erases');
 test.after(endAll);

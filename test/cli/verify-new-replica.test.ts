@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeDescriptor, encodeDescriptor } from '../../src/replica/settings.ts';
-import { endAll, run, serve } from '../support/sidecar.ts';
+import { endAll, run, serve } from '../support/in-process.ts';
 
 const test = suite('cli/verify-new-replica');
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../support/clients.ts';
-import { endAll, serve } from '../support/sidecar.ts';
+import { endAll, serve } from '../support/in-process.ts';
 
 const test = suite('log settings');
 test.after.each(endAll);

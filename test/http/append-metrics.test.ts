@@ -1,7 +1,7 @@
 // Every interface counts an append in the same three metrics.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, until } from '../support/sidecar.ts';
+import { endAll, run, serve, until } from '../support/in-process.ts';
 import { send } from './support.ts';
 
 const test = suite('http/append-metrics');

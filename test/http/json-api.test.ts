@@ -2,8 +2,8 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { endAll, run, serve } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 import { send } from './support.ts';
 
 const test = suite('http/json-api');

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 import { head, Raw, send } from './support.ts';
 
 const test = suite('http/manners');
@@ -141,7 +141,7 @@ test('what is no request of HTTP/1.1 gets a status and a sentence too', async ()
 test('401 names its scheme, and a reader whose token is revoked is told at once', async () => {
   const tokens = join(temporaryFolder(), 'tokens.csv');
   const token = /sl_[\w-]+/.exec((await run(['token', 'create', 'app', '--tokens', tokens])).stdout)![0];
-  const guarded = await serve({ args: ['--tokens', tokens, '--no-local-identity'] });
+  const guarded = await serve({ ownProcess: true, args: ['--tokens', tokens, '--no-local-identity'] });
   const url = `http://${guarded.address}/v1/logs`;
   assert.is((await send(url)).headers.get('www-authenticate'), 'Bearer realm="sidelog"');
   const wrong = await send(url, 'GET', undefined, { authorization: 'Bearer sl_wrong' });

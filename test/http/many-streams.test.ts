@@ -1,7 +1,7 @@
 // Streams that are logs: the warning before --max-logs, and which of them a restart opens.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, serve, until } from '../support/sidecar.ts';
+import { endAll, serve, until } from '../support/in-process.ts';
 
 const test = suite('http/many-streams');
 test.after.each(endAll);

@@ -5,8 +5,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect as connectClient } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
-import { endAll, run, serve } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { endAll, run, serve } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 
 const test = suite('http/streams');
 let server: Server;

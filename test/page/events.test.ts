@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, exitOf, run, serve, until } from '../support/sidecar.ts';
+import { endAll, exitOf, run, serve, until } from '../support/in-process.ts';
 
 const test = suite('page/events');
 
@@ -59,7 +59,7 @@ test('--http-open shows figures to a stranger, and no records', async () => {
 });
 
 test('viewers are bounded, and hold up no stop', async () => {
-  const { address, child } = await serve({ args: ['--shutdown-grace', '10m'] });
+  const { address, child } = await serve({ ownProcess: true, args: ['--shutdown-grace', '10m'] });
   const url = `http://${address}/events`;
   const viewers = await Promise.all(Array.from({ length: 32 }, () => fetch(url)));
   assert.is((await fetch(url)).status, 503);

@@ -4,8 +4,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TestCluster } from '../support/cluster.ts';
 import { publicFields } from '../support/public-fields.ts';
-import { freePort, run, serve, temporaryFolder } from '../support/sidecar.ts';
-import { hasModules, untilHealthy } from './release.ts';
+import { run } from '../support/in-process.ts';
+import { freePort, serve, temporaryFolder } from '../support/sidecar.ts';
+import { current, hasModules, untilHealthy } from './release.ts';
 
 export const STORED = 'test/releases/surface.txt';
 
@@ -104,7 +105,8 @@ class Probe {
   async command(line, { input, ...values } = {}) {
     const args = line.split(' ').map((word) => values[word] ?? word);
     const env = { SIDELOG_TO: this.address ?? '' };
-    const { code, stdout } = await run(args, { program: this.build.program, cwd: this.cwd, env, input });
+    const program = this.build === current ? undefined : this.build.program;
+    const { code, stdout } = await run(args, { program, cwd: this.cwd, env, input });
     if (code === 0) this.lines.push(...jsonLines(`(${line})`, stdout));
     return stdout;
   }

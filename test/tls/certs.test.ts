@@ -9,8 +9,8 @@ import * as assert from 'uvu/assert';
 import { connect, SidelogError } from '../../src/client/client.ts';
 import { makeCertificate as makeOwn } from '../../src/tls/x509.ts';
 import { makeCertificate } from '../support/certificate.ts';
-import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 
 const test = suite('tls/certs');
 const hasOpenssl = skipUnless(hasProgram('openssl'), "openssl's judgement of certificates: there is no openssl");
@@ -132,7 +132,7 @@ if (hasOpenssl) {
       const list = ['-crl_check', '-CRLfile', join(dir, 'crl.pem')];
       assert.is(verify('sslclient', 'client.pem', ...list).status, 0);
       assert.match(verify('sslclient', 'app/client.pem', ...list).stderr, 'certificate revoked');
-      const server = await serve({ args: ['--tls-dir', dir] });
+      const server = await serve({ ownProcess: true, args: ['--tls-dir', dir] });
       for (const version of ['-tls1_3', '-tls1_2']) {
         const said = openssl(
           's_client', '-connect', server.address, version, '-CAfile', join(dir, 'ca.pem'), '-verify_return_error', '-verify_hostname', 'localhost',

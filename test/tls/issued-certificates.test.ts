@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readRevocationLists } from '../../src/tls/revocation.ts';
-import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/in-process.ts';
 
 const test = suite('tls/issued-certificates');
 test.after.each(endAll);

@@ -9,7 +9,8 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import type { Certificate } from '../support/certificate.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { run } from '../support/in-process.ts';
+import { endAll, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
 
 const test = suite('tls/renewal');

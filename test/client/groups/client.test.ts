@@ -6,7 +6,7 @@ import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { proxyTo } from '../../support/proxy.ts';
 import { withClient } from '../support.ts';
-import { freePort, serve, until } from '../../support/sidecar.ts';
+import { freePort, serve, until } from '../../support/in-process.ts';
 import { aborted, failureOf, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/client');
@@ -244,7 +244,7 @@ test('a record that may have killed its workers runs with nothing beside it', as
 
 test('a worker reports a crashed server, rides it out, and settles the job that it had', async () => {
   const listen = `127.0.0.1:${await freePort()}`;
-  const server = await serve({ listen });
+  const server = await serve({ ownProcess: true, listen });
   const client = await connect({ address: listen, backoff: { maxMs: 50 } });
   await client.groups.create('default', 'g');
   await client.produce('default', [{ value: 'a' }, { value: 'b' }]);

@@ -11,7 +11,8 @@ import { BUILT, freePort, serve, until } from '../../support/sidecar.ts';
 import { block, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/leases');
-withSidecar(test);
+// The server must keep running while a handler blocks this thread.
+withSidecar(test, [], { ownProcess: true });
 
 const TO_THE_END = { onError: () => undefined, untilEmpty: true };
 

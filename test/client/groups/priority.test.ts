@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { claimerFor } from '../../../src/client/groups/claimers.ts';
-import { run, until } from '../../support/sidecar.ts';
+import { run, until } from '../../support/in-process.ts';
 import { failureOf, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/priority');

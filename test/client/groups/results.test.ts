@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { resultOfBody } from '../../../src/client/groups/results.ts';
 import { RESULT_SIZE_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { send } from '../../http/support.ts';
-import { run } from '../../support/sidecar.ts';
+import { run } from '../../support/in-process.ts';
 import { failureOf, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/results');

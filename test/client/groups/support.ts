@@ -1,12 +1,12 @@
 // Shared by the tests of workers: one real server for a file, and a log with a group of its own for each test.
 import { connect } from '../../../src/client/client.ts';
-import { endAll, serve } from '../../support/sidecar.ts';
+import { endAll, serve } from '../../support/in-process.ts';
 
 /** Gives the tests of a suite `server`, `client` and `jobs`. */
-export function withSidecar(test, args = []) {
+export function withSidecar(test, args = [], options = {}) {
   let logs = 0;
   test.before(async (context) => {
-    context.server = await serve({ args });
+    context.server = await serve({ ...options, args });
     context.client = await connect(context.server.address);
     /** Resolves with the name of a new log that has these records and the group g. */
     context.jobs = async (records, settings = {}) => {

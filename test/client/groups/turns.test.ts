@@ -7,7 +7,8 @@ import { until } from '../../support/sidecar.ts';
 import { block, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/turns');
-withSidecar(test);
+// The server must keep running while a handler blocks this thread.
+withSidecar(test, [], { ownProcess: true });
 
 const TO_THE_END = { onError: () => undefined, untilEmpty: true };
 

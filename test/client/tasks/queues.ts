@@ -1,6 +1,6 @@
 // Queues and servers for the tests of tasks.
 import { type Client, connect, Queue, type QueueOptions } from '../../../src/client/client.ts';
-import { endAll, memoryFolder, type ServeOptions, serve } from '../../support/sidecar.ts';
+import { endAll, memoryFolder, type ServeOptions, serve } from '../../support/in-process.ts';
 
 const opened: (Queue | Client)[] = [];
 

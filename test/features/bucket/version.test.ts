@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ACTIVE_VERSION_MAX, JOBS_VERSION } from '../../../src/node/active-version.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
-import { endAll, run, type Server, serve } from '../../support/sidecar.ts';
+import { endAll, run, type Server, serve } from '../../support/in-process.ts';
 import { Pool } from '../pool/processes.ts';
 import { Prefix } from './processes.ts';
 

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../../support/clients.ts';
-import { endAll, freeAddress, run, serve } from '../../support/sidecar.ts';
+import { endAll, freeAddress, run, serve } from '../../support/in-process.ts';
 import { forwardFlags, LOG, produce, series } from './processes.ts';
 
 const test = suite('commands around a forward');

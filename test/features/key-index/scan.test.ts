@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
-import { endAll, run, serve } from '../../support/sidecar.ts';
+import { endAll, run, serve } from '../../support/in-process.ts';
 
 const test = suite('key-index/scan');
 let address: string;

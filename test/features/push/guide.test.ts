@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
-import { endAll, freePort, serve } from '../../support/sidecar.ts';
+import { endAll, freePort, serve } from '../../support/in-process.ts';
 
 const test = suite('push/guide');
 test.after(endAll);

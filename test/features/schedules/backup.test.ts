@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder, until } from '../../support/in-process.ts';
 import { YEAR } from './support.ts';
 
 const test = suite('scheduled records: backups');

@@ -27,7 +27,7 @@ import {
   linkFlags,
   SECRET,
   secretFile,
-  serveLinks,
+  serveLinks as serveLinksWith,
   TIMEOUT_MS,
   valuesOf,
 } from './support.ts';
@@ -35,6 +35,7 @@ import {
 const test = suite('http/links/lifecycle');
 test.after.each(endAll);
 
+const serveLinks = (args = [], options = {}) => serveLinksWith(args, { ...options, ownProcess: true });
 const follow = (link) => new Events(`${link}?live=sse`);
 const statusOf = (url) =>
   send(url).then(

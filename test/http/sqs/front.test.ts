@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder, until } from '../../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder, until } from '../../support/in-process.ts';
 import { ARN, Queue, redriveTo, Sqs } from './support.ts';
 
 const test = suite('http/sqs/front');

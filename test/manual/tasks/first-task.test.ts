@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, hasProgram, serve, skipUnless } from '../../support/sidecar.ts';
+import { endAll, hasProgram, serve, skipUnless } from '../../support/in-process.ts';
 import { guideBlocks, Project, PYTHON, TYPESCRIPT } from './project.ts';
 
 const test = suite('manual/tasks/first-task');
