@@ -13,7 +13,7 @@ import {
   serve,
   skipUnless,
   temporaryFolder,
-} from '../support/sidecar.ts';
+} from '../support/in-process.ts';
 
 const test = suite('cli/completion');
 let server: Server;

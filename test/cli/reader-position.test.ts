@@ -6,8 +6,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
-import { endAll, exitOf, run, serve, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
-import type { RunResult, Server } from '../support/sidecar.ts';
+import { endAll, exitOf, run, serve, spawnSidelog, temporaryFolder, until } from '../support/in-process.ts';
+import type { RunResult, Server } from '../support/in-process.ts';
 
 const test = suite('cli/reader-position');
 
@@ -93,7 +93,7 @@ test('of two readers of one name one ends, and says why', async () => {
 });
 
 test('kill -9 of reader and server: records may come again, none is left out', async () => {
-  const own = await serve();
+  const own = await serve({ ownProcess: true });
   let address = own.address;
   const file = join(temporaryFolder(), 'out');
   writeFileSync(file, '');

@@ -10,7 +10,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { BUILT, cleanEnvironment, endAll, exitOf, freePort, hasProgram, run, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
+import { run } from '../support/in-process.ts';
+import { BUILT, cleanEnvironment, endAll, exitOf, freePort, hasProgram, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { hasTerminal } from '../support/terminal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
@@ -118,7 +119,7 @@ test('a port that is taken, a certificate that is wrong and a folder that cannot
     [['--data-dir', data, '--memory-limit', '-1'], 2, "Option '--memory-limit' argument is ambiguous: a value that begins with a dash is given as --memory-limit=VALUE; see: sidelog serve --help\n"],
     [['--data-dir', join(folder, 'data-3'), ...openLoopback, '--unix-socket', join(folder, 'x'.repeat(100))], 1, `--unix-socket ${join(folder, 'x'.repeat(100))}: the path has`],
   ];
-  const results = await Promise.all(cases.map(([args]) => run(['serve', ...args])));
+  const results = await Promise.all(cases.map(([args], i) => run(['serve', ...args], { ownProcess: i === 0 })));
   blocker.close();
   for (const [i, [args, code, message]] of cases.entries()) {
     assert.is(results[i]!.code, code, `${args.join(' ')}: ${results[i]!.stderr}`);

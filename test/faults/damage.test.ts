@@ -5,8 +5,8 @@ import { cpSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync 
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, serve, temporaryFolder } from '../support/sidecar.ts';
-import type { Server } from '../support/sidecar.ts';
+import { run, serve, temporaryFolder } from '../support/in-process.ts';
+import type { Server } from '../support/in-process.ts';
 import { connect, ErrorCode, SidelogError } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 
@@ -35,7 +35,7 @@ test.before(async () => {
   small = (await client.logs.describe('small')).logUid;
   await client.close();
   await server.end();
-  server = await serve({ dataDir: server.dataDir });
+  server = await serve({ dataDir: server.dataDir, ownProcess: true });
   client = await connect({ address: server.address });
   await produce(client, 'small', RECORDS - 200, RECORDS);
   await produce(client, 'default', 100, 200);
@@ -134,7 +134,7 @@ async function serveAndRead(dataDir: string): Promise<Omit<Outcome, 'verify'>> {
     return { server: 'ready', small: reading, other, position, log: server.output.stderr };
   } finally {
     await client.close();
-    await server.end('SIGKILL');
+    await server.end();
   }
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { ChildProcess } from 'node:child_process';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, exitOf, run, serve, spawnSidelog, until } from '../support/sidecar.ts';
+import { endAll, exitOf, run, serve, spawnSidelog, until } from '../support/in-process.ts';
 import { connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
 
@@ -65,7 +65,7 @@ test('a producer and a consumer that slept through it are told LOG_CHANGED, neve
 });
 
 test('the same when the server was restarted meanwhile', async () => {
-  const server = await serve();
+  const server = await serve({ ownProcess: true });
   const away = await connect({ address: server.address, backoff: { minMs: 5, maxMs: 20 } });
   await away.logs.create('t');
   const producer = away.producer('t', { name: 'p' });
@@ -94,7 +94,7 @@ test('the same when the server was restarted meanwhile', async () => {
 });
 
 test('undelete brings records, positions, producers and fence back under a new uid', async () => {
-  const server = await serve();
+  const server = await serve({ ownProcess: true });
   const sidelog = (...args: string[]) => run([...args, '--to', server.address]);
   const client = await connect({ address: server.address });
   const { logUid } = await client.logs.create('t', { segmentBytes: 1 << 20 });

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { current, isLatest, testEachRelease } from '../releases/release.ts';
-import { endAll, serve } from '../support/sidecar.ts';
+import { endAll, serve } from '../support/in-process.ts';
 import { send } from './support.ts';
 
 const test = suite('http/trace-fingerprint');

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 import { Browser, hasBrowser } from './browser.ts';
 

@@ -11,7 +11,7 @@ import {
   spawnSidelog,
   temporaryFolder,
   until,
-} from '../../support/sidecar.ts';
+} from '../../support/in-process.ts';
 import { hasTerminal, onTerminal } from '../../support/terminal.ts';
 import { numbered, withSidecar } from '../../client/groups/support.ts';
 

@@ -16,7 +16,7 @@ import {
   skipUnless,
   temporaryFolder,
   until,
-} from '../../support/sidecar.ts';
+} from '../../support/in-process.ts';
 import { ask, checksum, createLog, drained, forwardFlags, LOG, produce } from './processes.ts';
 import { readAll, series, statusWhen } from './processes.ts';
 
@@ -77,7 +77,7 @@ test('a cloned directory holds, and loses nothing under a new origin', async () 
 });
 
 test('the backlog in a restored backup does not arrive twice, and what is appended after it does arrive', async () => {
-  const { edge, args, hubAddress } = await edgeWithBacklog(series('a', 0, 10));
+  const { edge, args, hubAddress } = await edgeWithBacklog(series('a', 0, 10), { ownProcess: true });
   const [backup, dataDir] = [newFolder(), newFolder()];
   assert.is((await run(['backup', backup, '--data-dir', edge.dataDir])).code, 0);
   await startHub({ listen: hubAddress });
@@ -86,7 +86,7 @@ test('the backlog in a restored backup does not arrive twice, and what is append
   await edge.end('SIGKILL');
   assert.is((await run(['restore', backup, '--data-dir', dataDir])).code, 0);
   // Without the forward at first: the log's end at the restore must be noted all the same.
-  const restored = await serve({ dataDir });
+  const restored = await serve({ ownProcess: true, dataDir });
   const { forwards } = await until(async () => {
     const status = await (await fetch(`http://${restored.address}/status`)).json();
     return status.forwards.length > 0 && status;
@@ -105,7 +105,7 @@ test('an edge whose disk was filled to the last byte drains, dead letter and all
   try {
     const records = series('a', 0, 24_000, 1000);
     const dataDir = join(disk, 'data');
-    const { edge, hubAddress } = await edgeWithBacklog(records, { dataDir });
+    const { edge, hubAddress } = await edgeWithBacklog(records, { dataDir, ownProcess: true });
     await produce(edge.address, series('large', 0, 1, 600_000));
     await fillDisk(disk, edge);
     await until(() => /records are refused/.test(edge.output.stderr));
