@@ -7,11 +7,11 @@
 import { join } from 'node:path';
 import { saveCacheAtExit } from './compiled-program.ts';
 import { HostedProgram } from './hosted-program.ts';
+import { beforeEndAll } from './launcher.mjs';
 import { afterPatience, patienceMs } from './patience.mjs';
 import type { RunOptions, RunResult, ServeOptions, Server } from './sidecar.ts';
 import {
   cleanEnvironment,
-  endAll as endProcesses,
   run as runProcess,
   serve as serveProcess,
   temporaryFolder,
@@ -162,11 +162,4 @@ function refuse(what: string): never {
   throw new Error(`${what} needs a real process: start this server with the option ownProcess`);
 }
 
-/** For `test.after`: stops the programs in this process with SIGTERM, and kills the real processes. */
-export async function endAll(): Promise<void> {
-  try {
-    await Promise.all([...running].map((started) => started.stop('SIGTERM')));
-  } finally {
-    await endProcesses();
-  }
-}
+beforeEndAll(() => Promise.all([...running].map((started) => started.stop('SIGTERM'))));

@@ -12,6 +12,7 @@ const READY_TIMEOUT_MS = 20_000;
 
 const children = new Set();
 const folders = [];
+const stoppers = [];
 
 process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL');
@@ -38,11 +39,20 @@ export function exitOf(child) {
   return new Promise((done) => child.once('exit', done));
 }
 
+/** Adds a function that `endAll` awaits before it kills the processes. */
+export function beforeEndAll(stop) {
+  stoppers.push(stop);
+}
+
 /** For `test.after`: kills what a failed test has left running, which would keep this process alive. */
 export async function endAll() {
-  const left = [...children];
-  for (const child of left) child.kill('SIGKILL');
-  await Promise.all(left.map(exitOf));
+  try {
+    await Promise.all(stoppers.map((stop) => stop()));
+  } finally {
+    const left = [...children];
+    for (const child of left) child.kill('SIGKILL');
+    await Promise.all(left.map(exitOf));
+  }
 }
 
 /**
