@@ -142,6 +142,7 @@ export const AREAS = {
       'test/faults/host-limits',
       'test/faults/lifecycle',
       'test/faults/recreated',
+      'test/faults/slow-shutdown',
       'test/hostile/flood',
       'test/hostile/port',
       'test/hostile/readers',
@@ -260,7 +261,12 @@ export const AREAS = {
   push: {
     sources: ['src/features/push/', 'src/start/push/', 'src/wiring/push/'],
     tests: ['test/features/push/'],
-    slow: ['test/features/push/failures', 'test/features/push/run', 'test/features/push/serve'],
+    slow: [
+      'test/features/push/failures',
+      'test/features/push/run',
+      'test/features/push/serve',
+      'test/features/push/shutdown',
+    ],
     long: [
       'test/features/push/cluster',
       'test/features/push/web-servers',
@@ -625,7 +631,12 @@ export const AREAS = {
   conformance: {
     sources: ['conformance/', 'docs/protocol'],
     tests: ['conformance/'],
-    slow: ['conformance/test/cli', 'conformance/test/inconclusive', 'conformance/test/run'],
+    slow: [
+      'conformance/test/broken-mutants',
+      'conformance/test/cli',
+      'conformance/test/inconclusive',
+      'conformance/test/run',
+    ],
     long: ['conformance/selftest', 'conformance/test/ending', 'conformance/test/unknown-outcomes'],
     steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants'],
   },

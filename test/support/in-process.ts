@@ -10,12 +10,7 @@ import { HostedProgram } from './hosted-program.ts';
 import { beforeEndAll } from './launcher.mjs';
 import { afterPatience, patienceMs } from './patience.mjs';
 import type { RunOptions, RunResult, ServeOptions, Server } from './sidecar.ts';
-import {
-  cleanEnvironment,
-  run as runProcess,
-  serve as serveProcess,
-  temporaryFolder,
-} from './sidecar.ts';
+import { cleanEnvironment, run as runProcess, serve as serveProcess, temporaryFolder } from './sidecar.ts';
 
 export * from './sidecar.ts';
 
