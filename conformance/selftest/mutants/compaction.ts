@@ -146,8 +146,8 @@ const passMutants: readonly Fault[] = [
     {
       name: 'copy-ignores-uncommitted',
       bug: 'a pass copies records whose key has a later record that is not committed yet',
-      at: '«this.#work.replica.overlay.nextOffset»; const doubtful',
-      code: 'this.#work.replica.committedEnd',
+      at: '«this.#run.replica.overlay.nextOffset»; const doubtful',
+      code: 'this.#run.replica.committedEnd',
     },
   ]),
   ...mutantsIn('src/features/compaction/live-key-scan.ts', [
