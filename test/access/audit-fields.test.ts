@@ -3,7 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, serve, temporaryFolder } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('access/audit-fields');
 test.after.each(endAll);

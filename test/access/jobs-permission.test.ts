@@ -7,7 +7,8 @@ import { type Client, connect, Queue } from '../../src/client/client.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
 import { cleanUp, createQueue, snoozeWithSteps } from '../cli/groups/job-id-queue.ts';
-import { run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/jobs-permission');
 const RULES = ['boss, *, admin', 'boss, *, produce', 'boss, *, consume', 'desk, shop*, jobs'];

@@ -3,7 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/over-http');
 

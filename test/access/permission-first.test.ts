@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ask, Receiver } from '../features/forwards/http/support.ts';
-import { endAll, run, type Server, serve, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, type Server, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('access/permission-first');
 

@@ -11,7 +11,8 @@ import { Op, opKind, OpKind } from '../../src/wire/ops.ts';
 import { decode, EMPTY, World } from '../replica/support.ts';
 import { ALL, REQUESTS } from '../support/requests.ts';
 import type { Right } from '../support/requests.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/policy');
 

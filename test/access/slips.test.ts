@@ -4,7 +4,8 @@ import { chmodSync, chownSync, existsSync, readFileSync, statSync, symlinkSync, 
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BUILT, endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { BUILT, endAll, hasProgram, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/slips');
 const onLinux = skipUnless(existsSync('/proc/self') && hasProgram('prlimit'), 'tokens and the host: there is no /proc or no prlimit') ? test : test.skip;

@@ -5,8 +5,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { makeToken, parseTokens, tokenLine, Tokens } from '../../src/access/tokens.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 
 const test = suite('access/tokens');
 

@@ -6,7 +6,8 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('access/undelete');
 test.after.each(endAll);

@@ -3,7 +3,8 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('access/withdrawn');
 test.after.each(endAll);

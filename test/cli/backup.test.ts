@@ -10,7 +10,8 @@ import { LogFiles } from '../../src/node/files.ts';
 import type { LogDescriptor } from '../../src/replica/settings.ts';
 import { sized, World } from '../replica/support.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 
 const test = suite('cli/backup');

@@ -5,7 +5,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../src/client/client.ts';
 import { HOUR_MS, write } from '../client/compaction/support.ts';
-import { endAll, type RunResult, run, type Server, serve, skipUnless, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, type RunResult, type Server, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/compaction');

@@ -3,17 +3,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { run, serve } from '../support/in-process.ts';
 import {
   BUILT,
   endAll,
   freePort,
   hasProgram,
-  run,
   type Server,
-  serve,
   skipUnless,
   temporaryFolder,
-} from '../support/in-process.ts';
+} from '../support/sidecar.ts';
 
 const test = suite('cli/completion');
 let server: Server;

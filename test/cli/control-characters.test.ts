@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { formatTable } from '../../src/cli/terminal.ts';
-import { endAll, run, temporaryFolder } from '../support/in-process.ts';
+import { run } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 import { withSidecar } from '../client/groups/support.ts';
 
 const test = suite('cli/control characters');

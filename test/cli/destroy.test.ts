@@ -7,8 +7,9 @@ import { offsetWithin } from '../../src/cli/operands.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, serve, skipUnless, until } from '../support/in-process.ts';
-import type { RunResult, Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, skipUnless, until } from '../support/sidecar.ts';
+import type { RunResult, Server } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/destroy');

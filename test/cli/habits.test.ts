@@ -5,16 +5,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../src/client/client.ts';
-import {
-  BUILT,
-  endAll,
-  freePort,
-  run,
-  type Server,
-  serve,
-  temporaryFolder,
-  until,
-} from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { BUILT, endAll, freePort, type Server, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('cli/habits');
 let server: Server;

@@ -6,8 +6,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
-import { endAll, exitOf, run, serve, spawnSidelog, temporaryFolder, until } from '../support/in-process.ts';
-import type { RunResult, Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, exitOf, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
+import type { RunResult, Server } from '../support/sidecar.ts';
 
 const test = suite('cli/reader-position');
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Browser, hasBrowser } from '../page/browser.ts';
-import { endAll, run, type Server, serve, skipUnless, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, type Server, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/relative-times');

@@ -4,7 +4,8 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, freeAddress, run, serve, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, freeAddress, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cli/serve-check');
 const VALID = '{"valid":true}\n';

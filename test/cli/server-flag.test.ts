@@ -4,7 +4,8 @@ import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
 import { allCommands } from '../../src/cli/commands.ts';
 import { consumeCommand } from '../../src/cli/consume.ts';
-import { endAll, freePort, run, serve } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, freePort } from '../support/sidecar.ts';
 
 const COMMANDS = await allCommands();
 const test = suite('cli/server-flag');

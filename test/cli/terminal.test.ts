@@ -4,7 +4,8 @@ import * as assert from 'uvu/assert';
 import { serverAddress } from '../../src/client/server-address.ts';
 import { compileTemplate } from '../../src/cli/template.ts';
 import { type Client, connect } from '../../src/client/client.ts';
-import { endAll, run, type Server, serve, skipUnless } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, type Server, skipUnless } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/terminal');

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, serve, until } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
 
 const test = suite('cli/trim-erases');
 test.after(endAll);

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeDescriptor, encodeDescriptor } from '../../src/replica/settings.ts';
-import { endAll, run, serve } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 
 const test = suite('cli/verify-new-replica');
 

@@ -7,7 +7,8 @@ import type { AddressInfo, Server as NetServer } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { makeCertificate } from '../support/certificate.ts';
-import { endAll, run, serve, skipUnless } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, skipUnless } from '../support/sidecar.ts';
 
 const test = suite('cli/wrong-server');
 const servers: NetServer[] = [];

@@ -6,7 +6,8 @@ import { exactJson, Queue } from '../../src/client/client.ts';
 import { resultOfBody } from '../../src/client/groups/results.ts';
 import { stringifyExactly } from '../../src/client/json.ts';
 import { withClient } from '../support/clients.ts';
-import { endAll, run, serve } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 
 const test = suite('JSON results');
 test.after.each(endAll);

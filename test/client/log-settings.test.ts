@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../support/clients.ts';
-import { endAll, serve } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 
 const test = suite('log settings');
 test.after.each(endAll);

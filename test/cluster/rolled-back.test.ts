@@ -8,7 +8,8 @@ import { listSetAside } from '../../src/replica/catch-up/set-aside.ts';
 import { trimRequest, trimResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { kill, replicaOn, Story } from '../sim/story.ts';
-import { run, serve, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cluster/rolled-back');
 

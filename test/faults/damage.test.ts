@@ -5,8 +5,9 @@ import { cpSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync 
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, serve, temporaryFolder } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { temporaryFolder } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { connect, ErrorCode, SidelogError } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 

@@ -4,8 +4,9 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, until } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 

@@ -6,7 +6,8 @@ import { chmodSync, cpSync, lchownSync, mkdirSync, readdirSync, readFileSync, rm
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BUILT, endAll, run, serve, skipUnless, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { BUILT, endAll, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 import { connect } from '../../src/client/client.ts';
 import type { SidelogError } from '../../src/client/client.ts';
 

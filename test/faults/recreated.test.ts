@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import type { ChildProcess } from 'node:child_process';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, exitOf, run, serve, spawnSidelog, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, exitOf, spawnSidelog, until } from '../support/sidecar.ts';
 import { connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
 

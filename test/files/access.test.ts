@@ -7,7 +7,8 @@ import { parseTokens } from '../../src/access/tokens.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
 import { decodeText } from '../../src/text/lines.ts';
-import { endAll, run, serve } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 import { fileWith, refusalOf, savedForms } from './support.ts';
 
 const test = suite('access files');

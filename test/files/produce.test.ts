@@ -5,7 +5,8 @@ import * as assert from 'uvu/assert';
 import { textLines } from '../../src/cli/input-lines.ts';
 import { parseJsonRecord } from '../../src/cli/record-json.ts';
 import { compactText, readJson, stringBytes } from '../../src/text/json.ts';
-import { endAll, run, serve } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 import { refusalOf, savedForms } from './support.ts';
 
 const test = suite('input of produce');

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loadSettings } from '../../src/start/config.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
 import { fileWith, refusalOf, savedForms } from './support.ts';
 
 const test = suite('settings files');

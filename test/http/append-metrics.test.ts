@@ -1,7 +1,8 @@
 // Every interface counts an append in the same three metrics.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
 import { send } from './support.ts';
 
 const test = suite('http/append-metrics');

@@ -1,7 +1,8 @@
 // The HTTP API on compacted logs. All tests share one wait for a pass.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, type Server, serve, until } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, type Server, until } from '../support/sidecar.ts';
 import { Sqs } from './sqs/support.ts';
 import { head, Raw, send } from './support.ts';
 

@@ -2,8 +2,9 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { send } from './support.ts';
 
 const test = suite('http/json-api');

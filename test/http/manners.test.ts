@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { head, Raw, send } from './support.ts';
 
 const test = suite('http/manners');

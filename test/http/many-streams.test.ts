@@ -1,7 +1,8 @@
 // Streams that are logs: the warning before --max-logs, and which of them a restart opens.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, serve, until } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
 
 const test = suite('http/many-streams');
 test.after.each(endAll);

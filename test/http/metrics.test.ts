@@ -4,8 +4,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { metricFaults } from '../support/prometheus.ts';
-import { endAll, hasProgram, run, serve, skipUnless } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, hasProgram, skipUnless } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('http/metrics');

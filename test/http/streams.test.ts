@@ -5,8 +5,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect as connectClient } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
-import { endAll, run, serve } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 
 const test = suite('http/streams');
 let server: Server;

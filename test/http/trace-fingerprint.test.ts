@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { current, isLatest, testEachRelease } from '../releases/release.ts';
-import { endAll, serve } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll } from '../support/sidecar.ts';
 import { send } from './support.ts';
 
 const test = suite('http/trace-fingerprint');

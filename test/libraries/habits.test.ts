@@ -1,7 +1,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { execute } from './examples/foreign.ts';
-import { endAll, hasProgram, serve, skipUnless } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, hasProgram, skipUnless } from '../support/sidecar.ts';
 import { LIBRARIES } from './support.ts';
 
 const test = suite('libraries/habits');

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf, readersFolder, runScript } from '../support/manual.ts';
-import { endAll, freePort, run, serve, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, freePort, until } from '../support/sidecar.ts';
 
 const test = suite('manual/fleet');
 test.after(endAll);

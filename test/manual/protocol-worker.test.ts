@@ -7,7 +7,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../support/clients.ts';
 import { blocksOf } from '../support/manual.ts';
-import { endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/in-process.ts';
+import { serve } from '../support/in-process.ts';
+import { endAll, hasProgram, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('manual/protocol-worker');
 test.after(endAll);

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { proxyTo } from '../support/proxy.ts';
-import { endAll, until } from '../support/in-process.ts';
+import { endAll, until } from '../support/sidecar.ts';
 import { createQueue, RESET } from '../http/links/job-support.ts';
 import { createLog, Events, serveLinks, TIMEOUT_MS } from '../http/links/support.ts';
 import { head, Raw, send } from '../http/support.ts';

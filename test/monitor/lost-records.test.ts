@@ -3,7 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { findingsOf } from '../../src/monitor/warnings.ts';
-import { endAll, freePort, run, serve, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, freePort, until } from '../support/sidecar.ts';
 
 const test = suite('monitor/lost-records');
 test.after(endAll);

@@ -5,7 +5,7 @@ import { METRICS } from '../../src/monitor/metrics/scrape.ts';
 import { metricsOf } from '../../src/monitor/metrics/table.ts';
 import { MetricsText } from '../../src/monitor/metrics/text.ts';
 import { metricFaults } from '../support/prometheus.ts';
-import { endAll, skipUnless } from '../support/in-process.ts';
+import { endAll, skipUnless } from '../support/sidecar.ts';
 import { scrape, startNodes } from './nodes.ts';
 
 const test = suite('monitor/metrics');

@@ -5,7 +5,8 @@ import { linkFlags } from '../http/links/support.ts';
 import { KafkaClient } from '../kafka/support/client.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { S3Mock } from '../support/s3-mock.ts';
-import { freePort, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { freePort, temporaryFolder, until } from '../support/sidecar.ts';
 
 const TIMEOUT_MS = 60_000;
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, exitOf, run, serve, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, exitOf, until } from '../support/sidecar.ts';
 
 const test = suite('page/events');
 

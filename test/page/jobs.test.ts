@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 import { Browser, hasBrowser } from './browser.ts';
 

@@ -5,7 +5,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import { Browser, hasBrowser } from './browser.ts';
 
 const test = suite('page/page');

@@ -2,7 +2,8 @@
 import { readdirSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, run, serve, temporaryFolder } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('runner/in-process');
 test.after.each(endAll);

@@ -1,5 +1,5 @@
 // `serve` and `run` of sidecar.ts without the cost of a new process: the built program runs inside the test's own.
-// Everything else is exported unchanged, so a test file chooses between the two modules with one import.
+// `endAll` of sidecar.ts also stops these programs.
 //
 // Pass `ownProcess` for a test about signals, exit, pipes, terminals, memory, descriptors, startup or kills. Also
 // pass it if the test blocks its thread while the server must respond, as `spawnSync` of a client does, or if it
@@ -11,8 +11,6 @@ import { beforeEndAll } from './launcher.mjs';
 import { afterPatience, patienceMs } from './patience.mjs';
 import type { RunOptions, RunResult, ServeOptions, Server } from './sidecar.ts';
 import { cleanEnvironment, run as runProcess, serve as serveProcess, temporaryFolder } from './sidecar.ts';
-
-export * from './sidecar.ts';
 
 export interface Placement {
   /** Starts a real process, as sidecar.ts does. */
@@ -114,7 +112,8 @@ async function runHosted(args: readonly string[], options: RunOptions): Promise<
 
 /**
  * Starts `sidelog serve`, and resolves when it is ready. Rejects with its stderr if it exits first. Starts a real
- * process if an option needs one, as `cwd` does. Otherwise `child` and `pid` throw, and `end` accepts only SIGTERM and SIGINT.
+ * process if an option needs one, as `cwd` does. Otherwise `child` and `pid` throw, and `end` accepts only SIGTERM
+ * and SIGINT.
  */
 export async function serve(options: ServeOptions & Placement = {}): Promise<Server> {
   const dataDir = options.dataDir ?? join(temporaryFolder(), 'data');

@@ -9,8 +9,9 @@ import * as assert from 'uvu/assert';
 import { connect, SidelogError } from '../../src/client/client.ts';
 import { makeCertificate as makeOwn } from '../../src/tls/x509.ts';
 import { makeCertificate } from '../support/certificate.ts';
-import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, hasProgram, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 
 const test = suite('tls/certs');
 const hasOpenssl = skipUnless(hasProgram('openssl'), "openssl's judgement of certificates: there is no openssl");

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readRevocationLists } from '../../src/tls/revocation.ts';
-import { endAll, freePort, run, serve, temporaryFolder, until } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, freePort, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('tls/issued-certificates');
 test.after.each(endAll);

@@ -13,8 +13,9 @@ import { connect } from '../../src/client/client.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import type { Certificate } from '../support/certificate.ts';
-import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/in-process.ts';
-import type { Server } from '../support/in-process.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import type { Server } from '../support/sidecar.ts';
 import { hello, PREFACE, PREFACE_OK } from '../wire/session/support.ts';
 
 const test = suite('tls/port');

@@ -3,15 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import {
-  BUILT,
-  exitOf,
-  run,
-  skipUnless,
-  spawnSidelog,
-  temporaryFolder,
-  until,
-} from '../../support/in-process.ts';
+import { run } from '../../support/in-process.ts';
+import { BUILT, exitOf, skipUnless, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../support/terminal.ts';
 import { numbered, withSidecar } from '../../client/groups/support.ts';
 

@@ -2,7 +2,7 @@
 import { connect } from '../../../src/client/client.ts';
 import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
 import { checkpointKeyOf, journalLogOf } from '../../../src/wire/groups/task-format.ts';
-import { endAll } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 
 const RECORD = { key: 'acme', value: '{"order":7}', headers: [['task', 'invoice']] };
 const clients = [];

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import { describeJob } from '../../../src/cli/groups/describe.ts';
 import { JobById } from '../../../src/cli/groups/job-ids/job-by-id.ts';
-import { run, serve, temporaryFolder } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { temporaryFolder } from '../../support/sidecar.ts';
 import { cleanUp, createQueue, snoozeWithSteps, withTypo } from './job-id-queue.ts';
 
 const test = suite('cli/groups/job-ids');

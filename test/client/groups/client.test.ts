@@ -6,7 +6,8 @@ import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { proxyTo } from '../../support/proxy.ts';
 import { withClient } from '../support.ts';
-import { freePort, serve, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { freePort, until } from '../../support/sidecar.ts';
 import { aborted, failureOf, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/client');

@@ -6,7 +6,8 @@ import { changesOf } from '../../../src/cli/groups/settings.ts';
 import { JobError } from '../../../src/client/client.ts';
 import { withTimeout } from '../../../src/client/groups/timeout.ts';
 import { send } from '../../http/support.ts';
-import { run, skipUnless, until } from '../../support/in-process.ts';
+import { run } from '../../support/in-process.ts';
+import { skipUnless, until } from '../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../support/terminal.ts';
 import { aborted, failureOf, numbered, withSidecar } from './support.ts';
 

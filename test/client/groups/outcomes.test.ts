@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { send } from '../../http/support.ts';
-import { run, until } from '../../support/in-process.ts';
+import { run } from '../../support/in-process.ts';
+import { until } from '../../support/sidecar.ts';
 import { failureOf, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/outcomes');

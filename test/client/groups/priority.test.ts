@@ -3,7 +3,8 @@ import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { claimerFor } from '../../../src/client/groups/claimers.ts';
-import { run, until } from '../../support/in-process.ts';
+import { run } from '../../support/in-process.ts';
+import { until } from '../../support/sidecar.ts';
 import { failureOf, gate, numbered, withSidecar } from './support.ts';
 
 const test = suite('client/groups/priority');

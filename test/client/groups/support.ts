@@ -1,6 +1,7 @@
 // Shared by the tests of workers: one real server for a file, and a log with a group of its own for each test.
 import { connect } from '../../../src/client/client.ts';
-import { endAll, serve } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 
 /** Gives the tests of a suite `server`, `client` and `jobs`. */
 export function withSidecar(test, args = [], options = {}) {

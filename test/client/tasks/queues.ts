@@ -1,6 +1,7 @@
 // Queues and servers for the tests of tasks.
 import { type Client, connect, Queue, type QueueOptions } from '../../../src/client/client.ts';
-import { endAll, memoryFolder, type ServeOptions, serve } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, memoryFolder, type ServeOptions } from '../../support/sidecar.ts';
 
 const opened: (Queue | Client)[] = [];
 

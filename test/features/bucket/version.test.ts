@@ -3,7 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ACTIVE_VERSION_MAX, JOBS_VERSION } from '../../../src/node/active-version.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
-import { endAll, run, type Server, serve } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, type Server } from '../../support/sidecar.ts';
 import { Pool } from '../pool/processes.ts';
 import { Prefix } from './processes.ts';
 

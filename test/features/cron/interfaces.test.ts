@@ -6,7 +6,8 @@ import { type Client, connect } from '../../../src/client/client.ts';
 import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
-import { endAll, run, type Server, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';
 import { errorOf } from './support.ts';
 
 const test = suite('crons: interfaces');

@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../../support/clients.ts';
-import { endAll, freeAddress, run, serve } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, freeAddress } from '../../support/sidecar.ts';
 import { forwardFlags, LOG, produce, series } from './processes.ts';
 
 const test = suite('commands around a forward');

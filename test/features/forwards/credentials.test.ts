@@ -5,7 +5,8 @@ import * as assert from 'uvu/assert';
 import { settingsOf } from '../../../src/start/config.ts';
 import { forwardsOf } from '../../../src/wiring/forwards/build.ts';
 import { fileWith } from './http/support.ts';
-import { endAll, run, serve, temporaryFolder } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder } from '../../support/sidecar.ts';
 
 const test = suite('the credentials of a forward');
 test.after.each(endAll);

@@ -8,15 +8,8 @@ import { mountSmall, unmount } from '../../chaos/disks.mjs';
 import { buildRelease, hasHistory, NO_HISTORY } from '../../releases/builds.mjs';
 import { withClient } from '../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../support/cluster.ts';
-import {
-  endAll,
-  freeAddress,
-  run,
-  serve,
-  skipUnless,
-  temporaryFolder,
-  until,
-} from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, freeAddress, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 import { ask, checksum, createLog, drained, forwardFlags, LOG, produce } from './processes.ts';
 import { readAll, series, statusWhen } from './processes.ts';
 

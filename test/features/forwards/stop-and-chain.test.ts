@@ -4,7 +4,8 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, freeAddress, run, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, freeAddress, temporaryFolder, until } from '../../support/sidecar.ts';
 import { ask, checksum, createLog, forwardFlags, LOG } from './processes.ts';
 import { produce, readAll, series, statusWhen } from './processes.ts';
 

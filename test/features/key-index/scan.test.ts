@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
-import { endAll, run, serve } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 
 const test = suite('key-index/scan');
 let address: string;

@@ -6,7 +6,8 @@ import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
-import { endAll, run, type Server, serve } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, type Server } from '../../support/sidecar.ts';
 
 const test = suite('features/key-index/server');
 const GUIDE = 'docs/guides/keys.md';

@@ -4,7 +4,8 @@ import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
 import { type Headers, head, Raw, send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
-import { endAll, type Server, serve } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, type Server } from '../../support/sidecar.ts';
 
 const test = suite('features/key-streams/http');
 const JSON_TYPE = { 'content-type': 'application/json' };

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
-import { endAll, freePort, serve } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, freePort } from '../../support/sidecar.ts';
 
 const test = suite('push/guide');
 test.after(endAll);

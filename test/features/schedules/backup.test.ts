@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../../support/sidecar.ts';
 import { YEAR } from './support.ts';
 
 const test = suite('scheduled records: backups');

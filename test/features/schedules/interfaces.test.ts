@@ -7,8 +7,9 @@ import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { Receiver } from '../forwards/http/support.ts';
 import { send } from '../../http/support.ts';
-import type { Server } from '../../support/in-process.ts';
-import { endAll, run, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import type { Server } from '../../support/sidecar.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../../support/sidecar.ts';
 import { MINUTE, refusalOf, YEAR } from './support.ts';
 
 const test = suite('scheduled records: interfaces');

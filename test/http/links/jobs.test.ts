@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeJobId } from '../../../src/wire/groups/job-id.ts';
 import { withClient } from '../../support/clients.ts';
-import { endAll } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 import { send } from '../support.ts';
 import { createQueue, end, eventsOf, linkTo, RESET } from './job-support.ts';
 import { Events, SECRET, serveLinks } from './support.ts';

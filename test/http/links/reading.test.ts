@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { signLink } from '../../../src/client/sign-link.ts';
 import { RESERVED_KEY_PREFIX } from '../../../src/wire/streams/stream-records.ts';
-import { endAll } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 import { send } from '../support.ts';
 import { createLog, Events, SECRET, serveLinks, valuesOf } from './support.ts';
 

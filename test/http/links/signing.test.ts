@@ -9,7 +9,8 @@ import { settingsOf } from '../../../src/start/config.ts';
 import { divideDescriptors } from '../../../src/start/descriptor-shares.ts';
 import { parseLink } from '../../../src/wire/streams/signed-link.ts';
 import { blocksOf } from '../../support/manual.ts';
-import { hasProgram, run, skipUnless } from '../../support/in-process.ts';
+import { run } from '../../support/in-process.ts';
+import { hasProgram, skipUnless } from '../../support/sidecar.ts';
 import { SECRET, secretFile } from './support.ts';
 
 const test = suite('http/links/signing');

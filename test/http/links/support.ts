@@ -4,7 +4,8 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { signLink } from '../../../src/client/sign-link.ts';
-import { serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { temporaryFolder, until } from '../../support/sidecar.ts';
 import { send } from '../support.ts';
 
 export const SECRET = 'first-secret-'.repeat(3);

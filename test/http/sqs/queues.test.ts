@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
-import { endAll, serve, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, until } from '../../support/sidecar.ts';
 import { ARN, Queue, redriveTo, Sqs } from './support.ts';
 
 const test = suite('http/sqs/queues');

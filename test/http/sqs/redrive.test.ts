@@ -3,7 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/client.ts';
 import { OUT_OF_TURN_MAX } from '../../../src/wire/groups/jobs.ts';
-import { endAll, serve, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, until } from '../../support/sidecar.ts';
 import { inGroup, redriveTo, Sqs } from './support.ts';
 
 const test = suite('http/sqs/redrive');

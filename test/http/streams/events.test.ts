@@ -1,7 +1,7 @@
 // The events and the closing of both kinds of stream, on a real server.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll } from '../../support/in-process.ts';
+import { endAll } from '../../support/sidecar.ts';
 import { createLog, Events, serveLinks } from '../links/support.ts';
 import { type Headers, head, Raw, send } from '../support.ts';
 

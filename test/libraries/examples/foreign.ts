@@ -12,7 +12,8 @@ import type { Mutation } from '../../../conformance/selftest/proxy.ts';
 import { files } from '../../../conformance/vectors/rows.ts';
 import type { Row } from '../../../conformance/vectors/rows.ts';
 import { connect } from '../../../src/client/client.ts';
-import { cleanEnvironment, endAll, run, serve, skipUnless, temporaryFolder, until } from '../../support/in-process.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { cleanEnvironment, endAll, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 
 export interface Foreign {
   /** The command that tells the version of its toolchain, and the oldest that will do. */

@@ -2,7 +2,8 @@
 import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, hasProgram, serve, skipUnless } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, hasProgram, skipUnless } from '../../support/sidecar.ts';
 import { guideBlocks, Project, PYTHON, TYPESCRIPT } from './project.ts';
 
 const test = suite('manual/tasks/first-task');

@@ -11,7 +11,8 @@ import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { seriesPrefix } from '../../../src/wire/schedules/schedule-log.ts';
 import { copyLogs } from '../../support/copy-logs.ts';
 import { Prng } from '../../support/prng.ts';
-import { endAll, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../../support/sidecar.ts';
 
 const test = suite('node/backup/order');
 test.after.each(endAll);

@@ -10,7 +10,8 @@ import { becomeRestored } from '../../../src/node/recover.ts';
 import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 import { copyLogs } from '../../support/copy-logs.ts';
-import { endAll, serve, temporaryFolder, until } from '../../support/in-process.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder, until } from '../../support/sidecar.ts';
 
 const test = suite('node/backup/redrive');
 test.after.each(endAll);

@@ -10,8 +10,9 @@ import { NodeDisk } from '../../../src/segment/node-disk.ts';
 import { proxyTo } from '../../support/proxy.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
-import type { Server } from '../../support/in-process.ts';
-import { endAll, run, serve, temporaryFolder } from '../../support/in-process.ts';
+import type { Server } from '../../support/sidecar.ts';
+import { run, serve } from '../../support/in-process.ts';
+import { endAll, temporaryFolder } from '../../support/sidecar.ts';
 
 const test = suite('replica/idempotency/server');
 const GUIDE = 'docs/guides/exactly-once.md';

@@ -5,7 +5,8 @@ import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import { Queue } from '../../../../src/client/client.ts';
-import { endAll, serve } from '../../../support/in-process.ts';
+import { serve } from '../../../support/in-process.ts';
+import { endAll } from '../../../support/sidecar.ts';
 
 const test = suite('client/tasks/interfaces/push');
 test.after(endAll);

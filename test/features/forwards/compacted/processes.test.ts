@@ -6,7 +6,8 @@ import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../../src/client/client.ts';
 import { readAll, withClient } from '../../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../../support/cluster.ts';
-import { endAll, freeAddress, run, serve, temporaryFolder, until } from '../../../support/in-process.ts';
+import { run, serve } from '../../../support/in-process.ts';
+import { endAll, freeAddress, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../../support/terminal.ts';
 
 const test = suite('a forward into a compacted log, on real servers');

@@ -15,7 +15,8 @@ import { CONNECTION_AGE_MS_MAX } from '../../../../src/outbound/http-connections
 import { proxyVariableFor } from '../../../../src/outbound/proxy.ts';
 import { SidelogClientUpstream } from '../../../../src/features/forwards/targets/sidelog.ts';
 import { AUTHORITY, Pki, SERVER } from '../../../support/authority.ts';
-import { endAll, freePort, hasProgram, serve, skipUnless, until } from '../../../support/in-process.ts';
+import { serve } from '../../../support/in-process.ts';
+import { endAll, freePort, hasProgram, skipUnless, until } from '../../../support/sidecar.ts';
 import { Receiver } from './support.ts';
 import { closeOpened, delivery, faultOf, opened, record, setUp, upstreamTo } from './upstreams.ts';
 

@@ -5,7 +5,8 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { SpoolWatch } from '../../../../src/http/forwards/spool-watch.ts';
 import { HttpError } from '../../../../src/http/http-error.ts';
-import { endAll, type Server, serve, temporaryFolder, until } from '../../../support/in-process.ts';
+import { serve } from '../../../support/in-process.ts';
+import { endAll, type Server, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { ask, drained, fileWith, Receiver, recordsOf } from './support.ts';
 
 const test = suite('features/forwards/http/spool-settings');

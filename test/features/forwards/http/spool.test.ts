@@ -3,7 +3,8 @@ import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
-import { endAll, freePort, run, serve, until } from '../../../support/in-process.ts';
+import { run, serve } from '../../../support/in-process.ts';
+import { endAll, freePort, until } from '../../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../../support/terminal.ts';
 import { ask, drained, fileWith, Receiver, recordsOf, statusOf } from './support.ts';
 

@@ -12,7 +12,8 @@ import { inspectGroupsResponse } from '../../../../src/wire/groups/jobs.ts';
 import { ReadAheadPause } from '../../../../src/wire/groups/lanes.ts';
 import { send } from '../../../http/support.ts';
 import { withClient } from '../../../support/clients.ts';
-import { run, serve, temporaryFolder, until } from '../../../support/in-process.ts';
+import { run, serve } from '../../../support/in-process.ts';
+import { temporaryFolder, until } from '../../../support/sidecar.ts';
 import { withSidecar } from '../../../client/groups/support.ts';
 
 const test = suite('features/groups/lanes/interfaces');

@@ -5,7 +5,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { withClient } from '../../../support/clients.ts';
-import { endAll, run, serve, temporaryFolder } from '../../../support/in-process.ts';
+import { run, serve } from '../../../support/in-process.ts';
+import { endAll, temporaryFolder } from '../../../support/sidecar.ts';
 import { errorOf, job, offsetsOf, Queue } from './support.ts';
 
 const test = suite('features/groups/search/interfaces');

@@ -3,7 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { causeOf } from '../../../../src/features/groups/search/cause.ts';
-import { endAll, serve } from '../../../support/in-process.ts';
+import { serve } from '../../../support/in-process.ts';
+import { endAll } from '../../../support/sidecar.ts';
 import { errorOf, HOUR_MS, job, offsetsOf, Queue, range } from './support.ts';
 
 const test = suite('features/groups/search/search');

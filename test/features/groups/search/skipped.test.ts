@@ -2,7 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
-import { endAll, serve } from '../../../support/in-process.ts';
+import { serve } from '../../../support/in-process.ts';
+import { endAll } from '../../../support/sidecar.ts';
 import { errorOf, job, offsetsOf, Queue } from './support.ts';
 
 const test = suite('features/groups/search/skipped');
