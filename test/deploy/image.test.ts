@@ -72,7 +72,7 @@ test('it serves as its user with a read-only root, is found healthy, and stops i
     assert.match(output, '"dataDir":"/data"');
     const [first] = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').split(' ');
     const inside = (args: readonly string[], input = ''): string => {
-      const result = spawnSync('nsenter', ['--target', first!, '--mount', '--net', '--pid', '--root', '--wd', '--setuid', String(uid), '--setgid', String(gid), ...args], { input, encoding: 'utf8' });
+      const result = spawnSync('nsenter', ['--target', first!, '--mount', '--net', '--pid', '--root', '--wd', '--setuid', String(uid), '--setgid', String(gid), ...args], { input, encoding: 'utf8', env: { PATH: process.env['PATH'] } });
       assert.is(result.status, 0, result.stderr);
       return result.stdout;
     };
