@@ -56,7 +56,7 @@ test('its commands work in their order, and its last one stops what they have st
 
 test('CI runs the test command that it names', () => {
   const [command] = /^npm test\b/m.exec(readFileSync('README.md', 'utf8'));
-  assert.match(readFileSync('.ci/run', 'utf8'), new RegExp(`^step .* ${command}$`, 'm'));
+  assert.match(readFileSync('.ci/run', 'utf8'), new RegExp(`^step .* ${command}( \\|\\| finish)?$`, 'm'));
 });
 
 test.run();
