@@ -1,12 +1,17 @@
-// The scenarios in which sidelog differs from Kafka, each with sidelog's result. A number is an error code, and a
-// function gives the result for a client. docs/reference/kafka.md lists the same differences for users.
+// The scenarios in which sidelog differs from Kafka, each with sidelog's result. A number is an error code, a function
+// gives the result for a client, and `oneOf` lists the results that a race inside the client can have.
+// docs/reference/kafka.md lists the same differences for users.
 import * as zlib from 'node:zlib';
 
-/** After ILLEGAL_GENERATION, a member keeps its id. aiokafka does not, nor does librdkafka after a session timeout. */
-const thawedMember = (client) => ({
-  position: 3,
-  hasSameId: !['aiokafka', 'confluent-kafka'].includes(client),
-});
+/**
+ * After ILLEGAL_GENERATION, a member keeps its id, except in aiokafka. librdkafka discards its id when it notices its
+ * own session timeout. It misses that timeout if it first reads the response to a heartbeat from before the freeze.
+ */
+function thawedMember(client) {
+  const result = (hasSameId) => ({ position: 3, hasSameId });
+  if (client === 'confluent-kafka') return { oneOf: [result(false), result(true)] };
+  return result(client !== 'aiokafka');
+}
 
 /** aiokafka reports an error code that it does not know as -1. */
 const newerCode = (code) => (client) => (client === 'aiokafka' ? -1 : code);
