@@ -1,5 +1,6 @@
 // A node on a new data directory recognizes the retries of batches that its predecessor had stored.
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Prng, testSeed } from '../../../support/prng.ts';
@@ -9,6 +10,9 @@ import { availableLibraries, type Library } from './drivers.ts';
 import { TOPIC } from './nodes.ts';
 import { ProducerLoad } from './producers.ts';
 import { ProxiedNode } from './single-node.ts';
+
+/** Longer than kafkajs's five default retries, which take about ten seconds. */
+const RESTORE_OUTAGE_MS = 20_000;
 
 const test = suite('kafka/faults: recovery');
 const seed = testSeed('kafka recovery');
@@ -57,6 +61,7 @@ test('producers continue without duplicates after a backup and a restore', async
     await broker.endWithLostResponses('SIGTERM');
     assert.is((await run(['backup', backup, '--data-dir', broker.node.dataDir])).code, 0);
     broker.node.wipe();
+    await delay(RESTORE_OUTAGE_MS);
     assert.is((await run(['restore', backup, '--data-dir', broker.node.dataDir])).code, 0);
   });
 });

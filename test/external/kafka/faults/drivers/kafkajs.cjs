@@ -10,15 +10,16 @@ const [role, bootstrap, topic, ...rest] = process.argv.slice(2);
 const common = { brokers: bootstrap.split(','), logLevel: logLevel.NOTHING };
 
 async function produce(requestTimeoutMs, deliveryTimeoutMs) {
-  const kafka = new Kafka({ ...common, requestTimeout: Number(requestTimeoutMs) || undefined });
   // Kafkajs has no delivery timeout. It gives up after its retries, and then reuses the sequence numbers.
   const retry = Number(deliveryTimeoutMs) === 0 ? PATIENT : { retries: 1 };
+  // The producer inherits `retry`. Its own option would not apply to reconnecting.
+  const kafka = new Kafka({ ...common, retry, requestTimeout: Number(requestTimeoutMs) || undefined });
   let producer = null;
   const queue = [];
 
   async function send(messages) {
     try {
-      producer ??= kafka.producer({ idempotent: true, maxInFlightRequests: 1, retry });
+      producer ??= kafka.producer({ idempotent: true, maxInFlightRequests: 1 });
       await producer.connect();
       const [{ baseOffset }] = await producer.send({ topic, messages });
       for (const [i, { key }] of messages.entries())
