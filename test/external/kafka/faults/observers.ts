@@ -32,15 +32,19 @@ function partitionOf(request: Buffer): Buffer {
 }
 
 /**
- * Returns a function that counts the epochs in which `library` has sent a record, without compression.
+ * Returns a function that counts the epochs in which one of `libraries` has sent a record, without compression.
  *
  * When a record times out, librdkafka starts a new epoch and renumbers the records behind it, including those that
- * may be stored already. A broker cannot recognize such a retry, so the record may be stored once for each epoch.
+ * may be stored already. Java does the same when it notices a request timeout and a delivery timeout at once. No broker
+ * can recognize such a retry, so the record may be stored once for each epoch.
  */
-export function observeEpochs(proxies: readonly TcpProxy[], library: string): (name: string) => number {
+export function observeEpochs(
+  proxies: readonly TcpProxy[],
+  libraries: readonly string[],
+): (name: string) => number {
   const epochs = new Map<string, Set<string>>();
   // A name is followed by dots only in the record's value.
-  const names = new RegExp(`${library}:\\d+(?=\\.\\.)`, 'g');
+  const names = new RegExp(`(?:${libraries.join('|')}):\\d+(?=\\.\\.)`, 'g');
   observe(proxies, PRODUCE_KEY, (request) => {
     const partition = partitionOf(request);
     const epoch = partition.toString('hex', ...PRODUCER_RANGE);

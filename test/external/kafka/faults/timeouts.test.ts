@@ -26,7 +26,7 @@ test('every report is true, and producers continue after records have timed out'
   const libraries = availableLibraries();
   if (libraries.length === 0) return;
   cluster = await KafkaNodes.start({ hasProxies: true });
-  const epochCount = observeEpochs(cluster.proxies, 'confluent-kafka');
+  const epochCount = observeEpochs(cluster.proxies, ['confluent-kafka', 'java']);
   const load = new ProducerLoad(libraries, cluster.brokers, prng, TIMEOUTS);
   const outageMs = (): number => prng.between(3_500, 4_500);
   const faults = [
