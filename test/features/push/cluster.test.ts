@@ -32,8 +32,13 @@ function callerOf({ addresses }: TestCluster) {
   };
 }
 
-/** Checks that each due time from `firstDue` on was appended once or counted as missed. */
-function assertCronRuns(runs: Received[], firstDue: number, counted: { runs: number; missed: number }): void {
+/** Checks that each due time from `firstDue` to `stoppedAt` was appended once or counted as missed. */
+function assertCronRuns(
+  runs: Received[],
+  firstDue: number,
+  stoppedAt: number,
+  counted: { runs: number; missed: number },
+): void {
   let [expectedDue, missedInAll] = [firstDue, 0];
   for (const { headers } of runs) {
     const missed = Number(headers['sidelog-cron-missed'] ?? 0);
@@ -41,7 +46,11 @@ function assertCronRuns(runs: Received[], firstDue: number, counted: { runs: num
     expectedDue += (missed + 1) * 1000;
     missedInAll += missed;
   }
-  assert.equal([runs.length, missedInAll], [counted.runs, counted.missed]);
+  assert.is(runs.length, counted.runs);
+  // The change of the schedule counts overdue runs as missed, and no later run has a header that reports them.
+  const overdueMax = Math.floor((stoppedAt - expectedDue) / 1000) + 1;
+  const overdue = counted.missed - missedInAll;
+  assert.ok(overdue >= 0 && overdue <= overdueMax, `${overdue} runs were overdue, of at most ${overdueMax}`);
 }
 
 test('every job ends with the right status, and every cron run is appended once or counted', async () => {
@@ -73,6 +82,7 @@ test('every job ends with the right status, and every cron run is appended once 
   }
   // A new schedule stops the runs and keeps the counters.
   const counted = await call('crons/tick', 'PUT', { expression: '0 0 29 2 *', record });
+  const stoppedAt = Date.now();
   await until(async () => (await call(GROUP)).backlog === 0, WAIT_MS);
 
   assert.is(lastByOffset.length, JOBS + counted.runs);
@@ -83,7 +93,7 @@ test('every job ends with the right status, and every cron run is appended once 
     enqueued,
   );
   const runs = lastByOffset.filter(({ body }) => body === record.value);
-  assertCronRuns(runs, firstDue, counted);
+  assertCronRuns(runs, firstDue, stoppedAt, counted);
   for (let first = 0; first < bodies.length; first += LOOKUPS_AT_ONCE) {
     const lookups = bodies.slice(first, first + LOOKUPS_AT_ONCE).map(async (body, i) => {
       const { outcome, result } = await call(`${GROUP}/jobs/${first + i}`);
