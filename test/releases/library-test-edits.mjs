@@ -26,9 +26,11 @@ const CHANGED_BY_A_RELEASE = [
 ];
 
 // This test passes objects of an internal class to the library, so it is not registered.
-const USES_INTERNALS = [
-  ['test/workers/results.test.ts', "test('a caller awaits what the", "void ('a caller awaits what the"],
-];
+const USES_INTERNALS = ['workers', 'client/groups'].map((folder) => [
+  `test/${folder}/results.test.ts`,
+  "test('a caller awaits what the",
+  "void ('a caller awaits what the",
+]);
 
 export const TEST_EDITS = [...ERROR_TEXTS, ...CHANGED_BY_A_RELEASE, ...USES_INTERNALS];
 

@@ -17,6 +17,8 @@ const ENV_WITHOUT_GIT = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')),
 );
 const LIBRARY_PATHS = ['examples/clients', 'clients/python/sidelog', 'clients/python/pyproject.toml'];
+/** The file moved into tools/ after 0.7. */
+const DECLARATION_BUILDERS = ['build-declarations.mjs', 'tools/build-declarations.mjs'];
 const PYTHON_TESTS = ['libraries/python', 'libraries/habits'];
 const WORKER_TESTS = [
   'client',
@@ -76,6 +78,14 @@ function replaceLibraries(folder) {
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
 }
 
+/** The compiler would follow the replaced entry point, and write its declarations into this checkout. */
+function omitDeclarations(folder) {
+  for (const path of DECLARATION_BUILDERS) {
+    const file = join(folder, path);
+    if (existsSync(file)) writeFileSync(file, 'export function buildDeclarations() {}\n');
+  }
+}
+
 function editTests(folder) {
   for (const [path, before, after] of TEST_EDITS) {
     const file = join(folder, path);
@@ -100,6 +110,7 @@ function runSuite(source, suite, paths) {
     execFileSync('git', ['clone', '-q', '--shared', '--no-checkout', '.', cwd], { env: ENV_WITHOUT_GIT });
     cpSync(source, cwd, { recursive: true });
     replaceLibraries(cwd);
+    omitDeclarations(cwd);
     editTests(cwd);
     const [program, ...args] = [...suite.command, ...paths];
     const env = environmentFor(cwd, suite);
