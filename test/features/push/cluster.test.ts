@@ -32,7 +32,7 @@ function callerOf({ addresses }: TestCluster) {
   };
 }
 
-/** Checks that each due time from `firstDue` to `stoppedAt` was appended once or counted as missed. */
+/** Checks that the runs from `firstDue` on have no uncounted gap, and that none after `stoppedAt` is missed. */
 function assertCronRuns(
   runs: Received[],
   firstDue: number,
