@@ -23,7 +23,15 @@ export class ReplicaWatch {
     const { retainMs, retainBytes } = replica.descriptor.settings;
     const own = this.#isOverdue(replica, state) ? [replica.context.nodeName] : [];
     const overdueNodes = [...new Set([...state.overdueNodes, ...own])].sort();
-    const counts = { countedMs, liveKeys, liveBytes, garbageBytes, keylessExpired };
+    const counts = {
+      countedMs,
+      liveKeys,
+      liveBytes,
+      garbageBytes,
+      keylessExpired,
+      tableStart: replica.logStart,
+      keylessRetained: 0,
+    };
     this.stats = { log: replica.name, ...counts, overdueNodes, failure, retainMs, retainBytes };
     const keepsErasedFiles = this.#pending !== null && state.sharedEnd === 0;
     this.hasWork = state.trimEnd > replica.logStart || isPassDue(state, false) || keepsErasedFiles;

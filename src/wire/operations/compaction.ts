@@ -1,11 +1,13 @@
 // The ops of compacted logs (docs/protocol-compaction.md).
-import { answer, layout, listOf, name, str, u8, u32, u64, type Values } from '../layout.ts';
+import { answer, layout, listOf, name, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 
 /** The active version that a compacted log needs. */
 export const COMPACTION_VERSION = 6;
+/** The active version from which a compacted log has a table start, and tracks its tombstones from their append. */
+export const TABLES_VERSION = 7;
 
 const NEEDS_COMPACTION = needs(COMPACTION_VERSION, 'a compacted log');
 
@@ -24,20 +26,28 @@ export const ENABLE_COMPACTION = logOperation({
   audit: ({ retainMs }) => ({ retainMs: retainMs || undefined }),
 });
 
-const describeCompactionResponse = answer({
-  enabled: u8,
-  /** When the leader counted the next three fields, in Unix milliseconds. 0 before the first count. */
-  countedMs: u64,
-  liveKeys: u64,
-  liveBytes: u64,
-  garbageBytes: u64,
-  /** The records without a key that compaction has deleted. */
-  keylessExpired: u64,
-  /** The nodes that may still have erased values after the deadline. */
-  overdueNodes: listOf(str),
-  /** Why compaction cannot continue. Empty if it can. */
-  failure: str,
-});
+const describeCompactionResponse = answer(
+  {
+    enabled: u8,
+    /** When the leader counted the next three fields, in Unix milliseconds. 0 before the first count. */
+    countedMs: u64,
+    liveKeys: u64,
+    liveBytes: u64,
+    garbageBytes: u64,
+    /** The records without a key that compaction has deleted. */
+    keylessExpired: u64,
+    /** The nodes that may still have erased values after the deadline. */
+    overdueNodes: listOf(str),
+    /** Why compaction cannot continue. Empty if it can. */
+    failure: str,
+  },
+  {
+    /** No record below this offset is live, so a reader without state may start here. Absent before release 0.8. */
+    tableStart: tlv(1, false, u64),
+    /** The records without a key that the log still has. Absent before release 0.8. */
+    keylessRetained: tlv(2, false, u64),
+  },
+);
 export type CompactionDescription = Values<typeof describeCompactionResponse>;
 
 export const DESCRIBE_COMPACTION = logOperation({
