@@ -4,8 +4,8 @@
 // The order is: the batch, whether the log accepts writes, the log's state, free space.
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
-import { admitsRecords } from './budget.ts';
 import type { LogReplica } from './replica.ts';
+import { admitsBatch } from './tombstone-room.ts';
 import { writeErrorOptions } from './writes.ts';
 
 /** The error for a write that this replica refuses, with the details that belong to its code. */
@@ -43,7 +43,8 @@ export function stateError(replica: LogReplica, fence: number): ProtocolError | 
   return fence === overlay.fence ? null : writeError(replica, ErrorCode.FENCED, overlay.fence);
 }
 
-/** Throws unless the disk and the log's budget have room for `size` bytes of records. */
-export function requireRoom(replica: LogReplica, size: number): void {
-  if (!admitsRecords(replica, size)) throw writeError(replica, ErrorCode.STORAGE_FULL);
+/** Throws unless the disk and the log's budget have room for valid batches that take `size` bytes in total. */
+export function requireRoom(replica: LogReplica, size: number, batches: readonly Buffer[]): void {
+  if (!batches.every((batch) => admitsBatch(replica, batch, 0, size)))
+    throw writeError(replica, ErrorCode.STORAGE_FULL);
 }

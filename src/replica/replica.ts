@@ -17,7 +17,6 @@ import { BATCH_RECORDS_MAX, ID_SIZE } from '../wire/limits.ts';
 import { Op, PRODUCE_DUPLICATE } from '../wire/ops.ts';
 import type { ProduceView } from '../wire/produce-view.ts';
 import type { Session } from '../wire/session/ports.ts';
-import { admitsRecords } from './budget.ts';
 import { LogCommands } from './commands.ts';
 import type { ReplicaContext } from './context.ts';
 import { encodeControl, StateError } from './control.ts';
@@ -33,6 +32,7 @@ import type { PendingVisitor } from './pending.ts';
 import { LogReaders } from './read.ts';
 import type { LogDescriptor, LogFigures } from './settings.ts';
 import type { ReplicaState } from './state.ts';
+import { admitsBatch } from './tombstone-room.ts';
 import { answerWrite, expireWrite, LogWrites, PendingKind } from './writes.ts';
 
 /**
@@ -59,6 +59,8 @@ export interface Seen {
 export interface DerivedIndex {
   /** Entries were appended or committed. The call must not change the log. */
   logChanged(): void;
+  /** True if memory alone proves that no retained record has this key. */
+  lacksKey?(key: Buffer): boolean;
   /** Called before the log's files are closed, replaced or moved. Never rejects. */
   close(): Promise<void>;
 }
@@ -215,7 +217,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     if (refusal !== 0) return this.keepPlace(session, id, deadlineMs, refusal, 0, null);
 
     const size = end - start;
-    const hasRoom = admitsRecords(this, size);
+    const hasRoom = admitsBatch(this, buffer, start, size);
     const code = judgeProduce(overlay, verdict, buffer, start, view.fence, view.expectedOffset, hasRoom);
     const uid = view.hasUid ? null : this.uid;
     if (code !== Judgment.ACCEPT) {

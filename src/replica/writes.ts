@@ -17,7 +17,6 @@ import { Durability, Op } from '../wire/ops.ts';
 import type { Session } from '../wire/session/ports.ts';
 import { appendStreamResponse, noteOf, Outcome } from '../wire/streams/stream.ts';
 import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/stream.ts';
-import { admitsRecords } from './budget.ts';
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
@@ -27,6 +26,7 @@ import { indexToRead, lostBelow } from './read.ts';
 import type { LogReplica } from './replica.ts';
 import { judgeStream } from './streams.ts';
 import type { LogFigures } from './settings.ts';
+import { admitsBatch } from './tombstone-room.ts';
 
 const CLOSED_MESSAGE =
   'the log was closed for good: it takes no more records under this log_uid. ' +
@@ -39,7 +39,9 @@ const ENTRY_OVERHEAD_SIZE = 128;
 const SMALL_ENTRY_SIZE = 512;
 
 const AT_BUDGET = 'the log has used up its budget: let its readers catch up, trim it, or raise the budget with "sidelog log buffer"';
-const COMPACTED_AT_BUDGET = 'the log has used up its budget: lower its retention time, or raise the budget with "sidelog log alter"';
+const COMPACTED_AT_BUDGET =
+  'the log has used up its budget: lower its retention time, or raise the budget with "sidelog log alter". ' +
+  'Until then it accepts a limited number of batches that have only tombstones';
 
 interface StagedPut {
   readonly session: Session;
@@ -119,7 +121,7 @@ export class LogWrites {
       this.#fillStream(slot, outcome, producer);
       return replica.releaseReady();
     }
-    const hasRoom = hasRecords ? admitsRecords(replica, batch.length) : context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE);
+    const hasRoom = hasRecords ? admitsBatch(replica, batch, 0, batch.length) : context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE);
     if (!hasRoom) return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.STORAGE_FULL);
     const index = hasRecords ? replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime) : replica.propose({ type: ControlType.STREAM, note });
     this.#fillStream(replica.pending.push(session, id, PendingKind.STREAM, deadlineMs, index, 0), outcome, note.producer);

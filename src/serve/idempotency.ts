@@ -128,7 +128,12 @@ async function append(
   const outcome = fresh.size === 0 ? Outcome.APPENDED : judge(replica, conditions);
   const isStored = fresh.size > 0 && outcome === Outcome.APPENDED;
   const size = batches.reduce((sum, { batch }) => sum + batch.length + KEY_ENTRY_SIZE, 0);
-  if (isStored) requireRoom(replica, size);
+  if (isStored)
+    requireRoom(
+      replica,
+      size,
+      Array.from(fresh, ({ batch }) => batch),
+    );
   if (isStored && isRedrive)
     noteReturnedSources(
       replica,

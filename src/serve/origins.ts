@@ -4,7 +4,7 @@
 // Invariant: the cursor is compared before any other check that depends on the log's state, so a sender that
 // retries always learns whether its first attempt was stored.
 import { requireFsync, requireWritable, stateError, writeError } from '../replica/admission.ts';
-import { admitsRecords } from '../replica/budget.ts';
+import { admitsBatch } from '../replica/tombstone-room.ts';
 import { RoomFor } from '../replica/context.ts';
 import { isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
@@ -135,5 +135,5 @@ function hasRoom(replica: LogReplica, { origin, batch }: AppendOriginRequest): b
   const size = batch.length + MOVE_SIZE;
   if (isServerOrigin(origin)) return replica.context.space.admits(RoomFor.MAINTENANCE, size);
   if (batch.length === 0) return replica.context.space.admits(RoomFor.SMALL_STATE, size);
-  return admitsRecords(replica, size);
+  return admitsBatch(replica, batch, 0, size);
 }

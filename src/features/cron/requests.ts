@@ -90,7 +90,7 @@ export async function run(call: CronCall, { name }: { name: string }): Promise<{
   if (overlay.stream.closed) return refuse(call, writeError(replica, ErrorCode.LOG_STOPPED));
   const due = call.nowMs();
   const batch = runs.batchOf(row, { due });
-  requireRoom(replica, batch.length);
+  requireRoom(replica, batch.length, [batch]);
   const offset = overlay.nextOffset;
   const offsets = unfinishedRuns(replica, row).slice(0, OVERLAPS_MAX);
   // Below active version 5 a cron can track only one run, so it keeps the older one.

@@ -181,7 +181,7 @@ export class ConditionalAppend {
     const { batch, appendId, fence } = this.#request;
     const refusal = stateError(replica, fence);
     if (refusal !== null) return this.#refuse(refusal);
-    requireRoom(replica, batch.length);
+    requireRoom(replica, batch.length, [batch]);
     batches.markConditional(batch, appendId);
     const { nextAppendTime: appendTime, overlay } = replica;
     const baseOffset = overlay.nextOffset;

@@ -21,6 +21,7 @@ import { RecordCache } from './record-cache.ts';
 import type { Run } from './run.ts';
 import { BadRunError } from './run-format.ts';
 import { mergeRuns, writeTable } from './run-writer.ts';
+import { KeySearch } from './search.ts';
 import { Scanner } from './scanner.ts';
 
 /** The maximum bytes of the log that a request indexes synchronously. A background job does the rest. */
@@ -119,6 +120,13 @@ export class KeyIndex implements DerivedIndex {
       this.#shared.limitTables();
     }
     this.startJobs();
+  }
+
+  lacksKey(key: Buffer): boolean {
+    const { logStart, overlay } = this.replica;
+    this.catchUp();
+    if (this.parts === null || this.endOffset < overlay.nextOffset) return false;
+    return new KeySearch(this, key).absentUntil(logStart, overlay.nextOffset) === overlay.nextOffset;
   }
 
   /** Indexes all new records at the end of this event loop turn, so that appends cannot outrun the index. */

@@ -147,7 +147,7 @@ export class StreamWrite {
   #append(batch: Buffer, value: Head): void {
     const replica = this.#replica;
     requireValidBatch(replica, batch);
-    requireRoom(replica, batch.length);
+    requireRoom(replica, batch.length, [batch]);
     this.#log.cutoffs.registerUid();
     replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime);
     const end = replica.overlay.nextOffset;

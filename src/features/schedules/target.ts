@@ -61,9 +61,9 @@ export async function enter(
     return { cursor: entered, batchBytesMax };
   }
   if (overlay.stream.closed) throw writeError(replica, ErrorCode.LOG_STOPPED);
-  requireRoom(replica, batch.length + CHANGE_SIZE);
   if (batch.length > 0 && checkBatch(batch, 0, batch.length) !== 0)
     throw writeError(replica, ErrorCode.CORRUPT_BATCH);
+  requireRoom(replica, batch.length + CHANGE_SIZE, [batch]);
   const change = { series, entered: next, nextId: 0 };
   const history = runs && {
     module: SCHEDULE_HISTORY,

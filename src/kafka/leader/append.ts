@@ -7,7 +7,7 @@
 // Invariants: a retry is recognized before any check of the log's state or space. A batch that is stored in part
 // never gets a code that means "not stored".
 import { requireValidBatch, requireWritable, stateError, writeError } from '../../replica/admission.ts';
-import { admitsRecords } from '../../replica/budget.ts';
+import { admitsBatch } from '../../replica/tombstone-room.ts';
 import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka-producers.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -134,7 +134,7 @@ class AppendRun {
       throw new KafkaError(KafkaCode.POLICY_VIOLATION, `the log ${replica.name} ${reason}`);
     }
     const size = parts.reduce((sum, part) => sum + part.length + CURSOR_ENTRY_SIZE, 0);
-    this.#isFull ||= !admitsRecords(replica, size);
+    this.#isFull ||= !parts.every((part) => admitsBatch(replica, part, 0, size));
     if (this.#isFull) throw writeError(replica, ErrorCode.STORAGE_FULL);
     this.mayBeStored = true;
   }

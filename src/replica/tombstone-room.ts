@@ -1,0 +1,48 @@
+// A full compacted log still accepts batches that have only tombstones, because nothing else erases a key or makes
+// room. They may use a bounded reserve beyond the budget, and half of the disk space that the node keeps for passes.
+// The second half of each reserve is for keys that the log has, so other tombstones cannot block an erasure.
+import { batchCompression, batchCount, batchSize } from '../wire/batch.ts';
+import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
+import { Compression } from '../wire/ops.ts';
+import { RecordReader } from '../wire/record.ts';
+import { admitsRecords, BUDGET_SEGMENTS, isAtBudget } from './budget.ts';
+import { RoomFor } from './context.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION } from './modules/compaction.ts';
+import type { LogReplica } from './replica.ts';
+
+/** Like `admitsRecords`, for the valid or empty batch at `buffer[start]`, which needs `size` bytes with its other entries. */
+export function admitsBatch(replica: LogReplica, buffer: Buffer, start: number, size: number): boolean {
+  if (admitsRecords(replica, size)) return true;
+  if (!replica.overlay.modules.has(COMPACTION) || !fitsReserve(replica, size, 1)) return false;
+  if (!hasOnlyTombstones(buffer, start)) return false;
+  return fitsReserve(replica, size, 0.5) || mayDeleteKey(replica, buffer, start);
+}
+
+/** The last accepted batch may have exceeded the budget, so the reserve begins one batch above it. */
+function fitsReserve(replica: LogReplica, size: number, share: number): boolean {
+  const { context, descriptor, state } = replica;
+  const diskBytes = Math.min(descriptor.settings.segmentBytes, COMPACTED_SEGMENT_BYTES_MAX);
+  const segmentBytes = Math.min(diskBytes, state.stream.rules.budgetBytes / BUDGET_SEGMENTS);
+  const beyondBudget = context.maxBatchBytes + share * 2 * segmentBytes;
+  return (
+    context.space.admits(RoomFor.RECORDS, size - share * diskBytes) && !isAtBudget(replica, beyondBudget)
+  );
+}
+
+function recordsAt(buffer: Buffer, start: number): RecordReader {
+  return new RecordReader().reset(buffer, start + BATCH_HEADER_SIZE, start + batchSize(buffer, start));
+}
+
+function hasOnlyTombstones(buffer: Buffer, start: number): boolean {
+  if (start === buffer.length || batchCompression(buffer, start) !== Compression.NONE) return false;
+  const record = recordsAt(buffer, start);
+  let tombstones = 0;
+  while (record.next() && record.keyStart >= 0 && record.valueStart < 0) tombstones++;
+  return tombstones === batchCount(buffer, start);
+}
+
+function mayDeleteKey({ derived }: LogReplica, buffer: Buffer, start: number): boolean {
+  const record = recordsAt(buffer, start);
+  while (record.next()) if (derived?.lacksKey?.(record.key()!) !== true) return true;
+  return false;
+}
